@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/netip"
 	"sync"
@@ -124,6 +125,9 @@ type Config struct {
 	// pages may call. AllowLocalOrigins adds every port of this machine, for development.
 	AllowedOrigins    []string
 	AllowLocalOrigins bool
+
+	// Pages are served to anybody, by patterns of [http.ServeMux]: the console.
+	Pages map[string]http.Handler
 
 	// Grace is how long requests may go on after Shutdown is called; 0 means 0.5 s.
 	Grace time.Duration
@@ -310,8 +314,12 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 	mux.HandleFunc("GET /health", g.serveAlive)
 	mux.HandleFunc("GET /ready", g.serveReady)
 	pages, err := reference.Routes(g.cfg.PublicURL)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(pages, g.cfg.Pages)
 	for pattern, page := range pages {
 		mux.ServeMux.Handle(pattern, page)
 	}
-	return g.boundConnections(g.cors(mux)), err
+	return g.boundConnections(g.cors(mux)), nil
 }

@@ -266,7 +266,7 @@ func TestTheReferenceIsOpen_J2(t *testing.T) {
 			t.Errorf("%s: %d %v %.300s", path, res.StatusCode, res.Header, body)
 		}
 	}
-	for path, to := range map[string]string{"/": "docs", "/docs/": "../docs"} {
+	for path, to := range map[string]string{"/docs/": "../docs"} {
 		req, err := http.NewRequest(http.MethodGet, w.url+path, nil)
 		if err != nil {
 			t.Fatal(err)

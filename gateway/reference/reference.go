@@ -39,7 +39,7 @@ func Routes(public string) (map[string]http.Handler, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reference: %w", err)
 	}
-	routes := map[string]http.Handler{"GET /{$}": lead("docs"), "GET /docs/{$}": lead("../docs")}
+	routes := map[string]http.Handler{"GET /docs/{$}": lead("../docs")}
 	for _, f := range archive.File {
 		routes["GET /"+f.Name] = show(f, public)
 	}

@@ -1,0 +1,81 @@
+// Package console serves the web console at /console: the files that web/ builds into dist/.
+//
+// Authority: none. The files are the same for everybody; the browser calls the API with its user's
+// credential, like any client.
+//
+// Invariant: pages run no script and load nothing but these files.
+package console
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"strings"
+)
+
+// Path is where the console is, below the server's address.
+const Path = "/console/"
+
+// policy has the origins that pages may call, and a nonce for the style sheets that components make.
+const policy = "default-src 'none'; script-src 'self'; worker-src 'self'; connect-src %s; style-src 'self' 'nonce-%s'; " +
+	"img-src 'self' data: blob:; font-src 'self'; base-uri 'self'; form-action 'none'; frame-ancestors 'none'"
+
+// Options are what differs between servers.
+type Options struct {
+	// Connect tells the origins beside the server's that pages may call; nil: there are none.
+	Connect func(context.Context) []string
+}
+
+// Console answers GET and HEAD for / and for all below /console.
+type Console struct {
+	options Options
+	assets  assets
+}
+
+// New makes the console of one server.
+func New(options Options) *Console {
+	return &Console{options: options, assets: assets{files: built()}}
+}
+
+// Routes are the handlers, by patterns of [http.ServeMux].
+func (c *Console) Routes() map[string]http.Handler {
+	return map[string]http.Handler{
+		"GET /{$}":                         http.HandlerFunc(lead),
+		"GET /console":                     http.HandlerFunc(lead),
+		"GET " + Path:                      http.HandlerFunc(c.page),
+		"GET " + Path + "assets/{file...}": &c.assets,
+	}
+}
+
+func lead(w http.ResponseWriter, _ *http.Request) {
+	// Relative, since a proxy may have put the server below a folder.
+	w.Header().Set("Location", Path[1:])
+	w.WriteHeader(http.StatusFound)
+}
+
+// page answers each address with the one page, whose script shows what the address names.
+func (c *Console) page(w http.ResponseWriter, r *http.Request) {
+	page, err := fs.ReadFile(c.assets.files, "dist/index.html")
+	if err != nil {
+		http.Error(w, "The console is not built: run make console.", http.StatusInternalServerError)
+		return
+	}
+	origins := []string{"'self'"}
+	if c.options.Connect != nil {
+		origins = append(origins, c.options.Connect(r.Context())...)
+	}
+	nonce := rand.Text()
+	h := w.Header()
+	h.Set("Content-Type", "text/html; charset=utf-8")
+	h.Set("Content-Security-Policy", fmt.Sprintf(policy, strings.Join(origins, " "), nonce))
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "no-referrer") // addresses have questions in them
+	h.Set("Cache-Control", "no-store")
+	depth := strings.Count(strings.TrimPrefix(r.URL.EscapedPath(), Path), "/")
+	filled := strings.NewReplacer("{base}", "./"+strings.Repeat("../", depth), "{nonce}", nonce).Replace(string(page))
+	_, _ = io.WriteString(w, filled) // the reader has gone
+}

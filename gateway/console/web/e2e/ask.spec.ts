@@ -1,0 +1,88 @@
+import { execFileSync } from "node:child_process";
+import { env, expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+
+test.beforeEach(({ admin }) =>
+  admin.kb("handbook", {
+    "canteen.md":
+      "# Canteen\n\n## Menu\n\nCrème brûlée 🍮 comes with the soup on Fridays. Lunch is served from noon to two.",
+    "travel.md": "# Travel\n\nTrain tickets are paid back within ten days. Flights need approval.",
+    "markup.txt": `Alphabet soup, as some people spell it in a text: ${markup}`,
+  }),
+);
+
+test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and cites", async ({
+  page,
+  server,
+  admin,
+  open,
+}) => {
+  await open("/kbs/handbook/ask");
+  await tabTo(page.getByLabel("Question"));
+  await whileAway(page, server, () => page.keyboard.type("soup Fridays\n"));
+  const hit = page.getByRole("article", { name: "Hit 1" });
+  await expect(hit.locator("mark")).toHaveText(["soup", "Fridays"]);
+  await expect(hit).toContainText(/Score 0\.\d+ · words 0\.\d+ .* meaning 0\.\d+/);
+  await expect(page.getByRole("article", { name: "Hit 2" })).toContainText(markup);
+  await tabTo(page.getByText("How it was made"), "Enter");
+  await expect(page).toHaveURL(/how=1/);
+  await page.reload();
+  await expect(page.getByRole("row", { name: "mode hybrid built in" })).toBeVisible();
+  for (const name of ["Right", "Wrong", "4", "Missing"]) {
+    const button = page.getByRole("button", { name }).first();
+    await tabTo(button, "Enter");
+    await expect(button).toHaveAttribute("aria-pressed", "true");
+    await page.keyboard.press("Enter");
+  }
+  await looksRight(page, "ask");
+  expect((await admin.call("SearchService/ListFeedback", { knowledgeBase: "handbook" })).feedback).toMatchObject([
+    { kind: "FEEDBACK_KIND_MISSING", query: "soup Fridays" },
+    { rating: 4 },
+    { kind: "FEEDBACK_KIND_WRONG" },
+    { kind: "FEEDBACK_KIND_RIGHT", document: expect.stringContaining("canteen.md") },
+  ]);
+  await tabTo(hit.getByRole("link"), "Enter");
+  await expect(page).toHaveURL(/documents\/canteen.md\?version=1&chunk=0&from=\d+&to=\d+/);
+});
+
+test("J1: two settings stand side by side, and a wrong filter says why", async ({ page, open }) => {
+  await open("/kbs/handbook/ask?q=soup");
+  await page.getByRole("button", { name: "Compare two settings" }).click();
+  await page.reload();
+  const a = page.getByRole("region", { name: "Answer A" });
+  const b = page.getByRole("region", { name: "Answer B" });
+  await expect(a.getByRole("article")).toContainText(["in B", "in B", "Only here"]);
+  await expect(b.getByRole("article")).toHaveCount(2);
+  await looksRight(page, "ask-compare");
+  await page.getByLabel("Filter").last().fill("page >");
+  await page.keyboard.press("Enter");
+  await expect(b.getByRole("alert")).toContainText("FILTER_INVALID");
+  await page.goBack();
+  await expect(page.getByLabel("Filter").last()).toHaveValue("");
+  await expect(b.getByRole("article")).toHaveCount(2);
+});
+
+for (const [label, program] of [
+  ["curl", "sh"],
+  ["MCP", "sh"],
+  ["Python", "python3"],
+] as const) {
+  test(`J1: what is copied as ${label} asks the same`, async ({ page, admin, open }) => {
+    test.skip(label === "Python" && !env.PYTHONPATH, "make test brings the client for Python");
+    const q = 'it\'s "soup" $(echo no) 100% & \\ 🍮';
+    await open(
+      `/kbs/handbook/ask?${new URLSearchParams({ q, filter: 'type = "text/markdown"', mode: "keyword", hits: "1", copy: "1" })}`,
+    );
+    await expect(page.getByLabel("Question")).toHaveValue(q);
+    await page.getByRole("button", { name: `Copy ${label}` }).click();
+    await expect(page.getByText("Copied")).toBeVisible();
+    const input = await page.evaluate(() => navigator.clipboard.readText());
+    const printed = execFileSync(program, {
+      input,
+      stdio: "pipe",
+      encoding: "utf8",
+      env: { ...env, GRANARY_TOKEN: admin.token },
+    });
+    expect(printed).toContain("Lunch is served");
+    expect(printed).not.toMatch(/Alphabet|Train/);
+  });
+}

@@ -1,0 +1,115 @@
+import { join } from "node:path";
+import { AxeBuilder } from "@axe-core/playwright";
+import { test as base, expect, type Locator, type Page } from "@playwright/test";
+import { type Caller, root, Server } from "./server";
+
+export { binary, Caller, env, root, Server } from "./server";
+export { expect };
+
+/** Text that shows whether a page takes text for HTML. */
+export const markup = `<img src=x onerror="alert(1)"><b>it's</b>`;
+
+interface Fixtures {
+  /** An admin of a tenant that this test has for itself. */
+  admin: Caller;
+  /** Opens an address below /console, as the admin and the operator unless others are named. */
+  open(path: string, as?: { tenant?: Caller; operator?: Caller }): Promise<void>;
+  faults: string[];
+}
+
+let tenants = 0;
+
+export const test = base.extend<Fixtures, { server: Server }>({
+  server: [
+    async ({ browserName: _ }, use) => {
+      const server = await new Server().start();
+      await use(server);
+      await server.remove();
+    },
+    { scope: "worker" },
+  ],
+  admin: async ({ server }, use) => use(server.caller(`team-${++tenants}`)),
+  open: async ({ page, server, admin }, use) =>
+    use(async (path, as = { tenant: admin, operator: server.operator() }) => {
+      const { url } = (as.tenant ?? as.operator)?.server ?? server;
+      await page.goto(`${url}/health`);
+      const session = JSON.stringify({ tenant: as.tenant?.token, operator: as.operator?.token });
+      await page.evaluate((text) => localStorage.setItem("granary.session", text), session);
+      await page.goto(`${url}/console${path}`);
+    }),
+  // In no test may a script fail, break the policy, or ask another machine.
+  faults: [
+    async ({ context }, use) => {
+      const faults: string[] = [];
+      context.on("weberror", (error) => faults.push(String(error.error().stack)));
+      context.on("console", (line) => /Content Security Policy/.test(line.text()) && faults.push(line.text()));
+      context.on("request", (r) => /^https?:\/\/(?!127\.0\.0\.1:|localhost:)/.test(r.url()) && faults.push(r.url()));
+      await use(faults);
+      expect(faults).toEqual([]);
+    },
+    { auto: true },
+  ],
+});
+
+const looks = [
+  [390, "light"],
+  [390, "dark"],
+  [1440, "dark"],
+  [1440, "light"],
+] as const;
+
+/** At both widths in light and dark: nothing sticks out, and axe finds nothing. Screenshots go to build/console/shots. */
+export async function looksRight(page: Page, name: string): Promise<void> {
+  await expect(page.getByRole("status", { name: "Loading" })).toHaveCount(0);
+  await expect(page.locator("img[src=x]")).toHaveCount(0);
+  for (const [width, colorScheme] of looks) {
+    const look = `${name}-${width}-${colorScheme}`;
+    await page.setViewportSize({ width, height: 900 });
+    await page.emulateMedia({ colorScheme });
+    await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
+    await page.screenshot({
+      path: join(root, `build/console/shots/${look}.png`),
+      fullPage: true,
+      animations: "disabled",
+      caret: "initial",
+    });
+    expect.soft(await page.evaluate(() => document.documentElement.scrollWidth), look).toBeLessThanOrEqual(width);
+    // All rules once for each width; the dark differs in its colours only.
+    const axe = new AxeBuilder({ page }).setLegacyMode().options({ resultTypes: ["violations"], preload: false });
+    const { violations } = await (colorScheme === "dark"
+      ? axe.withRules(["color-contrast", "link-in-text-block"])
+      : axe
+    ).analyze();
+    expect
+      .soft(
+        violations.flatMap((v) => v.nodes.map((n) => `${v.id}: ${n.html} ${n.failureSummary}`)),
+        look,
+      )
+      .toEqual([]);
+  }
+}
+
+/** Reaches an element by the Tab key alone, and presses a key there. */
+export async function tabTo(target: Locator, key?: string): Promise<void> {
+  const { keyboard } = target.page();
+  for (let left = 150; left > 0 && !(await target.evaluate((element) => element === document.activeElement)); left--) {
+    await keyboard.press("Tab");
+  }
+  await expect(target).toBeFocused();
+  if (key) {
+    await keyboard.press(key);
+  }
+}
+
+/** Kills the server, does something that needs it, and starts it again when the page has said that it is away. */
+export async function whileAway(page: Page, server: Server, act?: () => Promise<unknown>): Promise<void> {
+  const banner = page.getByText("The server does not answer");
+  await server.kill();
+  try {
+    await act?.();
+    await expect(banner).toBeVisible();
+  } finally {
+    await server.start();
+  }
+  await expect(banner).toBeHidden();
+}

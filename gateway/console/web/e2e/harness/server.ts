@@ -1,0 +1,126 @@
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { expect } from "@playwright/test";
+
+export const root = resolve(import.meta.dirname, "../../../../..");
+export const binary = process.env.CONSOLE_TEST_BINARY ?? join(root, "bin/granary");
+/** Without what would configure the program. */
+export const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("GRANARY_")));
+
+/** A development server of the real program, on a free port. */
+export class Server {
+  readonly data = mkdtempSync(join(tmpdir(), "granary-console-"));
+  url = "http://127.0.0.1:0";
+  /** What it wrote to its standard output and to its log since its last start. */
+  output = "";
+  private process?: ChildProcess;
+
+  /** `config` is what its YAML file has. */
+  constructor(
+    private readonly config: object = {},
+    private readonly flags: string[] = [],
+  ) {}
+
+  /** After `kill` it comes back at the same address, with its data. */
+  async start(): Promise<this> {
+    const config = join(this.data, "granary.yaml");
+    writeFileSync(config, JSON.stringify(this.config));
+    const flags = [
+      "--config",
+      config,
+      "--data",
+      this.data,
+      "--listen",
+      new URL(this.url).host,
+      "--metrics",
+      "none",
+      ...this.flags,
+    ];
+    const child = spawn(binary, ["serve", "--dev", ...flags], { cwd: root, env });
+    this.process = child;
+    this.output = "";
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.on("data", (text) => {
+        this.output += text;
+      });
+    }
+    this.url = await new Promise((serves, failed) => {
+      child.on("error", failed).on("close", () => failed(new Error(this.output)));
+      child.stdout.on("data", () => {
+        const url = /granary serves on (\S+) /.exec(this.output)?.[1];
+        if (url) {
+          serves(url);
+        }
+      });
+    });
+    return this;
+  }
+
+  async kill(): Promise<void> {
+    if (this.process?.kill("SIGKILL")) {
+      await once(this.process, "exit");
+    }
+  }
+
+  async remove(): Promise<void> {
+    await this.kill();
+    rmSync(this.data, { recursive: true, force: true, maxRetries: 5 });
+  }
+
+  /** Somebody of a tenant, which comes to be by its first use. */
+  caller(tenant: string, role = "admin"): Caller {
+    const flags = ["--key-file", join(this.data, "dev-key"), "--tenant", tenant, "--subject", role, "--role", role];
+    return new Caller(
+      this,
+      execFileSync(binary, ["token", "issue", ...flags], { encoding: "utf8", env }).trim(),
+      tenant,
+    );
+  }
+
+  operator(): Caller {
+    return new Caller(this, readFileSync(join(this.data, "dev-operator-token"), "utf8").trim());
+  }
+}
+
+/** Calls the API beside the browser, to prepare and to check. */
+export class Caller {
+  constructor(
+    readonly server: { url: string },
+    readonly token: string,
+    readonly tenant = "",
+  ) {}
+
+  // biome-ignore lint/suspicious/noExplicitAny: tests look into answers as JSON
+  async call(method: `${string}Service/${string}`, request: object = {}): Promise<any> {
+    const answer = await fetch(`${this.server.url}/granary.v1.${method}`, {
+      method: "POST",
+      headers: { Authorization: `Bearer ${this.token}`, "Content-Type": "application/json" },
+      body: JSON.stringify(request),
+    });
+    if (!answer.ok) {
+      throw new Error(`${method}: ${await answer.text()}`);
+    }
+    return answer.json();
+  }
+
+  /** Makes a knowledge base with documents, whose names are their ids, and waits until they are processed. */
+  async kb(id: string, documents: Record<string, string | Buffer> = {}, more: object = {}): Promise<void> {
+    await this.call("KnowledgeBaseService/CreateKnowledgeBase", { knowledgeBaseId: id, ...more });
+    for (const [name, content] of Object.entries(documents)) {
+      const spec = { knowledgeBase: id, documentId: name, displayName: name };
+      await this.call("DocumentService/CreateDocument", { spec, data: Buffer.from(content).toString("base64") });
+    }
+    await this.processed(id);
+  }
+
+  async processed(kb: string): Promise<void> {
+    const states = async () =>
+      Object.keys(
+        (await this.call("KnowledgeBaseService/GetKnowledgeBase", { name: kb })).knowledgeBase.documentCounts ?? {},
+      ).join();
+    await expect.poll(states, { timeout: 120_000 }).not.toMatch(/QUEUED|ING/);
+  }
+}

@@ -1,0 +1,30 @@
+import { AccessService, type WhoAmIResponse } from "@v1/access_pb";
+import type { KnowledgeBase } from "@v1/knowledge_base_pb";
+import { useRead } from "./calls";
+import { session } from "./session";
+import { useValue } from "./value";
+
+export type Role = "viewer" | "editor" | "admin";
+const ranks: string[] = ["viewer", "editor", "admin"];
+
+/** Who is signed in for a tenant, once that is known. */
+export function useCaller(): WhoAmIResponse | undefined {
+  const enabled = Boolean(useValue(session).tenant);
+  return useRead(AccessService.method.whoAmI, {}, { enabled, staleTime: 300_000 }).data;
+}
+
+/** Whether the caller has a role in a knowledge base, anywhere, or else in the whole tenant. For what is offered: the server decides. */
+export function useMay(role: Role, where?: KnowledgeBase | "anywhere"): boolean {
+  return (useCaller()?.grants ?? []).some((grant) => {
+    if (ranks.indexOf(grant.role) < ranks.indexOf(role)) {
+      return false;
+    }
+    if (where === "anywhere") {
+      return true;
+    }
+    if (grant.knowledgeBase) {
+      return `knowledgeBases/${grant.knowledgeBase}` === where?.name;
+    }
+    return !grant.workspace || grant.workspace === where?.workspace;
+  });
+}

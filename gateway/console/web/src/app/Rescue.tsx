@@ -1,0 +1,48 @@
+import { Button, Text } from "@mantine/core";
+import { Component, type ReactNode } from "react";
+import { serverAnswers, whenBack } from "../api/connection";
+import { Page } from "../ui/Page";
+
+interface Props {
+  at: string;
+  children: ReactNode;
+}
+
+/** Stands in for a screen that failed: mostly its script could not be had, from a server that is away or upgraded. */
+export class Rescue extends Component<Props, { failed: boolean }> {
+  override state = { failed: false };
+
+  static getDerivedStateFromError(): { failed: boolean } {
+    return { failed: true };
+  }
+
+  override async componentDidCatch(): Promise<void> {
+    if (!(await serverAnswers())) {
+      await whenBack();
+      // Browsers do not ask twice for a script that failed.
+      if (this.state.failed) {
+        location.reload();
+      }
+    }
+  }
+
+  override componentDidUpdate(before: Props, was: { failed: boolean }): void {
+    if (was.failed && before.at !== this.props.at) {
+      this.setState({ failed: false });
+    }
+  }
+
+  override render(): ReactNode {
+    if (!this.state.failed) {
+      return this.props.children;
+    }
+    return (
+      <Page
+        title="This page cannot be shown"
+        actions={<Button onClick={() => location.reload()}>Load it again</Button>}
+      >
+        <Text>The server may be away, or have a newer console.</Text>
+      </Page>
+    );
+  }
+}

@@ -1,0 +1,68 @@
+import { Anchor } from "@mantine/core";
+import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import { lazy, type ReactNode, Suspense } from "react";
+import { Link, Redirect, Route, Switch, useLocation } from "wouter";
+import { useRead } from "../api/calls";
+import { session } from "../api/session";
+import { useValue } from "../api/value";
+import { Loaded, Waiting } from "../ui/Loaded";
+import { Page } from "../ui/Page";
+import { Rescue } from "./Rescue";
+
+const SignIn = lazy(() => import("../screens/signin/SignIn"));
+const Start = lazy(() => import("../screens/start/Start"));
+const KnowledgeBases = lazy(() => import("../screens/kbs/KnowledgeBases"));
+const Documents = lazy(() => import("../screens/documents/Documents"));
+const Document = lazy(() => import("../screens/document/Document"));
+const Ask = lazy(() => import("../screens/ask/Ask"));
+const Quality = lazy(() => import("../screens/quality/Quality"));
+const Access = lazy(() => import("../screens/access/Access"));
+const Cluster = lazy(() => import("../screens/cluster/Cluster"));
+
+/** The screen that the address names. Who lacks the credential for it signs in at that same address. */
+export function Screens(): ReactNode {
+  const { tenant, operator } = useValue(session);
+  const [path] = useLocation();
+  return (
+    <Rescue at={path}>
+      <Suspense fallback={<Waiting />}>
+        <Switch>
+          <Route path="/cluster/:tab?">
+            {({ tab }) => (operator ? <Cluster tab={tab} /> : <SignIn needs="operator" />)}
+          </Route>
+          {operator && !tenant && (
+            <Route path="/">
+              <Redirect to="/cluster" replace />
+            </Route>
+          )}
+          {!tenant && (
+            <Route>
+              <SignIn needs="tenant" />
+            </Route>
+          )}
+          <Route path="/" component={Home} />
+          <Route path="/start" component={Start} />
+          <Route path="/kbs" component={KnowledgeBases} />
+          <Route path="/kbs/:kb">{({ kb }) => <Redirect to={`/kbs/${kb}/documents`} replace />}</Route>
+          <Route path="/kbs/:kb/documents">{({ kb }) => <Documents key={kb} kb={kb} />}</Route>
+          <Route path="/kbs/:kb/documents/:doc">{({ kb, doc }) => <Document key={path} kb={kb} doc={doc} />}</Route>
+          <Route path="/kbs/:kb/ask">{({ kb }) => <Ask key={kb} kb={kb} />}</Route>
+          <Route path="/kbs/:kb/quality/:tab?">{({ kb, tab }) => <Quality key={kb} kb={kb} tab={tab} />}</Route>
+          <Route path="/access/:tab?">{({ tab }) => <Access tab={tab} />}</Route>
+          <Route>
+            <Page title="There is no such page">
+              <Anchor component={Link} to="/kbs">
+                Go to your knowledge bases
+              </Anchor>
+            </Page>
+          </Route>
+        </Switch>
+      </Suspense>
+    </Rescue>
+  );
+}
+
+function Home(): ReactNode {
+  const any = useRead(KnowledgeBaseService.method.listKnowledgeBases, { pageSize: 1 }, { gcTime: 0 });
+  return <Loaded of={any}>{(list) => <Redirect to={list.knowledgeBases.length ? "/kbs" : "/start"} replace />}</Loaded>;
+}

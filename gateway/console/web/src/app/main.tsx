@@ -1,0 +1,37 @@
+import "@mantine/core/styles/baseline.layer.css";
+import "@mantine/core/styles/default-css-variables.layer.css";
+import "@mantine/core/styles/global.layer.css";
+import "./app.css";
+import { MantineProvider } from "@mantine/core";
+import { QueryClientProvider } from "@tanstack/react-query";
+import { createRoot } from "react-dom/client";
+import { Router } from "wouter";
+import { queries } from "../api/calls";
+import { Frame } from "./Frame";
+import { Screens } from "./Screens";
+import { readableColours, theme } from "./theme";
+
+const nonce = document.querySelector<HTMLMetaElement>("meta[property=csp-nonce]")?.nonce ?? "";
+// Dialogs lock the page's scrolling by a style sheet, and look for its nonce under this name.
+Object.assign(window, { __webpack_nonce__: nonce });
+
+// The server gives a relative base, which must not follow the address from screen to screen.
+const home = new URL(document.baseURI);
+document.querySelector("base")?.setAttribute("href", home.href);
+
+createRoot(document.getElementById("root") as HTMLElement).render(
+  <MantineProvider
+    theme={theme}
+    defaultColorScheme="auto"
+    cssVariablesResolver={readableColours}
+    getStyleNonce={() => nonce}
+  >
+    <QueryClientProvider client={queries}>
+      <Router base={home.pathname.slice(0, -1)}>
+        <Frame>
+          <Screens />
+        </Frame>
+      </Router>
+    </QueryClientProvider>
+  </MantineProvider>,
+);

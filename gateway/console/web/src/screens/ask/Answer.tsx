@@ -1,0 +1,84 @@
+import { Alert, Badge, Group, Paper, Stack } from "@mantine/core";
+import type { Hit, SearchRequest, SearchResponse } from "@v1/search_pb";
+import type { ReactNode } from "react";
+import { useAddress } from "../../ui/address";
+import { Copyable } from "../../ui/Copyable";
+import { count } from "../../ui/format";
+import { Empty } from "../../ui/Loaded";
+import { asCurl, asMcp, asPython } from "./copies";
+import { AnswerFeedback, HitFeedback } from "./Feedback";
+import { HitList } from "./HitList";
+import { Making } from "./Making";
+import type { Side } from "./settings";
+
+interface Props {
+  side: Side;
+  request: SearchRequest;
+  found: SearchResponse;
+  /** What the other side of a comparison found. */
+  other?: SearchResponse;
+}
+
+export function Answer({ side, request, found, other }: Props): ReactNode {
+  const coming = (found.onTheWay?.notFound ?? 0) + (found.onTheWay?.foundByWords ?? 0);
+  const note = found.message || (found.doubtful && "Nothing seems to answer this. These come nearest.");
+  function elsewhere(hit: Hit): ReactNode {
+    const rank = 1 + (other?.hits.findIndex((o) => o.document === hit.document && o.chunk === hit.chunk) ?? -1);
+    return (
+      other && (
+        <Badge color={rank ? "gray" : "violet"}>{rank ? `No. ${rank} in ${side ? "A" : "B"}` : "Only here"}</Badge>
+      )
+    );
+  }
+  return (
+    <Stack key={request.query} gap="sm">
+      <Paper px="md" py="xs">
+        <Fold name={`${side}how`} title="How it was made">
+          <Making found={found} />
+        </Fold>
+        <Fold name={`${side}copy`} title="Copy as curl, Python or MCP">
+          <Copyable label="curl" text={asCurl(request)} />
+          <Copyable label="Python" text={asPython(request)} />
+          <Copyable label="MCP" text={asMcp(request)} />
+        </Fold>
+      </Paper>
+      {note && (
+        <Alert color="yellow" role="status">
+          {note}
+        </Alert>
+      )}
+      {coming > 0 && (
+        <Alert color="blue" role="status">
+          Still being processed: {count(coming, "document")}.
+        </Alert>
+      )}
+      {found.hits.length === 0 && <Empty title="Nothing was found">Try other words, another mode, or no filter.</Empty>}
+      <HitList
+        hits={found.hits}
+        below={(hit) => (
+          <Group gap="xs">
+            {elsewhere(hit)}
+            <HitFeedback request={request} hit={hit} />
+          </Group>
+        )}
+      />
+      <AnswerFeedback request={request} />
+    </Stack>
+  );
+}
+
+/** Open when the address has its name. */
+function Fold({ name, title, children }: { name: string; title: string; children: ReactNode }): ReactNode {
+  const [address, go] = useAddress();
+  const open = address.has(name);
+  return (
+    <details open={open} onToggle={(event) => go({ [name]: event.currentTarget.open ? 1 : "" }, { replace: true })}>
+      <summary>{title}</summary>
+      {open && (
+        <Stack gap="sm" py="xs">
+          {children}
+        </Stack>
+      )}
+    </details>
+  );
+}

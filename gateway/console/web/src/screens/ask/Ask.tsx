@@ -1,0 +1,123 @@
+import { Button, Group, SimpleGrid, Stack, TextInput } from "@mantine/core";
+import type { UseQueryResult } from "@tanstack/react-query";
+import { type SearchRequest, type SearchResponse, SearchService } from "@v1/search_pb";
+import { type ReactNode, useEffect, useState } from "react";
+import { readAgain, useRead } from "../../api/calls";
+import { type Changes, queryOf, useAddress } from "../../ui/address";
+import { KbPage } from "../../ui/KbPage";
+import { Empty, Loaded } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { Answer } from "./Answer";
+import { SettingsFields } from "./SettingsFields";
+import { requestOf, type Side } from "./settings";
+
+function useSearch(request: SearchRequest, enabled: boolean): UseQueryResult<SearchResponse> {
+  return useRead(SearchService.method.search, { ...request, explain: true }, { enabled, gcTime: 60_000 });
+}
+
+export default function Ask({ kb }: { kb: string }): ReactNode {
+  const [address] = useAddress();
+  const asked = Boolean(address.get("q"));
+  const sides: Side[] = address.has("compare") ? ["", "b."] : [""];
+  const first = useSearch(requestOf(kb, address, ""), asked);
+  const second = useSearch(requestOf(kb, address, "b."), asked && sides.length > 1);
+  return (
+    <KbPage kb={kb}>
+      {() => (
+        <>
+          <Question sides={sides} />
+          {asked ? (
+            <SimpleGrid cols={{ base: 1, sm: sides.length }}>
+              {sides.map((side) => (
+                <Section key={side} title={sides.length === 1 ? "Answer" : side ? "Answer B" : "Answer A"}>
+                  <Loaded of={side ? second : first}>
+                    {(found) => (
+                      <Answer
+                        side={side}
+                        request={requestOf(kb, address, side)}
+                        found={found}
+                        other={sides.length > 1 ? (side ? first : second).data : undefined}
+                      />
+                    )}
+                  </Loaded>
+                </Section>
+              ))}
+            </SimpleGrid>
+          ) : (
+            <Empty title="Ask in your own words">
+              Each hit cites its place in a document, and says why it was found.
+            </Empty>
+          )}
+        </>
+      )}
+    </KbPage>
+  );
+}
+
+/** What is typed goes into the address when it is asked. */
+function Question({ sides }: { sides: Side[] }): ReactNode {
+  const [address, go] = useAddress();
+  const [typed, setTyped] = useState<Changes>({});
+  useEffect(() => {
+    const forget = (): void => setTyped({});
+    addEventListener("popstate", forget);
+    return () => removeEventListener("popstate", forget);
+  }, []);
+  const shown = new URLSearchParams(queryOf(typed, String(address)));
+  const type = (more: Changes): void => setTyped({ ...typed, ...more });
+  function ask(more: Changes = {}): void {
+    const changes = { ...typed, ...more };
+    if (queryOf(changes, location.search) === queryOf({}, location.search)) {
+      void readAgain(SearchService.method.search);
+    } else {
+      go(changes);
+    }
+    setTyped({});
+  }
+  const compare = {
+    compare: 1,
+    "b.mode": shown.get("mode") === "keyword" ? "vector" : "keyword",
+    "b.filter": shown.get("filter") ?? "",
+  };
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        ask();
+      }}
+    >
+      <Stack gap="sm">
+        <Group gap="xs">
+          <TextInput
+            aria-label="Question"
+            placeholder="What do you want to know?"
+            size="md"
+            flex="1 1 300px"
+            dir="auto"
+            required
+            value={shown.get("q") ?? ""}
+            onChange={(event) => type({ q: event.target.value })}
+          />
+          <Button type="submit" size="md">
+            Ask
+          </Button>
+          <Button variant="default" size="md" onClick={() => ask(sides.length > 1 ? { compare: "" } : compare)}>
+            {sides.length > 1 ? "Stop comparing" : "Compare two settings"}
+          </Button>
+        </Group>
+        <SimpleGrid cols={{ base: 1, sm: sides.length }}>
+          {sides.map((side) => (
+            <SettingsFields
+              key={side}
+              side={side}
+              named={sides.length > 1}
+              values={shown}
+              onType={type}
+              onChoose={ask}
+            />
+          ))}
+        </SimpleGrid>
+      </Stack>
+    </form>
+  );
+}

@@ -1,0 +1,73 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { Button, Group, Paper, Text, TextInput } from "@mantine/core";
+import { FeedbackKind, type FeedbackSchema, type Hit, type SearchRequest, SearchService } from "@v1/search_pb";
+import { type ReactNode, useState } from "react";
+import { useChange } from "../../api/calls";
+import { Problem } from "../../ui/Loaded";
+
+type Said = MessageInitShape<typeof FeedbackSchema>;
+
+export function HitFeedback({ request, hit }: { request: SearchRequest; hit: Hit }): ReactNode {
+  const about = { query: request.query, document: hit.document, chunk: hit.chunk };
+  return (
+    <Choices
+      kb={request.knowledgeBase}
+      choices={[
+        ["Right", { ...about, kind: FeedbackKind.RIGHT }],
+        ["Wrong", { ...about, kind: FeedbackKind.WRONG }],
+      ]}
+    />
+  );
+}
+
+export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNode {
+  const [comment, setComment] = useState("");
+  const about = { query: request.query, comment };
+  const ratings = [1, 2, 3, 4, 5].map((rating): [string, Said] => [String(rating), { ...about, rating }]);
+  return (
+    <Paper p="md" role="group" aria-label="Rate this answer">
+      <Text size="sm" mb="xs">
+        How good was this, from 1 (bad) to 5 (good)? Or is the answer missing?
+      </Text>
+      <Group gap="xs">
+        <TextInput
+          size="xs"
+          flex="1 1 200px"
+          aria-label="Comment"
+          placeholder="A comment, if you like"
+          maxLength={1000}
+          value={comment}
+          onChange={(event) => setComment(event.target.value)}
+        />
+        <Choices
+          kb={request.knowledgeBase}
+          choices={[...ratings, ["Missing", { ...about, kind: FeedbackKind.MISSING }]]}
+        />
+      </Group>
+    </Paper>
+  );
+}
+
+/** Buttons that each say something. Pressing one twice says it once. */
+function Choices({ kb, choices }: { kb: string; choices: [label: string, said: Said][] }): ReactNode {
+  const give = useChange(SearchService.method.giveFeedback, SearchService.method.listFeedback);
+  return (
+    <Group gap={4}>
+      {choices.map(([label, feedback]) => {
+        const said = give.isSuccess && JSON.stringify(give.variables.feedback) === JSON.stringify(feedback);
+        return (
+          <Button
+            key={label}
+            size="xs"
+            variant={said ? "filled" : "default"}
+            aria-pressed={said}
+            onClick={() => said || give.isPending || give.mutate({ knowledgeBase: kb, feedback })}
+          >
+            {label}
+          </Button>
+        );
+      })}
+      <Problem error={give.error} />
+    </Group>
+  );
+}

@@ -1,0 +1,45 @@
+import { toJson } from "@bufbuild/protobuf";
+import { Table, Text } from "@mantine/core";
+import { ConfigLayer, type EffectiveConfig, RetrievalConfigSchema } from "@v1/config_pb";
+import type { SearchResponse } from "@v1/search_pb";
+import type { ReactNode } from "react";
+import { count, took, words } from "../../ui/format";
+
+/** How an answer was made. */
+export function Making({ found: { explain, applied, revision } }: { found: SearchResponse }): ReactNode {
+  return (
+    explain && (
+      <>
+        <Text size="sm">
+          <b>{explain.plan}</b>
+          <br />
+          {explain.reason}
+        </Text>
+        <Text size="sm" className="written">
+          Revision {count(revision)} has {count(explain.chunks, "chunk")} of {count(explain.documents, "document")}.
+          After the filter: {count(explain.eligibleChunks)}. Candidates: {count(explain.candidates)}.
+          {explain.terms.length > 0 && ` Words looked for: ${explain.terms.join(", ")}.`}
+        </Text>
+        <Table
+          fz="xs"
+          layout="fixed"
+          data={{
+            head: ["Step", "Time", "What it did"],
+            body: explain.steps.map((step) => [step.name, took(step.took), step.detail]),
+          }}
+        />
+        <Table fz="xs" layout="fixed" data={{ head: ["Setting", "Value", "Decided by"], body: settings(applied) }} />
+      </>
+    )
+  );
+}
+
+function settings(applied?: EffectiveConfig): string[][] {
+  const retrieval = applied?.config?.retrieval;
+  const values = retrieval && toJson(RetrievalConfigSchema, retrieval, { useProtoFieldName: true });
+  return Object.entries(values ?? {}).map(([name, value]) => [
+    words(name),
+    words(String(value).replace(/^(SEARCH_MODE|FUSION)_/, "")),
+    words(ConfigLayer[applied?.sources[`retrieval.${name}`] ?? ConfigLayer.BUILT_IN]),
+  ]);
+}

@@ -1,0 +1,72 @@
+import { Anchor, Button, Group } from "@mantine/core";
+import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import type { ReactNode } from "react";
+import { Link } from "wouter";
+import { useMay } from "../../api/caller";
+import { useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { LimitBars } from "../../ui/LimitBars";
+import { Empty, Loaded } from "../../ui/Loaded";
+import { Page, Section } from "../../ui/Page";
+import { CreateKb, DeleteKb } from "./dialogs";
+import { isBusy, KbCard } from "./KbCard";
+
+const pageSize = 12;
+
+export default function KnowledgeBases(): ReactNode {
+  const [address, go] = useAddress();
+  const pageToken = address.get("page") ?? "";
+  const doomed = address.get("delete");
+  const mayCreate = useMay("editor", "anywhere");
+  const list = useRead(
+    KnowledgeBaseService.method.listKnowledgeBases,
+    { full: true, pageSize, pageToken },
+    { refetchInterval: ({ state }) => (state.data?.knowledgeBases.some(isBusy) ? 15_000 : false) },
+  );
+  const next = list.data?.nextPageToken;
+  return (
+    <Page
+      title="Knowledge bases"
+      actions={mayCreate && <Button onClick={() => go({ new: 1 })}>New knowledge base</Button>}
+    >
+      <Loaded of={list}>
+        {({ knowledgeBases }) =>
+          knowledgeBases.length ? (
+            <div className="cards">
+              {knowledgeBases.map((base) => (
+                <KbCard key={base.name} base={base} onDelete={(id) => go({ delete: id })} />
+              ))}
+            </div>
+          ) : (
+            <Empty title="No knowledge base here">
+              {mayCreate ? (
+                <Anchor component={Link} to="/start" inherit>
+                  Drop a file and ask a first question
+                </Anchor>
+              ) : (
+                "An admin can give you access to one."
+              )}
+            </Empty>
+          )
+        }
+      </Loaded>
+      <Group justify="center" gap="xs">
+        {pageToken && (
+          <Button variant="default" onClick={() => go({ page: "" })}>
+            First page
+          </Button>
+        )}
+        {next && (
+          <Button variant="default" onClick={() => go({ page: next })}>
+            Next page
+          </Button>
+        )}
+      </Group>
+      <Section title="Limits">
+        <LimitBars />
+      </Section>
+      {address.has("new") && <CreateKb onClose={() => go({ new: "" })} />}
+      {doomed && <DeleteKb id={doomed} onClose={() => go({ delete: "" }, { replace: true })} />}
+    </Page>
+  );
+}

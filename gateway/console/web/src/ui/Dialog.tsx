@@ -1,0 +1,46 @@
+import { Button, Group, Modal, Stack } from "@mantine/core";
+import { type ReactNode, useEffect, useState } from "react";
+import { Problem } from "./Loaded";
+
+interface Props {
+  title: string;
+  /** What the button says. */
+  action: string;
+  /** It cannot be undone. */
+  danger?: boolean;
+  disabled?: boolean;
+  /** Of useChange or useMutation. */
+  change: { isPending: boolean; error: unknown };
+  onSubmit(form: FormData): void;
+  onClose(): void;
+  children: ReactNode;
+}
+
+/** A form or a question above the page. It is open as long as it is rendered. */
+export function Dialog({ title, action, danger, disabled, change, onSubmit, onClose, children }: Props): ReactNode {
+  const [opener] = useState(document.activeElement as HTMLElement | null);
+  useEffect(() => () => opener?.focus(), [opener]);
+  return (
+    <Modal opened title={<b className="written">{title}</b>} onClose={onClose}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          onSubmit(new FormData(event.currentTarget));
+        }}
+      >
+        <Stack gap="sm">
+          {children}
+          <Problem error={change.error} />
+          <Group justify="end" gap="xs">
+            <Button variant="default" onClick={onClose}>
+              Cancel
+            </Button>
+            <Button type="submit" color={danger ? "red" : undefined} disabled={disabled} loading={change.isPending}>
+              {action}
+            </Button>
+          </Group>
+        </Stack>
+      </form>
+    </Modal>
+  );
+}

@@ -1,0 +1,29 @@
+import { type KnowledgeBase, KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import type { ReactNode } from "react";
+import { useMay } from "../api/caller";
+import { useRead } from "../api/calls";
+import { Loaded } from "./Loaded";
+import { Page } from "./Page";
+import { TabLinks } from "./TabLinks";
+
+interface Props {
+  kb: string;
+  actions?: ReactNode;
+  children: (base: KnowledgeBase) => ReactNode;
+}
+
+/** A screen of one knowledge base, below its name and tabs. */
+export function KbPage({ kb, actions, children }: Props): ReactNode {
+  const read = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb });
+  const base = read.data?.knowledgeBase;
+  const labels = useMay("editor", base) ? ["Documents", "Ask", "Quality"] : ["Documents", "Ask"];
+  return (
+    <Page title={base?.displayName || kb} about={base?.description} actions={actions}>
+      <TabLinks
+        label="Knowledge base"
+        tabs={labels.map((label) => ({ label, to: `/kbs/${kb}/${label.toLowerCase()}` }))}
+      />
+      <Loaded of={read}>{() => base && children(base)}</Loaded>
+    </Page>
+  );
+}

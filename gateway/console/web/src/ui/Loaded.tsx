@@ -1,0 +1,64 @@
+import { errorOf } from "@granary/errors";
+import { Alert, Button, Group, Loader, Paper, Text } from "@mantine/core";
+import type { ReactNode } from "react";
+
+interface Read<T> {
+  data: T | undefined;
+  error: unknown;
+  refetch(): unknown;
+}
+
+/** What was read, or that it is on its way, or why it is not. What was read before stays below an error. */
+export function Loaded<T>({ of, children }: { of: Read<T>; children: (data: T) => ReactNode }): ReactNode {
+  return (
+    <>
+      <Problem error={of.error} retry={() => of.refetch()} />
+      {of.data === undefined ? !of.error && <Waiting /> : children(of.data)}
+    </>
+  );
+}
+
+export function Waiting(): ReactNode {
+  return (
+    <Group justify="center" p="xl" role="status" aria-label="Loading">
+      <Loader size="sm" />
+    </Group>
+  );
+}
+
+/** An error in the server's words, if there is one. */
+export function Problem({ error, retry }: { error: unknown; retry?: () => void }): ReactNode {
+  if (!error) {
+    return null;
+  }
+  const { message, reason, requestId } = errorOf(error);
+  return (
+    <Alert color="red">
+      <Text size="sm" className="written">
+        {message.replace(`${reason}: `, "")}
+      </Text>
+      {requestId && (
+        <Text size="xs" c="dimmed">
+          {reason} · request {requestId}
+        </Text>
+      )}
+      {retry && (
+        <Button size="xs" variant="default" mt="xs" onClick={retry}>
+          Try again
+        </Button>
+      )}
+    </Alert>
+  );
+}
+
+/** Says that there is nothing, and what to do about it. */
+export function Empty({ title, children }: { title: string; children?: ReactNode }): ReactNode {
+  return (
+    <Paper p="xl" ta="center">
+      <Text fw={600}>{title}</Text>
+      <Text component="div" size="sm" c="dimmed">
+        {children}
+      </Text>
+    </Paper>
+  );
+}

@@ -1,0 +1,43 @@
+import type { Duration } from "@bufbuild/protobuf/wkt";
+
+/** The last part of a name such as knowledgeBases/handbook. */
+export function idOf(name: string): string {
+  return name.slice(name.lastIndexOf("/") + 1);
+}
+
+/** 1,200, or with a noun: 1 chunk, 1,200 chunks. */
+export function count(n: number | bigint, one?: string, many = `${one}s`): string {
+  const digits = n.toLocaleString("en");
+  return one ? `${digits} ${Number(n) === 1 ? one : many}` : digits;
+}
+
+export function bytes(n: number | bigint): string {
+  const power = Math.min(6, Math.floor(Math.log10(Math.max(1, Number(n))) / 3));
+  return `${short(Number(n) / 1000 ** power)} ${["B", "kB", "MB", "GB", "TB", "PB", "EB"][power]}`;
+}
+
+/** A duration, or so many milliseconds. */
+export function took(time: Duration | number = 0): string {
+  const ms = typeof time === "number" ? time : Number(time.seconds) * 1000 + time.nanos / 1e6;
+  if (ms < 1000) {
+    return `${short(ms)} ms`;
+  }
+  if (ms < 120_000) {
+    return `${short(ms / 1000)} s`;
+  }
+  return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${short(ms / 3_600_000)} h`;
+}
+
+/** READY_EMPTY as "ready empty". */
+export function words(constant = ""): string {
+  return constant.toLowerCase().replaceAll("_", " ");
+}
+
+/** One word for a POSIX shell, whatever is in it. */
+export function shellQuoted(text: string): string {
+  return `'${text.replaceAll("'", `'\\''`)}'`;
+}
+
+function short(n: number): string {
+  return n.toLocaleString("en", { maximumFractionDigits: n < 1 ? 2 : n < 100 ? 1 : 0 });
+}

@@ -1,0 +1,41 @@
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import { defineConfig, type Plugin } from "vite";
+
+const here = import.meta.dirname;
+const client = resolve(here, "../../../clients/typescript/src");
+
+/** Each of Mantine's components brings its own style sheet, so that a screen loads only those that it uses. */
+function componentStyles(): Plugin {
+  return {
+    name: "component-styles",
+    transform: {
+      filter: { id: /@mantine\/core\/esm\/.*\.module(\.css)?\.mjs$/ },
+      handler(code, id) {
+        const sheet = id.replace(/esm\/.*\/(\w+)\.module.*/, "styles/$1.layer.css");
+        return existsSync(sheet) ? `import ${JSON.stringify(sheet)};${code}` : null;
+      },
+    },
+  };
+}
+
+export default defineConfig({
+  base: "./",
+  plugins: [componentStyles()],
+  resolve: {
+    alias: { "@granary": client, "@v1": `${client}/gen/granary/v1`, "#files": `${client}/no-files.ts` },
+    dedupe: ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-web"],
+  },
+  build: {
+    outDir: "../dist",
+    emptyOutDir: true,
+    reportCompressedSize: false,
+    chunkSizeWarningLimit: 2000,
+    modulePreload: { polyfill: false },
+    license: { fileName: "licences.json" },
+    rolldownOptions: {
+      checks: { moduleLevelDirective: false, pluginTimings: false },
+      output: { codeSplitting: { groups: [{ name: "frame", tags: ["$initial"] }] } },
+    },
+  },
+});
