@@ -52,6 +52,8 @@ type IssuerConfig struct {
 	// Scopes are what programs have to ask for when people log in by them, so that tokens
 	// are for this server. They are told to anybody.
 	Scopes []string `yaml:"scopes"`
+	// Console lets people sign in to the web console by this issuer; nil: they cannot.
+	Console *ConsoleClient `yaml:"console"`
 	// Operator: its tokens are those of operators, and good for nothing else. They
 	// need the role operator (see Roles), one audience and no tenant.
 	Operator bool `yaml:"operator"`
@@ -79,7 +81,7 @@ func (c IssuerConfig) complete() (IssuerConfig, error) {
 	if c.Leeway == nil {
 		c.Leeway = new(Leeway)
 	}
-	for _, check := range []func(*IssuerConfig) error{(*IssuerConfig).checkTrust, (*IssuerConfig).checkSource, (*IssuerConfig).checkMeaning} {
+	for _, check := range []func(*IssuerConfig) error{(*IssuerConfig).checkTrust, (*IssuerConfig).checkSource, (*IssuerConfig).checkMeaning, (*IssuerConfig).checkConsole} {
 		if err := check(&c); err != nil {
 			return c, fmt.Errorf("%w %q: %w", ErrIssuer, c.Issuer, err)
 		}
@@ -148,13 +150,17 @@ func (c *IssuerConfig) checkMeaning() error {
 			return fmt.Errorf("%q is not a tenant", t)
 		}
 	}
-	for _, scope := range c.Scopes { // they stand in a header
+	if p := c.SubjectPrefix; p != "" && (!(gateway.Operator{Subject: p}).Valid() || strings.HasPrefix(p, "key:") || len(p) > 64) {
+		return fmt.Errorf("subject_prefix: %q cannot begin a subject", p)
+	}
+	return checkScopes(c.Scopes)
+}
+
+func checkScopes(scopes []string) error {
+	for _, scope := range scopes { // they stand in a header
 		if scope == "" || strings.ContainsFunc(scope, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '"' || r == '\\' }) {
 			return fmt.Errorf("scopes: %q is not a scope", scope)
 		}
-	}
-	if p := c.SubjectPrefix; p != "" && (!(gateway.Operator{Subject: p}).Valid() || strings.HasPrefix(p, "key:") || len(p) > 64) {
-		return fmt.Errorf("subject_prefix: %q cannot begin a subject", p)
 	}
 	return nil
 }

@@ -60,23 +60,27 @@ func get(ctx context.Context, c *http.Client, from string, limit int64) ([]byte,
 	return body, err
 }
 
-// discover asks an issuer where its keys are (OpenID Connect Discovery 1.0, §4).
-func discover(ctx context.Context, c *http.Client, issuer string) (string, error) {
+// discovery is what an issuer says of itself.
+type discovery struct {
+	Issuer string `json:"issuer"`
+	Keys   string `json:"jwks_uri"`
+	Endpoints
+}
+
+// discover asks an issuer where its keys and endpoints are (OpenID Connect Discovery 1.0, §4).
+func discover(ctx context.Context, c *http.Client, issuer string) (discovery, error) {
 	body, err := get(ctx, c, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration", maxDocumentBytes)
 	if err != nil {
-		return "", err
+		return discovery{}, err
 	}
-	var doc struct {
-		Issuer string `json:"issuer"`
-		Keys   string `json:"jwks_uri"`
-	}
+	var doc discovery
 	if err := json.Unmarshal(body, &doc); err != nil {
-		return "", fmt.Errorf("%w: discovery answers no JSON", ErrKeySet)
+		return discovery{}, fmt.Errorf("%w: discovery answers no JSON", ErrKeySet)
 	}
 	if doc.Issuer != issuer {
-		return "", fmt.Errorf("%w: discovery answers for the issuer %.256q", ErrKeySet, doc.Issuer)
+		return discovery{}, fmt.Errorf("%w: discovery answers for the issuer %.256q", ErrKeySet, doc.Issuer)
 	}
-	return doc.Keys, nil
+	return doc, nil
 }
 
 // checkURL admits https, and http on this machine.
@@ -105,11 +109,11 @@ func (c *IssuerConfig) source(client *http.Client) func(context.Context) ([]byte
 		return func(ctx context.Context) ([]byte, error) { return get(ctx, client, c.URL, maxSetBytes) }
 	}
 	return func(ctx context.Context) ([]byte, error) {
-		from, err := discover(ctx, client, c.Issuer)
+		doc, err := discover(ctx, client, c.Issuer)
 		if err != nil {
 			return nil, err
 		}
-		return get(ctx, client, from, maxSetBytes)
+		return get(ctx, client, doc.Keys, maxSetBytes)
 	}
 }
 

@@ -36,7 +36,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/gateway/console"
+	"granary.dev/granary/gateway/console/signin"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/redis"
@@ -60,6 +60,7 @@ type Node struct {
 	audit    *audit.Log
 	auth     *auth.Authority // signs tokens; nil: only issuers do
 	tokens   *auth.Tokens
+	link     *signin.Link // into the console; nil: this is no development server
 	trail    *trail.Desk
 	uploads  gateway.Secret
 	pepper   gateway.Secret     // of API keys
@@ -317,7 +318,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 	n.gateway, err = gateway.New(gateway.Config{Answers: answers, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.asker, Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), LoneHealth: n.loneHealth, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
 		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.courier, UploadKey: n.uploads, Logger: n.log,
 		Audit: n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
-		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: console.New(console.Options{}).Routes(),
+		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: n.startConsole(),
 		Version: version(), PublicURL: n.cfg.PublicURL, Issuers: issuers, Scopes: scopes, AllowedOrigins: n.cfg.AllowedOrigins, AllowLocalOrigins: n.cfg.Dev, Ready: n.ready, Full: n.full})
 	if err != nil {
 		return err

@@ -161,18 +161,23 @@ func (n *Node) writeDevTokens(context.Context) error {
 	if !n.cfg.Dev || n.listener == nil {
 		return nil
 	}
-	operator, err := n.auth.IssueOperator(auth.OperatorGrant{Subject: "dev", Life: devTokenLife})
+	tenant, operator, err := n.issueDevTokens(devTokenLife)
 	if err != nil {
 		return err
 	}
 	if err := n.writeDevToken(filepath.Join(n.cfg.Data, "dev-operator-token"), operator); err != nil {
 		return err
 	}
-	token, err := n.auth.Issue(auth.Grant{Tenant: "dev", Subject: "dev", Roles: []string{gateway.RoleAdmin}, Life: devTokenLife})
-	if err != nil {
-		return err
+	return n.writeDevToken(n.devToken(), tenant)
+}
+
+// issueDevTokens makes tokens for the admin of the tenant dev, and for the operator.
+func (n *Node) issueDevTokens(life time.Duration) (tenant, operator auth.Token, err error) {
+	if operator, err = n.auth.IssueOperator(auth.OperatorGrant{Subject: "dev", Life: life}); err != nil {
+		return "", "", err
 	}
-	return n.writeDevToken(n.devToken(), token)
+	tenant, err = n.auth.Issue(auth.Grant{Tenant: "dev", Subject: "dev", Roles: []string{gateway.RoleAdmin}, Life: life})
+	return tenant, operator, err
 }
 
 // writeDevToken writes a token. On a full disk that of the last start does: it is signed with
@@ -224,7 +229,10 @@ Over HTTP:
     %[1]s/granary.v1.SearchService/Search
 
 `, server, n.devToken(), data)
-	return err
+	if err != nil {
+		return err
+	}
+	return n.inviteToConsole(out)
 }
 
 // loggedInElsewhere tells whether commands of this user go to another server unless told.

@@ -20,22 +20,20 @@ import {
   useQuery,
 } from "@tanstack/react-query";
 import { away, serverUrl, whenBack } from "./connection";
-import { type Kind, session, signOut } from "./session";
+import { type Kind, refused, session, tokenOf } from "./session";
 
 const credential: Interceptor = (next) => async (request) => {
   const kind: Kind = /(Cluster|Encryption|Admin)Service$/.test(request.service.name) ? "operator" : "tenant";
-  const own = (): string => `Bearer ${session.get()[kind] ?? ""}`;
-  if (!request.header.has("Authorization")) {
-    request.header.set("Authorization", own());
-  }
+  const token = await tokenOf(kind);
+  request.header.set("Authorization", `Bearer ${token}`);
   try {
     return await next(request);
   } catch (thrown) {
     const error = errorOf(thrown);
     if (error instanceof Unavailable) {
       void whenBack();
-    } else if (error instanceof Unauthenticated && request.header.get("Authorization") === own()) {
-      signOut(kind);
+    } else if (error instanceof Unauthenticated) {
+      refused(kind, token);
     }
     throw thrown;
   }

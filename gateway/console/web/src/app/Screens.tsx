@@ -9,6 +9,7 @@ import { Loaded, Waiting } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { Rescue } from "./Rescue";
 
+const Arrival = lazy(() => import("../screens/signin/Arrival"));
 const SignIn = lazy(() => import("../screens/signin/SignIn"));
 const Start = lazy(() => import("../screens/start/Start"));
 const KnowledgeBases = lazy(() => import("../screens/kbs/KnowledgeBases"));
@@ -27,6 +28,7 @@ export function Screens(): ReactNode {
     <Rescue at={path}>
       <Suspense fallback={<Waiting />}>
         <Switch>
+          <Route path="/sign-in" component={Arrival} />
           <Route path="/cluster/:tab?">
             {({ tab }) => (operator ? <Cluster tab={tab} /> : <SignIn needs="operator" />)}
           </Route>

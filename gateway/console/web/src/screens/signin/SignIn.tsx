@@ -1,22 +1,155 @@
-import { Button, TextInput } from "@mantine/core";
-import type { ReactNode } from "react";
-import { type Kind, signIn } from "../../api/session";
+import { Alert, Anchor, Box, Button, Code, Divider, Paper, Stack, Text, TextInput } from "@mantine/core";
+import { useMutation, useQuery } from "@tanstack/react-query";
+import { type ReactNode, useState } from "react";
+import { useLocation } from "wouter";
+import type { Issuer, Login } from "../../api/oidc";
+import { type Kind, notice } from "../../api/session";
+import { useValue } from "../../api/value";
+import { queryOf } from "../../ui/address";
+import { Problem } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
+import { TokenFile } from "./TokenFile";
+import { readWays, signInWith } from "./ways";
 
+const headings = {
+  tenant: { title: "Sign in", about: "Put documents in, ask, and see where each answer comes from." },
+  operator: {
+    title: "Sign in as an operator",
+    about: "The cluster takes an operator's credential. You can hold it beside a tenant's.",
+  },
+};
+const otherKind = {
+  tenant: "That was an operator's token, which opens Cluster. This page takes a tenant's.",
+  operator: "That was a tenant's credential, which opens Knowledge bases. This page takes an operator's token.",
+};
+const reported = { onMutate: () => notice.set({}), onError: ({ message }: Error) => notice.set({ problem: message }) };
+
+/** Stands in for a screen whose credential is missing, at that screen's address. */
 export default function SignIn({ needs }: { needs: Kind }): ReactNode {
+  const ways = useQuery({ queryKey: ["ways to sign in"], queryFn: readWays });
+  const { problem, left } = useValue(notice);
+  const enter = useMutation({
+    ...reported,
+    async mutationFn(sources: (string | File)[]) {
+      const got = await Promise.all(sources.map((source) => signInWith(source, needs)));
+      if (!got.includes(needs)) {
+        throw new Error(otherKind[needs]);
+      }
+    },
+  });
+  const issuers = ways.data?.issuers.filter((by) => by.operator || needs === "tenant") ?? [];
   return (
-    <Page title="Sign in">
-      <form
-        onSubmit={(event) => {
-          event.preventDefault();
-          signIn(needs, String(new FormData(event.currentTarget).get("token")).trim());
-        }}
-      >
-        <TextInput label="Token" name="token" type="password" />
-        <Button type="submit" mt="sm">
-          Sign in
-        </Button>
-      </form>
-    </Page>
+    <Box maw={480} mx="auto" mt="4vh">
+      <Page {...headings[needs]}>
+        {problem && (
+          <Alert color="red" className="written">
+            {problem}
+          </Alert>
+        )}
+        <Problem error={ways.error} retry={ways.refetch} />
+        {left?.map((login) => (
+          <StillSignedIn key={login.by.issuer} login={login} />
+        ))}
+        {ways.data?.link && (
+          <Alert role="note">The quickest way in is the link in the terminal where you started this server.</Alert>
+        )}
+        <Paper p="lg">
+          <Stack>
+            {issuers.map((by) => (
+              <IssuerButton key={by.issuer} by={by} fits={by.operator === (needs === "operator")} />
+            ))}
+            {issuers.length > 0 && <Divider label="or" />}
+            <TokenForm needs={needs} busy={enter.isPending} onToken={(token) => enter.mutate([token])} />
+            <TokenFile onFiles={enter.mutate}>
+              {ways.data?.development ? (
+                <>
+                  Or drop <Code>dev-token</Code> here, and <Code>dev-operator-token</Code> for the cluster. Both are in
+                  this server's data folder, usually <Code>./data</Code>.
+                </>
+              ) : (
+                "Or drop a file with a token here."
+              )}
+            </TokenFile>
+          </Stack>
+        </Paper>
+        <Text size="xs" c="dimmed" ta="center">
+          This browser keeps your credential until you sign out.
+        </Text>
+      </Page>
+    </Box>
+  );
+}
+
+function TokenForm({
+  needs,
+  busy,
+  onToken,
+}: {
+  needs: Kind;
+  busy: boolean;
+  onToken: (token: string) => void;
+}): ReactNode {
+  const [token, setToken] = useState("");
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        onToken(token);
+      }}
+    >
+      <TextInput
+        label={needs === "tenant" ? "Token or API key" : "Token"}
+        description={
+          needs === "tenant" ? "From granary token issue or granary key create" : "From granary token issue --operator"
+        }
+        type="password"
+        autoComplete="off"
+        required
+        withAsterisk={false}
+        value={token}
+        onChange={(event) => setToken(event.target.value)}
+      />
+      <Button type="submit" mt="sm" fullWidth loading={busy}>
+        Sign in
+      </Button>
+    </form>
+  );
+}
+
+/** An issuer that does not fit the page is the operators', and leads to theirs. */
+function IssuerButton({ by, fits }: { by: Issuer; fits: boolean }): ReactNode {
+  const [path] = useLocation();
+  const leave = useMutation({
+    ...reported,
+    async mutationFn() {
+      // The server may have reached the issuer since this page was shown.
+      const [{ begin }, { issuers }] = await Promise.all([import("../../api/oidc"), readWays()]);
+      await begin(
+        issuers.find(({ issuer }) => issuer === by.issuer) ?? by,
+        fits ? path + location.search + location.hash : "/cluster",
+      );
+    },
+  });
+  return (
+    <Button variant={fits ? "filled" : "default"} loading={leave.isPending} onClick={() => leave.mutate()}>
+      {fits ? "Continue" : "Operators: continue"} with {by.name}
+    </Button>
+  );
+}
+
+/** Ending the issuer's own session would end other programs' too, so that is the user's choice. */
+function StillSignedIn({ login: { by, idToken } }: { login: Login }): ReactNode {
+  if (!by.endpoints?.end_session_endpoint) {
+    return null;
+  }
+  const address = new URL(by.endpoints.end_session_endpoint);
+  address.search = queryOf({ client_id: by.clientId, id_token_hint: by.idToken ? undefined : idToken }, address.search);
+  return (
+    <Alert color="blue" role="status">
+      You are signed out of Granary.{" "}
+      <Anchor href={address.href} inherit underline="always">
+        Sign out of {by.name}, too
+      </Anchor>
+    </Alert>
   );
 }

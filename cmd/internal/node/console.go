@@ -1,0 +1,48 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"time"
+
+	"golang.org/x/term"
+
+	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/console"
+	"granary.dev/granary/gateway/console/signin"
+)
+
+// linkedTokenLife is how long a browser stays signed in by the link of a development server.
+const linkedTokenLife = 7 * 24 * time.Hour
+
+// startConsole returns the pages of the console, and of signing in to it.
+func (n *Node) startConsole() map[string]http.Handler {
+	issuers := signin.StartIssuers(n.cfg.Auth.Issuers, auth.DiscoverEndpoints, n.log)
+	n.push("sign-in", func(context.Context) error { issuers.Stop(); return nil })
+	if n.cfg.Dev {
+		n.link = new(signin.Link)
+	}
+	pages := console.New(console.Options{Connect: issuers.Origins}).Routes()
+	maps.Copy(pages, signin.Routes(issuers, n.link))
+	return pages
+}
+
+// inviteToConsole says how to get into the console of a development server. Only a terminal
+// gets a link that signs in: files and pipes are logs, which others may read.
+func (n *Node) inviteToConsole(out io.Writer) error {
+	if file, ok := out.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
+		_, err := fmt.Fprintf(out, "In a browser (sign in with the file %s):\n\n  %s/console\n\n", n.devToken(), n.URL())
+		return err
+	}
+	tenant, operator, err := n.issueDevTokens(linkedTokenLife)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "In a browser (this link signs you in, once, within %.0f minutes):\n\n  %s\n\n",
+		signin.LinkLife.Minutes(), n.link.Open(n.URL(), tenant, operator))
+	return err
+}

@@ -1,0 +1,78 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// ConsoleClient is how an issuer knows the web console: as a public client, which has no
+// secret. All of it is told to anybody.
+type ConsoleClient struct {
+	ClientID string `yaml:"client_id"`
+	// Name is what people call the issuer. Default: its host.
+	Name string `yaml:"name"`
+	// Scopes to ask for beside openid. Default: those of the issuer.
+	Scopes []string `yaml:"scopes"`
+	// Parameters are added to the request for a sign-in, such as audience or resource.
+	Parameters map[string]string `yaml:"parameters"`
+	// IDToken makes the ID token the credential, for issuers whose access tokens are no JWTs.
+	IDToken bool `yaml:"id_token"`
+}
+
+func (c *IssuerConfig) checkConsole() error {
+	client := c.Console
+	switch {
+	case client == nil:
+		return nil
+	case client.ClientID == "":
+		return errors.New("console.client_id is not set")
+	case client.IDToken && !slices.Contains(c.Audiences, client.ClientID):
+		return errors.New("console.id_token: ID tokens are made for the client, so its id has to be among the audiences")
+	}
+	for name := range client.Parameters {
+		switch name {
+		case "client_secret":
+			return errors.New("console.parameters are told to anybody: register the console as a public client, without client_secret")
+		case "client_id", "redirect_uri", "response_type", "response_mode", "scope", "state", "nonce", "code_challenge", "code_challenge_method":
+			return fmt.Errorf("console.parameters: the console sets %q by itself", name)
+		}
+	}
+	if err := errors.Join(checkURL(c.Issuer), checkScopes(client.Scopes)); err != nil {
+		return fmt.Errorf("console: %w", err)
+	}
+	return nil
+}
+
+// Endpoints is what a browser has to know of an issuer's discovery document to sign in.
+type Endpoints struct {
+	Authorization string `json:"authorization_endpoint"`
+	Token         string `json:"token_endpoint"`
+	Revocation    string `json:"revocation_endpoint,omitempty"`
+	EndSession    string `json:"end_session_endpoint,omitempty"`
+
+	IDTokenAlgorithms []string `json:"id_token_signing_alg_values_supported,omitempty"`
+	// NamesItself: its answers say whose they are (RFC 9207).
+	NamesItself bool `json:"authorization_response_iss_parameter_supported,omitempty"`
+}
+
+// DiscoverEndpoints asks an issuer where people sign in. All addresses are https, or http on
+// this machine.
+func DiscoverEndpoints(ctx context.Context, issuer string) (Endpoints, error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTime)
+	defer cancel()
+	doc, err := discover(ctx, newClient(), issuer)
+	if err != nil {
+		return Endpoints{}, err
+	}
+	if doc.Authorization == "" || doc.Token == "" {
+		return Endpoints{}, errors.New("discovery lacks authorization_endpoint or token_endpoint")
+	}
+	for _, address := range []string{doc.Authorization, doc.Token, doc.Revocation, doc.EndSession} {
+		if err := checkURL(address); address != "" && err != nil {
+			return Endpoints{}, err
+		}
+	}
+	return doc.Endpoints, nil
+}

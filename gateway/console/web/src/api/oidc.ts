@@ -1,0 +1,186 @@
+// OpenID Connect's code flow with PKCE. Import it lazily: most visits do without.
+import { sleep } from "@granary/retry";
+import * as oauth from "oauth4webapi";
+import { serverUrl } from "./connection";
+import { type Kind, keepLogin, loginOf } from "./session";
+
+/** An issuer, as package signin tells of it. */
+export interface Issuer {
+  issuer: string;
+  name: string;
+  clientId: string;
+  scope: string;
+  parameters?: Record<string, string>;
+  /** The ID token is the credential. */
+  idToken: boolean;
+  operator: boolean;
+  /** Missing until the server has reached it. */
+  endpoints?: {
+    authorization_endpoint: string;
+    token_endpoint: string;
+    revocation_endpoint?: string;
+    end_session_endpoint?: string;
+  };
+}
+
+/** What an issuer gave. Times are by this browser's clock. */
+export interface Login {
+  by: Issuer;
+  token: string;
+  idToken?: string;
+  refreshToken?: string;
+  renewAt: number;
+  endsAt: number;
+}
+
+/** What a tab remembers while its user is at the issuer. */
+interface Attempt {
+  by: Issuer;
+  state: string;
+  nonce: string;
+  verifier: string;
+  back: string;
+}
+
+const attemptKey = "granary.attempt";
+const redirectUri = `${serverUrl}/console/sign-in`;
+
+function parties(by: Issuer): [oauth.AuthorizationServer, oauth.Client] {
+  return [{ issuer: by.issuer, ...by.endpoints }, { client_id: by.clientId }];
+}
+
+function requestOptions({ parameters }: Issuer): oauth.TokenEndpointRequestOptions {
+  return {
+    signal: AbortSignal.timeout(15_000),
+    additionalParameters: parameters?.resource ? { resource: parameters.resource } : {},
+    // The server offers no endpoint without TLS, except on loopback.
+    [oauth.allowInsecureRequests]: true,
+  };
+}
+
+/** Leaves for the issuer. `back` is the console's address to go on at afterwards. */
+export async function begin(by: Issuer, back: string): Promise<void> {
+  if (!isSecureContext) {
+    throw new Error(`To sign in with ${by.name}, open the console over https.`);
+  }
+  if (!by.endpoints) {
+    throw new Error(`The server cannot reach ${by.name}. Try again in a moment.`);
+  }
+  const attempt: Attempt = {
+    by,
+    back,
+    state: oauth.generateRandomState(),
+    nonce: oauth.generateRandomNonce(),
+    verifier: oauth.generateRandomCodeVerifier(),
+  };
+  const query = {
+    ...by.parameters,
+    client_id: by.clientId,
+    redirect_uri: redirectUri,
+    response_type: "code",
+    scope: by.scope,
+    state: attempt.state,
+    nonce: attempt.nonce,
+    code_challenge: await oauth.calculatePKCECodeChallenge(attempt.verifier),
+    code_challenge_method: "S256",
+  };
+  const address = new URL(by.endpoints.authorization_endpoint);
+  for (const [name, value] of Object.entries(query)) {
+    address.searchParams.set(name, value);
+  }
+  sessionStorage.setItem(attemptKey, JSON.stringify(attempt));
+  location.assign(address);
+}
+
+/** The attempt that an issuer answers. Each is answered once. */
+export function takeAttempt(answer: URLSearchParams): Attempt {
+  const attempt: Attempt | null = JSON.parse(sessionStorage.getItem(attemptKey) ?? "null");
+  if (!attempt || attempt.state !== answer.get("state")) {
+    throw new Error("This sign-in was not begun in this tab, or is over. Begin again.");
+  }
+  sessionStorage.removeItem(attemptKey);
+  return attempt;
+}
+
+/** Exchanges the code in an issuer's answer for tokens. */
+export async function finish({ by, state, nonce, verifier }: Attempt, answer: URLSearchParams): Promise<Login> {
+  try {
+    const checked = oauth.validateAuthResponse(...parties(by), answer, state);
+    const response = await oauth.authorizationCodeGrantRequest(
+      ...parties(by),
+      oauth.None(),
+      checked,
+      redirectUri,
+      verifier,
+      requestOptions(by),
+    );
+    return loginFrom(
+      by,
+      await oauth.processAuthorizationCodeResponse(...parties(by), response, { expectedNonce: nonce }),
+    );
+  } catch (error) {
+    const told = error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError;
+    throw new Error(
+      `${by.name} did not sign you in: ${told ? (error.error_description ?? error.error) : (error as Error).message}`,
+    );
+  }
+}
+
+function loginFrom(by: Issuer, given: oauth.TokenEndpointResponse, before?: Login): Login {
+  const idToken = given.id_token ?? before?.idToken;
+  const claims = by.idToken && oauth.getValidatedIdTokenClaims(given);
+  const life = 1000 * (claims ? claims.exp - claims.iat : (given.expires_in ?? 300));
+  const endsAt = Date.now() + life;
+  return {
+    by,
+    idToken,
+    endsAt,
+    token: (by.idToken && idToken) || given.access_token,
+    refreshToken: given.refresh_token ?? before?.refreshToken,
+    renewAt: endsAt - Math.min(60_000, life / 2),
+  };
+}
+
+/** Renews a token that is about to end. Calls and tabs take turns: issuers end a login whose refresh token is used twice. */
+export async function renew(kind: Kind): Promise<void> {
+  await navigator.locks.request(`granary.renew.${kind}`, async () => {
+    const before = loginOf(kind);
+    if (!before?.refreshToken || before.renewAt > Date.now()) {
+      return;
+    }
+    const next = await renewed(before, before.refreshToken);
+    // The user may have signed out meanwhile.
+    if (loginOf(kind)?.token === before.token) {
+      keepLogin(kind, next);
+    }
+    // Other tabs see what is stored a moment later than they get the lock.
+    await sleep(100);
+  });
+}
+
+async function renewed(before: Login, refreshToken: string): Promise<Login> {
+  const { by } = before;
+  try {
+    const response = await oauth.refreshTokenGrantRequest(
+      ...parties(by),
+      oauth.None(),
+      refreshToken,
+      requestOptions(by),
+    );
+    return loginFrom(by, await oauth.processRefreshTokenResponse(...parties(by), response), before);
+  } catch (error) {
+    if (error instanceof oauth.ResponseBodyError && error.status !== 429) {
+      return { ...before, refreshToken: undefined }; // the session ends with its token
+    }
+    if (Date.now() < before.endsAt) {
+      return { ...before, renewAt: Math.min(before.endsAt, Date.now() + 10_000) };
+    }
+    throw new Error(`${by.name} does not answer, so your sign-in cannot be renewed.`);
+  }
+}
+
+export async function revoke({ by, refreshToken }: Login): Promise<void> {
+  if (refreshToken && by.endpoints?.revocation_endpoint) {
+    await oauth.revocationRequest(...parties(by), oauth.None(), refreshToken, requestOptions(by));
+  }
+}

@@ -1,0 +1,75 @@
+import { serverUrl, whenBack } from "../../api/connection";
+import type { Issuer } from "../../api/oidc";
+import { type Kind, kinds, signIn } from "../../api/session";
+
+/** What the server offers beside tokens. `link`: its terminal shows one that is still good. */
+export interface Ways {
+  issuers: Issuer[];
+  development: boolean;
+  link: boolean;
+}
+
+const maxTokenBytes = 16_384;
+/** A cheap call that each credential of its kind may make. By name, since the operators' messages would weigh on the first screen. */
+const probes: Record<Kind, string> = { tenant: "AccessService/WhoAmI", operator: "ClusterService/GetClusterHealth" };
+
+async function ask(path: string, init?: RequestInit): Promise<Response> {
+  try {
+    return await fetch(serverUrl + path, { ...init, signal: AbortSignal.timeout(30_000) });
+  } catch {
+    void whenBack();
+    throw new Error("The server cannot be reached. Try again when it is back.");
+  }
+}
+
+async function failureOf(response: Response): Promise<Error> {
+  const body: { message?: string } = await response.json().catch(() => ({}));
+  return new Error(body.message ?? `The server answers with status ${response.status}.`);
+}
+
+export async function readWays(): Promise<Ways> {
+  const response = await ask("/console/sign-in/ways");
+  if (!response.ok) {
+    throw await failureOf(response);
+  }
+  return response.json();
+}
+
+/** Whether the server takes a token as one of this kind. */
+export async function accepts(kind: Kind, token: string): Promise<boolean> {
+  const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
+  const response = await ask(`/granary.v1.${probes[kind]}`, { method: "POST", headers, body: "{}" });
+  if (!response.ok && response.status !== 401) {
+    throw await failureOf(response);
+  }
+  return response.ok;
+}
+
+/** Signs in with what was pasted or is in a file, and tells which kind it was. */
+export async function signInWith(source: string | File, likely: Kind): Promise<Kind> {
+  const text = typeof source === "string" ? source : await source.slice(0, 2 * maxTokenBytes).text();
+  const token = text.trim().replace(/^Bearer\s+/i, "");
+  if (token.length > maxTokenBytes || !/^[\w.~+/=-]+$/.test(token)) {
+    throw new Error(
+      `${typeof source === "string" ? "This" : source.name} is not a token or an API key: those are one long word.`,
+    );
+  }
+  for (const kind of new Set([likely, ...kinds])) {
+    if (await accepts(kind, token)) {
+      signIn(kind, token);
+      return kind;
+    }
+  }
+  throw new Error("The server does not take this token. It may have ended, or be another server's.");
+}
+
+export async function signInByLink(code: string): Promise<void> {
+  const response = await ask("/console/sign-in/link", { method: "POST", body: JSON.stringify({ code }) });
+  if (!response.ok) {
+    throw await failureOf(response);
+  }
+  const tokens: Record<Kind, string> = await response.json();
+  for (const kind of kinds) {
+    signIn(kind, tokens[kind]);
+  }
+}
