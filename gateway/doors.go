@@ -14,7 +14,7 @@ func (g *Gateway) doors() []inside.Door {
 	return []inside.Door{
 		dify.Door(),
 		openai.Door(),
-		chat.Door(),
+		chat.Door(g.cfg.PublicURL),
 		mcp.Door(mcp.Config{Version: g.cfg.Version, PublicURL: g.cfg.PublicURL, OriginAllowed: g.originAllowed,
 			Issuers: g.cfg.Issuers, Scopes: g.cfg.Scopes, Logger: g.log}),
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -207,7 +208,7 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 
 	const messages = `"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":"When is the office open?"}]}]`
 	const text = "It opens at 8. [1] Bring cake. (no source)"
-	const sources = "**Sources**\n\n- [1] hours.md › Hours\n"
+	sources := regexp.MustCompile(`\*\*Sources\*\*\n\n- \[1\] \[hours.md › Hours\]\(` + s.URL + `/console/kbs/handbook/documents/[^/?]+\?version=1&from=\d+&to=\d+\)\n$`)
 	type completion struct {
 		Choices []struct {
 			Message, Delta struct{ Content string }
@@ -226,7 +227,7 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 	status, body := chat(t, s, http.MethodPost, "/v1/chat/completions", `{"model":"handbook","temperature":0.7,`+messages+`}`)
 	var whole completion
 	if err := json.Unmarshal([]byte(body), &whole); err != nil || status != 200 || len(whole.Choices) != 1 || whole.Choices[0].Finish != "stop" || whole.Usage.Total != 333 ||
-		!strings.HasPrefix(whole.Choices[0].Message.Content, text) || !strings.HasSuffix(whole.Choices[0].Message.Content, sources) ||
+		!strings.HasPrefix(whole.Choices[0].Message.Content, text) || !sources.MatchString(whole.Choices[0].Message.Content) ||
 		!strings.HasPrefix(whole.Sources[0].Metadata[0].Document, "knowledgeBases/handbook/documents/") {
 		t.Errorf("%d %s: %v", status, body, err)
 	}
@@ -262,7 +263,7 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 		t.Errorf("the source is told as %+v", events[1])
 	}
 	model.Say("NO_ANSWER")
-	if all, _ := stream(""); !strings.HasPrefix(all, "What was found does not answer this. These passages come nearest.") || !strings.Contains(all, "- [1] hours.md") {
+	if all, _ := stream(""); !strings.HasPrefix(all, "What was found does not answer this. These passages come nearest.") || !strings.Contains(all, "- [1] [hours.md") {
 		t.Errorf("without an answer: %q", all)
 	}
 	model.Behave(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {

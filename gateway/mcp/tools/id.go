@@ -2,12 +2,11 @@ package tools
 
 import (
 	"context"
-	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/gateway/inside"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -82,16 +81,18 @@ func isID(s string) bool {
 	}) && !strings.ContainsAny(s[:1]+s[len(s)-1:], "._-")
 }
 
-// link is where a person can look a text up: the page it came from, or else its text at the
-// server, for who has a credential.
-func link(ctx context.Context, p place, pages ...string) string {
+// link is where a person can look a text up: the page it came from, or else the console.
+func link(console string, pages ...string) string {
 	for _, page := range pages {
 		if strings.HasPrefix(page, "https://") || strings.HasPrefix(page, "http://") {
 			return page
 		}
 	}
-	ask := url.Values{"encoding": {"json"}, "message": {fmt.Sprintf(`{"name":%q}`, p.name())}}
-	return scopeOf(ctx).Server + "/granary.v1.DocumentService/GetDocumentText?" + ask.Encode()
+	return console
+}
+
+func hitLink(ctx context.Context, hit *v1.Hit) string {
+	return link(inside.HitLink(scopeOf(ctx).Server, hit), hit.GetSourceUrl(), hit.GetOrigin())
 }
 
 const titleChars = 200

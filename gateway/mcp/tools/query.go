@@ -50,7 +50,7 @@ func (t *tools) query(ctx context.Context, in queryIn) (*mcp.CallToolResult, err
 	}
 	room := max(200, capped(in.MaxChars, queryChars, maxQueryChars)-out.Len())
 	for i, hit := range r.GetHits() {
-		one := passage(i+1, hit)
+		one := passage(ctx, i+1, hit)
 		if i == 0 && utf8.RuneCountInString(one) > room {
 			one = clip(one, room) + "\n[This passage was cut: read has the rest.]\n"
 		}
@@ -83,17 +83,11 @@ func notes(r *v1.SearchResponse) []string {
 }
 
 // passage is a hit as a model reads it.
-func passage(n int, hit *v1.Hit) string {
+func passage(ctx context.Context, n int, hit *v1.Hit) string {
 	p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
 	head := fmt.Sprintf("\n%d. %s\nid: %s", n, titleOf(hit), p)
 	if hit.GetPage() > 0 {
 		head += fmt.Sprintf(", page %d", hit.GetPage())
 	}
-	for _, page := range []string{hit.GetSourceUrl(), hit.GetOrigin()} {
-		if strings.HasPrefix(page, "http") {
-			head += ", " + page
-			break
-		}
-	}
-	return head + "\n" + strings.TrimSpace(hit.GetText()) + "\n"
+	return head + ", " + hitLink(ctx, hit) + "\n" + strings.TrimSpace(hit.GetText()) + "\n"
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"granary.dev/granary/gateway/inside"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -72,7 +73,7 @@ func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, e
 		}
 		for _, hit := range answer.GetHits() {
 			p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
-			out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip(hit.GetText(), resultChars), link(ctx, p, hit.GetSourceUrl(), hit.GetOrigin()), hit.GetScore()})
+			out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip(hit.GetText(), resultChars), hitLink(ctx, hit), hit.GetScore()})
 		}
 	}
 	if failures > 0 && failures == len(bases) {
@@ -117,7 +118,7 @@ func (t *tools) fetch(ctx context.Context, in fetchIn) (*mcp.CallToolResult, err
 	}
 	d := doc.GetDocument()
 	out := fetchOut{ID: in.ID, Title: cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document), Text: part.text,
-		URL: link(ctx, p, d.GetSourceUrl(), d.GetOrigin()), Metadata: map[string]string{}}
+		URL: link(inside.DocumentLink(scopeOf(ctx).Server, p.name()), d.GetSourceUrl(), d.GetOrigin()), Metadata: map[string]string{}}
 	for key, value := range d.GetMetadata() {
 		out.Metadata[key] = clip(value, valueChars)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"granary.dev/granary/gateway/inside"
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -104,7 +105,8 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, first.err)
 		return
 	}
-	c := conversation{out: w, control: control, text: &text{hits: first.GetFound().GetHits()}, head: completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model}}
+	c := conversation{out: w, control: control, text: &text{hits: first.GetFound().GetHits(), server: inside.BaseURL(s.publicURL, r)},
+		head: completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model}}
 	if in.Stream {
 		c.stream(answer, in.StreamOptions.IncludeUsage)
 		return

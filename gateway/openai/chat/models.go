@@ -13,11 +13,11 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Door serves the routes.
-func Door() inside.Door {
+// Door serves the routes. publicURL is that of the gateway.
+func Door(publicURL string) inside.Door {
 	return inside.Door{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
 		s := server{ask: granaryv1connect.NewAskServiceClient(api), kbs: granaryv1connect.NewKnowledgeBaseServiceClient(api),
-			access: granaryv1connect.NewAccessServiceClient(api)}
+			access: granaryv1connect.NewAccessServiceClient(api), publicURL: publicURL}
 		return map[string]http.Handler{
 			"GET /v1/models":            http.HandlerFunc(s.models),
 			"GET /v1/models/{model}":    http.HandlerFunc(s.model),
@@ -30,6 +30,8 @@ type server struct {
 	ask    granaryv1connect.AskServiceClient
 	kbs    granaryv1connect.KnowledgeBaseServiceClient
 	access granaryv1connect.AccessServiceClient
+
+	publicURL string
 }
 
 // model is a knowledge base. Open WebUI shows the name.

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"granary.dev/granary/gateway/inside"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -45,6 +46,7 @@ type place struct {
 
 // text makes one text of an answer. Sources have numbers in the order in which they are named.
 type text struct {
+	server  string // its address, for links
 	hits    []*v1.Hit
 	numbers map[int32]int
 	sources []source
@@ -57,9 +59,11 @@ func (t *text) cite(hit int32) int {
 		return n
 	}
 	h := t.hits[hit-1]
-	s := source{Source: sourceName{fmt.Sprintf("%s#%d-%d", h.GetDocument(), h.GetStart(), h.GetEnd()), nameOf(h), webAddress(h.GetSourceUrl())},
+	page := webAddress(h.GetSourceUrl())
+	link := cmp.Or(page, webAddress(inside.HitLink(t.server, h)))
+	s := source{Source: sourceName{fmt.Sprintf("%s#%d-%d", h.GetDocument(), h.GetStart(), h.GetEnd()), nameOf(h), link},
 		Document: []string{h.GetText()}, Distances: []float64{h.GetScore()}}
-	p := place{Source: s.Source.ID, Name: s.Source.Name, SourceURL: s.Source.URL, Document: h.GetDocument(), Version: h.GetVersion(),
+	p := place{Source: s.Source.ID, Name: s.Source.Name, SourceURL: page, Document: h.GetDocument(), Version: h.GetVersion(),
 		Start: h.GetStart(), End: h.GetEnd(), Headings: h.GetHeadings()}
 	if h.GetPage() > 0 {
 		p.Page = new(h.GetPage() - 1)
@@ -117,8 +121,8 @@ func (t *text) end(e *v1.AnswerEnd) string {
 		if p.Page != nil {
 			name += fmt.Sprintf(", page %d", *p.Page+1)
 		}
-		if p.SourceURL != "" {
-			name = "[" + name + "](" + p.SourceURL + ")"
+		if s.Source.URL != "" {
+			name = "[" + name + "](" + s.Source.URL + ")"
 		}
 		out += fmt.Sprintf("- [%d] %s\n", i+1, name)
 	}
