@@ -49,6 +49,7 @@ func reads(m *nodev1.KnowledgeBaseCall) bool {
 		*nodev1.KnowledgeBaseCall_ReadEvents, *nodev1.KnowledgeBaseCall_ReadExport, *nodev1.KnowledgeBaseCall_Erased, *nodev1.KnowledgeBaseCall_GetUse,
 		*nodev1.KnowledgeBaseCall_GetSite, *nodev1.KnowledgeBaseCall_ListSites, *nodev1.KnowledgeBaseCall_ListSiteRuns, *nodev1.KnowledgeBaseCall_PreviewSite,
 		*nodev1.KnowledgeBaseCall_ListFeedback,
+		*nodev1.KnowledgeBaseCall_FindSource, *nodev1.KnowledgeBaseCall_ListDocumentEvents,
 		// Drafts are beside the journal.
 		*nodev1.KnowledgeBaseCall_CreateDraft, *nodev1.KnowledgeBaseCall_GetDraft, *nodev1.KnowledgeBaseCall_ListDrafts, *nodev1.KnowledgeBaseCall_AddDraftSource,
 		*nodev1.KnowledgeBaseCall_RemoveDraftSource, *nodev1.KnowledgeBaseCall_PreviewDraft, *nodev1.KnowledgeBaseCall_EstimateDraft, *nodev1.KnowledgeBaseCall_DeleteDraft:
@@ -82,6 +83,10 @@ func (g *kbGrain) serve(c call, m *nodev1.KnowledgeBaseCall) {
 		g.listChunks(c, op.ListChunks)
 	case *nodev1.KnowledgeBaseCall_GetText:
 		g.getText(c, op.GetText)
+	case *nodev1.KnowledgeBaseCall_FindSource:
+		g.answer(c, g.findSource(op.FindSource))
+	case *nodev1.KnowledgeBaseCall_ListDocumentEvents:
+		g.listDocumentEvents(c, op.ListDocumentEvents)
 	case *nodev1.KnowledgeBaseCall_Search:
 		if g.kb.Exists() == nil {
 			g.ensureIndex(nil) // loads while the settings are fetched

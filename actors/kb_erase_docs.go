@@ -219,6 +219,10 @@ func (g *kbGrain) proof(target, document string, e *kb.Erasure) (journal.Receipt
 		r.Counts.Events = g.kb.EventCount()
 	}
 	id := kb.ReceiptID(r.Tenant, r.UID, document, e.Seq)
+	if document != "" {
+		mark := kb.ReceiptMark(r.Tenant, target)
+		id = mark + id[len(mark):]
+	}
 	r.Name = kb.ReceiptPrefix + id
 	body, err := kb.SealReceipt(g.deps.ReceiptKey, r)
 	if err != nil {

@@ -265,6 +265,13 @@ func (g *kbGrain) listChunks(c call, r *granaryv1.ListChunksRequest) {
 		return
 	}
 	g.readAside(c, func(ctx context.Context, scope journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		if r.GetPageToken() == "" {
+			first, err := firstListed(ctx, g.deps.Chunks, scope, d.Live, r)
+			if err != nil {
+				return nil, err
+			}
+			after = first - 1
+		}
 		rows, err := g.deps.Chunks.Chunks(ctx, scope, d.Live.Attempt, after, size)
 		if err != nil {
 			return nil, err
@@ -272,7 +279,7 @@ func (g *kbGrain) listChunks(c call, r *granaryv1.ListChunksRequest) {
 		if len(rows) < min(size, d.Live.Chunks-after-1) {
 			return nil, errChanged
 		}
-		out := &granaryv1.ListChunksResponse{Version: d.Live.Version}
+		out := &granaryv1.ListChunksResponse{Version: d.Live.Version, TotalSize: int32(d.Live.Chunks)}
 		for _, row := range rows {
 			out.Chunks = append(out.Chunks, chunkProto(row, d))
 		}

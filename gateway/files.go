@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
-	"io"
 	"strings"
 
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -253,25 +252,13 @@ func (s files) DownloadFile(ctx context.Context, req *v1.DownloadFileRequest, st
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	connectionOf(ctx).streaming()
-	next := &v1.DownloadFileResponse{File: fileProto(f)}
-	for {
-		// Another one for each message: a client in this process copies it after it is sent.
-		piece := make([]byte, exportPiece)
-		n, err := io.ReadFull(body, piece)
-		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-			return err
+	return sendPieces(ctx, body, func(piece []byte, first bool) error {
+		next := &v1.DownloadFileResponse{Data: piece}
+		if first {
+			next.File = fileProto(f)
 		}
-		if next.Data = piece[:n]; n > 0 || next.GetFile() != nil {
-			if err := connectionOf(ctx).send(func() error { return stream.Send(next) }); err != nil {
-				return err
-			}
-		}
-		if err != nil { // the end
-			return nil
-		}
-		next = &v1.DownloadFileResponse{}
-	}
+		return stream.Send(next)
+	})
 }
 
 // DeleteFile implements the service.

@@ -43,6 +43,7 @@ func streamRequests(t *testing.T) map[string][]string {
 		"UploadFile":          {`{"spec":{"displayName":"a.txt"}}`, `{"data":"eA=="}`},
 		"UploadPart":          {`{"data":"eA=="}`},
 		"DownloadFile":        {`{"name":"files/f1"}`},
+		"DownloadDocument":    {`{"name":"knowledgeBases/handbook/documents/d1"}`},
 		"WatchEvents":         {`{"knowledgeBase":"handbook"}`},
 		"Ask":                 {`{"knowledgeBase":"handbook","question":"When?"}`},
 		"ExportKnowledgeBase": {`{"name":"handbook"}`},

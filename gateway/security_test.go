@@ -36,7 +36,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"GetDocument": "", "ListDocuments": `{"parent":"handbook"}`, "DeleteDocument": "", "CancelDocument": "",
 		"UpdateDocument":       `{"document":{"name":"knowledgeBases/handbook/documents/d1"},"updateMask":"displayName"}`,
 		"BatchDeleteDocuments": `{"parent":"handbook","names":["knowledgeBases/handbook/documents/d1"]}`,
-		"ReprocessDocument":    "", "ListChunks": `{"parent":"knowledgeBases/handbook/documents/d1"}`, "GetDocumentText": "",
+		"ReprocessDocument":    "", "ListChunks": `{"parent":"knowledgeBases/handbook/documents/d1"}`, "GetDocumentText": "", "ListDocumentEvents": "",
 		"CreateSite": `{"parent":"handbook","site":{"address":"https://example.com/"}}`, "GetSite": site, "ListSites": `{"parent":"handbook"}`,
 		"UpdateSite": `{"site":` + site + `,"updateMask":"paused"}`, "DeleteSite": site, "RunSite": site,
 		"ListSiteRuns": `{"parent":"knowledgeBases/handbook/sites/web"}`, "PreviewSite": `{"parent":"handbook","address":"https://example.com/"}`,

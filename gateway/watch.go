@@ -235,3 +235,20 @@ func pause(ctx context.Context, d time.Duration) error {
 		return ctx.Err()
 	}
 }
+
+// ListDocumentEvents implements the service.
+func (s events) ListDocumentEvents(ctx context.Context, req *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error) {
+	owner, err := documentOwner("name", req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.askKnowledgeBase(ctx, owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocumentEvents{ListDocumentEvents: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetDocumentEvents() == nil {
+		return nil, errReply
+	}
+	return reply.GetDocumentEvents(), nil
+}

@@ -19,6 +19,8 @@ tags:
     description: Knowledge bases of the caller's tenant.
   - name: DocumentService
     description: Documents of a knowledge base.
+  - name: EventService
+    description: What happens in a knowledge base.
   - name: FileService
     description: |-
       Files of the caller's tenant, which are in no knowledge base by themselves. CreateDocument
@@ -41,8 +43,6 @@ tags:
     description: Search in a knowledge base.
   - name: AskService
     description: Written answers, by a language model that the server's operator chose.
-  - name: EventService
-    description: What happens in a knowledge base.
   - name: WebhookService
     description: |-
       Tells programs what happens in the tenant's knowledge bases, by signed HTTP requests as
@@ -954,6 +954,101 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/GetDocumentTextResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/DownloadDocument:
+    post:
+      tags:
+        - DocumentService
+      operationId: downloadDocument
+      summary: "Streams the source of a document: the bytes that were added or fetched"
+      description: |-
+        Streams the source of a document: the bytes that were added or fetched.
+
+        Errors: NOT_FOUND
+        (DOCUMENT_NOT_FOUND), FAILED_PRECONDITION (DOCUMENT_STATE) when the version was replaced,
+        or its URL has not been fetched.
+
+        Needs the role viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DownloadDocumentRequest"
+            example:
+              name: knowledgeBases/handbook/documents/hours
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/DownloadDocumentResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.EventService/WatchEvents:
+    post:
+      tags:
+        - EventService
+      operationId: watchEvents
+      summary: Streams the journal of a knowledge base from a point on, gapless, and the progress of processing
+      description: |-
+        Streams the journal of a knowledge base from a point on, gapless, and the
+        progress of processing.
+
+        Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND),
+        INVALID_ARGUMENT (RESUME_TOKEN_INVALID).
+
+        Needs the role viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/WatchEventsRequest"
+            example:
+              knowledgeBase: handbook
+              fromStart: true
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/WatchEventsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.EventService/ListDocumentEvents:
+    post:
+      tags:
+        - EventService
+      operationId: listDocumentEvents
+      summary: "Lists the last 64 events of one document: its versions, their stages and tries"
+      description: |-
+        Lists the last 64 events of one document: its versions, their stages and tries.
+
+        Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+
+        Needs the role viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListDocumentEventsRequest"
+            example:
+              name: knowledgeBases/handbook/documents/hours
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListDocumentEventsResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.FileService/CreateFile:
@@ -1871,39 +1966,6 @@ paths:
             application/x-ndjson:
               schema:
                 $ref: "#/components/schemas/AskResponse"
-        default:
-          $ref: "#/components/responses/Error"
-  /granary.v1.EventService/WatchEvents:
-    post:
-      tags:
-        - EventService
-      operationId: watchEvents
-      summary: Streams the journal of a knowledge base from a point on, gapless, and the progress of processing
-      description: |-
-        Streams the journal of a knowledge base from a point on, gapless, and the
-        progress of processing.
-
-        Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND),
-        INVALID_ARGUMENT (RESUME_TOKEN_INVALID).
-
-        Needs the role viewer.
-      x-granary-role: viewer
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: "#/components/schemas/WatchEventsRequest"
-            example:
-              knowledgeBase: handbook
-              fromStart: true
-      responses:
-        "200":
-          description: The answer.
-          content:
-            application/x-ndjson:
-              schema:
-                $ref: "#/components/schemas/WatchEventsResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.WebhookService/CreateWebhook:
@@ -5804,6 +5866,41 @@ components:
           description: Found by words, not yet by meaning.
           type: integer
           format: int32
+    DownloadDocumentRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: knowledgeBases/{kb}/documents/{doc}
+          type: string
+          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          minLength: 1
+          maxLength: 256
+        version:
+          description: |-
+            The newest version, or the one that searches see. 0: the newest.
+
+            Not below 0.
+          type: string
+          format: int64
+    DownloadDocumentResponse:
+      type: object
+      properties:
+        data:
+          description: The next bytes.
+          type: string
+          contentEncoding: base64
+        version:
+          description: The rest is in the first message only.
+          type: string
+          format: int64
+        sizeBytes:
+          type: string
+          format: int64
+        mediaType:
+          description: Empty when it is not known.
+          type: string
     DownloadFileRequest:
       type: object
       required:
@@ -7589,6 +7686,7 @@ components:
             examples:
               - "2027-01-01T09:00:00Z"
     ListChunksRequest:
+      description: At most one of `fromOrdinal`, `fromOffset` and `fromPage` is set.
       type: object
       required:
         - parent
@@ -7608,6 +7706,23 @@ components:
         pageToken:
           type: string
           maxLength: 512
+        fromOrdinal:
+          description: With this chunk.
+          type: integer
+          format: int32
+          minimum: 0
+        fromOffset:
+          description: |-
+            With the first chunk that ends after this byte offset of the extracted text.
+
+            Not below 0.
+          type: string
+          format: int64
+        fromPage:
+          description: With the first chunk of this page, slide or sheet, or of a later one.
+          type: integer
+          format: int32
+          minimum: 0
     ListChunksResponse:
       type: object
       properties:
@@ -7621,6 +7736,10 @@ components:
           description: Version of the document the chunks belong to.
           type: string
           format: int64
+        totalSize:
+          description: How many chunks that version has.
+          type: integer
+          format: int32
     ListDeadLettersRequest:
       type: object
       properties:
@@ -7644,6 +7763,28 @@ components:
         nextPageToken:
           description: Empty at the end.
           type: string
+    ListDocumentEventsRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: knowledgeBases/{kb}/documents/{doc}
+          type: string
+          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          minLength: 1
+          maxLength: 256
+    ListDocumentEventsResponse:
+      type: object
+      properties:
+        events:
+          description: The oldest first.
+          type: array
+          items:
+            $ref: "#/components/schemas/Event"
+        truncated:
+          description: There were earlier ones. WatchEvents has them all.
+          type: boolean
     ListDocumentsRequest:
       type: object
       required:
@@ -7756,6 +7897,13 @@ components:
           type: string
           pattern: ^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 78
+        document:
+          description: |-
+            Only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Those that the first
+            release wrote are found by knowledgeBase only.
+          type: string
+          pattern: ^(knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$
+          maxLength: 256
     ListErasureReceiptsResponse:
       type: object
       properties:

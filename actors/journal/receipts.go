@@ -31,6 +31,7 @@ type ReceiptQuery struct {
 	Tenant        string // "" for all: only with Cluster, for operators
 	Cluster       bool   // those kept for operators, else those of the tenant
 	KnowledgeBase string // "" for all
+	NamePrefix    string // letters and digits that names begin with; not with Cluster
 	// After is exclusive; the zero row starts.
 	After ReceiptRow
 	Limit int

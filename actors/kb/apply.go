@@ -190,7 +190,7 @@ func (k *KB) applyDescribed(seq int64, at time.Time, e *DocumentUpdated) error {
 	d := old.clone()
 	d.Name, d.Origin, d.ExpireAt, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Batch
 	d.Metadata, d.Types = ownMap(e.Metadata), ownMap(e.Types)
-	d.Updated, d.UpdatedSeq = at, seq
+	d.touch(seq, at)
 	k.replace(d)
 	k.account(old, d)
 	k.changeRun(e.Site, func(r *SiteRun) { r.Moved++ })
@@ -211,7 +211,8 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 	}
 	d := old.clone()
 	edit(d)
-	d.State, d.Updated, d.UpdatedSeq = to, at, seq
+	d.State = to
+	d.touch(seq, at)
 	if !to.Pending() {
 		d.Trace = nil
 	}

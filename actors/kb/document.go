@@ -174,6 +174,7 @@ type Document struct {
 	Erasure     *Erasure          `json:"erasure,omitempty"` // while it is being deleted
 	CreatedSeq  int64             `json:"created_seq"`
 	UpdatedSeq  int64             `json:"updated_seq"`
+	Earlier     []int64           `json:"earlier,omitempty"` // see [Document.History]
 }
 
 // Trace is what the processing of a version belongs to, for those who look at traces.

@@ -89,7 +89,8 @@ func (k *KB) applyDocErasing(seq int64, at time.Time, e *DocumentErasing) error 
 	d := old.clone()
 	next := d.Deletion()
 	next.Counts = &e.Counts
-	d.Erasure, d.Updated, d.UpdatedSeq = &next, at, seq
+	d.Erasure = &next
+	d.touch(seq, at)
 	k.replace(d)
 	return nil
 }
@@ -108,4 +109,10 @@ func (d *Document) Deletion() Erasure {
 func ReceiptID(tenant, uid, document string, seq int64) string {
 	h := sha256.Sum256(fmt.Appendf(nil, "granary receipt 1\x00%s\x00%s\x00%s\x00%d", tenant, uid, document, seq))
 	return hex.EncodeToString(h[:16])
+}
+
+// ReceiptMark is what the ids of a document's receipts begin with, so that they are found among
+// any number of others. document is its name in the API.
+func ReceiptMark(tenant, document string) string {
+	return ReceiptID(tenant, "", document, 0)[:16]
 }

@@ -34,12 +34,18 @@ func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal
 	if !q.After.Time.IsZero() {
 		after = micros(q.After.Time)
 	}
+	from, args := "receipts", []any{q.Cluster, q.Tenant, q.KnowledgeBase, after, q.After.Tenant, q.After.Name, q.Limit}
+	if q.NamePrefix != "" {
+		// Its LIMIT keeps the inner query apart, which so goes by the primary key and not by time.
+		from = "(SELECT * FROM receipts WHERE tenant = ?2 AND name >= ?8 AND name < ?8 || '~' LIMIT -1)"
+		args = append(args, q.NamePrefix)
+	}
 	var out []journal.ReceiptRow
 	err := s.read.each(ctx, `
-		SELECT tenant, name, kb, cluster, time, body FROM receipts
+		SELECT tenant, name, kb, cluster, time, body FROM `+from+`
 		WHERE cluster = ?1 AND (?2 = '' OR tenant = ?2) AND (?3 = '' OR kb = ?3) AND (time, tenant, name) > (?4, ?5, ?6)
 		ORDER BY time, tenant, name LIMIT ?7`,
-		[]any{q.Cluster, q.Tenant, q.KnowledgeBase, after, q.After.Tenant, q.After.Name, q.Limit}, func(rows *sql.Rows) error {
+		args, func(rows *sql.Rows) error {
 			var r journal.ReceiptRow
 			var at int64
 			if err := rows.Scan(&r.Tenant, &r.Name, &r.KnowledgeBase, &r.Cluster, &at, &r.Body); err != nil {

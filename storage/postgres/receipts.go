@@ -38,6 +38,12 @@ func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal
 		SELECT tenant, name, kb, time, body FROM receipts
 		WHERE NOT cluster AND tenant = $1 AND ($2 = '' OR kb = $2) AND (time, tenant, name) > ($3, $4, $5)
 		ORDER BY time, tenant, name LIMIT $6`
+	args := []any{q.Tenant, q.KnowledgeBase, q.After.Time, q.After.Tenant, q.After.Name, q.Limit}
+	if q.NamePrefix != "" {
+		// Apart from the rest, so that it goes by the primary key and not by time.
+		query = `WITH receipts AS MATERIALIZED (SELECT * FROM receipts WHERE tenant = $1 AND name >= $7 AND name < $8)` + query
+		args = append(args, q.NamePrefix, q.NamePrefix+"~")
+	}
 	if q.Cluster {
 		from = s.across(forReceipts)
 		query = `
@@ -45,7 +51,7 @@ func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal
 		WHERE cluster AND ($1 = '' OR tenant = $1) AND ($2 = '' OR kb = $2) AND (time, tenant, name) > ($3, $4, $5)
 		ORDER BY time, tenant, name LIMIT $6`
 	}
-	return collect(ctx, from, query, []any{q.Tenant, q.KnowledgeBase, q.After.Time, q.After.Tenant, q.After.Name, q.Limit},
+	return collect(ctx, from, query, args,
 		func(r pgx.CollectableRow) (row journal.ReceiptRow, err error) {
 			err = r.Scan(&row.Tenant, &row.Name, &row.KnowledgeBase, &row.Time, &row.Body)
 			row.Cluster, row.Time = q.Cluster, row.Time.UTC()

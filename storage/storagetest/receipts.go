@@ -58,6 +58,7 @@ func receiptsOutlive(t *testing.T, s *suite) {
 	page := s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", Limit: 2}, "acme/a", "acme/b")
 	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", After: page[1]}, "acme/c")
 	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", KnowledgeBase: "k2"}, "acme/c")
+	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", NamePrefix: "b"}, "acme/b")
 	s.Stores = s.Reopen(t)
 	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme"}, "acme/a", "acme/b", "acme/c")
 }
@@ -69,6 +70,7 @@ func receiptsAreKeptApart(t *testing.T, s *suite) {
 			receipt("own", "k1", i, false), receipt("gone", "", i, true)}}))
 	}
 	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme"}, "acme/own")
+	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", NamePrefix: "ow"}, "acme/own")
 	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", Cluster: true}, "acme/gone")
 	s.wantReceipts(t, journal.ReceiptQuery{Cluster: true}, "acme/gone", "umbrella/gone")
 	if rows, err := s.Receipts.Receipts(s.ctx, journal.ReceiptQuery{Limit: 10}); err == nil {

@@ -73,6 +73,9 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"ListChunks":        one(func(m *matrix) proto.Message { return &granaryv1.ListChunksRequest{Parent: m.docName()} }),
 	"GetDocumentText":   one(func(m *matrix) proto.Message { return &granaryv1.GetDocumentTextRequest{Name: m.docName()} }),
 
+	"DownloadDocument":   one(func(m *matrix) proto.Message { return &granaryv1.DownloadDocumentRequest{Name: m.docName()} }),
+	"ListDocumentEvents": one(func(m *matrix) proto.Message { return &granaryv1.ListDocumentEventsRequest{Name: m.docName()} }),
+
 	"BatchCreateDocuments": one(func(m *matrix) proto.Message {
 		return &granaryv1.BatchCreateDocumentsRequest{Parent: m.name(), Documents: []*granaryv1.FileDocument{{File: m.file}}}
 	}),

@@ -2526,8 +2526,16 @@ type ListChunksRequest struct {
 	// knowledgeBases/{kb}/documents/{doc}
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
 	// Most entries of a page; 0 means 50.
-	PageSize      int32  `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageSize  int32  `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Where the list begins when there is no page_token; unset: with the first chunk.
+	//
+	// Types that are valid to be assigned to From:
+	//
+	//	*ListChunksRequest_FromOrdinal
+	//	*ListChunksRequest_FromOffset
+	//	*ListChunksRequest_FromPage
+	From          isListChunksRequest_From `protobuf_oneof:"from"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2583,12 +2591,73 @@ func (x *ListChunksRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListChunksRequest) GetFrom() isListChunksRequest_From {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *ListChunksRequest) GetFromOrdinal() int32 {
+	if x != nil {
+		if x, ok := x.From.(*ListChunksRequest_FromOrdinal); ok {
+			return x.FromOrdinal
+		}
+	}
+	return 0
+}
+
+func (x *ListChunksRequest) GetFromOffset() int64 {
+	if x != nil {
+		if x, ok := x.From.(*ListChunksRequest_FromOffset); ok {
+			return x.FromOffset
+		}
+	}
+	return 0
+}
+
+func (x *ListChunksRequest) GetFromPage() int32 {
+	if x != nil {
+		if x, ok := x.From.(*ListChunksRequest_FromPage); ok {
+			return x.FromPage
+		}
+	}
+	return 0
+}
+
+type isListChunksRequest_From interface {
+	isListChunksRequest_From()
+}
+
+type ListChunksRequest_FromOrdinal struct {
+	// With this chunk.
+	FromOrdinal int32 `protobuf:"varint,4,opt,name=from_ordinal,json=fromOrdinal,proto3,oneof"`
+}
+
+type ListChunksRequest_FromOffset struct {
+	// With the first chunk that ends after this byte offset of the extracted text.
+	FromOffset int64 `protobuf:"varint,5,opt,name=from_offset,json=fromOffset,proto3,oneof"`
+}
+
+type ListChunksRequest_FromPage struct {
+	// With the first chunk of this page, slide or sheet, or of a later one.
+	FromPage int32 `protobuf:"varint,6,opt,name=from_page,json=fromPage,proto3,oneof"`
+}
+
+func (*ListChunksRequest_FromOrdinal) isListChunksRequest_From() {}
+
+func (*ListChunksRequest_FromOffset) isListChunksRequest_From() {}
+
+func (*ListChunksRequest_FromPage) isListChunksRequest_From() {}
+
 type ListChunksResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Chunks        []*Chunk               `protobuf:"bytes,1,rep,name=chunks,proto3" json:"chunks,omitempty"`
 	NextPageToken string                 `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// Version of the document the chunks belong to.
-	Version       int64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version int64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// How many chunks that version has.
+	TotalSize     int32 `protobuf:"varint,4,opt,name=total_size,json=totalSize,proto3" json:"total_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2640,6 +2709,13 @@ func (x *ListChunksResponse) GetNextPageToken() string {
 func (x *ListChunksResponse) GetVersion() int64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *ListChunksResponse) GetTotalSize() int32 {
+	if x != nil {
+		return x.TotalSize
 	}
 	return 0
 }
@@ -2784,6 +2860,131 @@ func (x *GetDocumentTextResponse) GetVersion() int64 {
 		return x.Version
 	}
 	return 0
+}
+
+type DownloadDocumentRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// knowledgeBases/{kb}/documents/{doc}
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The newest version, or the one that searches see. 0: the newest.
+	Version       int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DownloadDocumentRequest) Reset() {
+	*x = DownloadDocumentRequest{}
+	mi := &file_granary_v1_document_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DownloadDocumentRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DownloadDocumentRequest) ProtoMessage() {}
+
+func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DownloadDocumentRequest.ProtoReflect.Descriptor instead.
+func (*DownloadDocumentRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *DownloadDocumentRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DownloadDocumentRequest) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+type DownloadDocumentResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The next bytes.
+	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// The rest is in the first message only.
+	Version   int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	SizeBytes int64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// Empty when it is not known.
+	MediaType     string `protobuf:"bytes,4,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DownloadDocumentResponse) Reset() {
+	*x = DownloadDocumentResponse{}
+	mi := &file_granary_v1_document_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DownloadDocumentResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DownloadDocumentResponse) ProtoMessage() {}
+
+func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DownloadDocumentResponse.ProtoReflect.Descriptor instead.
+func (*DownloadDocumentResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *DownloadDocumentResponse) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *DownloadDocumentResponse) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *DownloadDocumentResponse) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *DownloadDocumentResponse) GetMediaType() string {
+	if x != nil {
+		return x.MediaType
+	}
+	return ""
 }
 
 var File_granary_v1_document_proto protoreflect.FileDescriptor
@@ -3015,17 +3216,24 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x04page\x18\x05 \x01(\x05R\x04page\x12\x1a\n" +
 	"\bheadings\x18\x06 \x03(\tR\bheadings\x12\x1a\n" +
 	"\blanguage\x18\a \x01(\tR\blanguage\x12\x1a\n" +
-	"\bembedded\x18\b \x01(\bR\bembedded\"\xea\x01\n" +
+	"\bembedded\x18\b \x01(\bR\bembedded\"\xf4\x02\n" +
 	"\x11ListChunksRequest\x12\x82\x01\n" +
 	"\x06parent\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xf4\x03(\x00R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\"\x81\x01\n" +
+	"page_token\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\x12,\n" +
+	"\ffrom_ordinal\x18\x04 \x01(\x05B\a\xbaH\x04\x1a\x02(\x00H\x00R\vfromOrdinal\x12*\n" +
+	"\vfrom_offset\x18\x05 \x01(\x03B\a\xbaH\x04\"\x02(\x00H\x00R\n" +
+	"fromOffset\x12&\n" +
+	"\tfrom_page\x18\x06 \x01(\x05B\a\xbaH\x04\x1a\x02(\x00H\x00R\bfromPageB\x06\n" +
+	"\x04from\"\xa0\x01\n" +
 	"\x12ListChunksResponse\x12)\n" +
 	"\x06chunks\x18\x01 \x03(\v2\x11.granary.v1.ChunkR\x06chunks\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x03R\aversion\"\x86\x02\n" +
+	"\aversion\x18\x03 \x01(\x03R\aversion\x12\x1d\n" +
+	"\n" +
+	"total_size\x18\x04 \x01(\x05R\ttotalSize\"\x86\x02\n" +
 	"\x16GetDocumentTextRequest\x12~\n" +
 	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12\x1f\n" +
 	"\x06offset\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\x06offset\x12(\n" +
@@ -3036,7 +3244,17 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1f\n" +
 	"\vtotal_bytes\x18\x03 \x01(\x03R\n" +
 	"totalBytes\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\x03R\aversion*\xeb\x02\n" +
+	"\aversion\x18\x04 \x01(\x03R\aversion\"\xbc\x01\n" +
+	"\x17DownloadDocumentRequest\x12~\n" +
+	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12!\n" +
+	"\aversion\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\aversion\"\x86\x01\n" +
+	"\x18DownloadDocumentResponse\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x03 \x01(\x03R\tsizeBytes\x12\x1d\n" +
+	"\n" +
+	"media_type\x18\x04 \x01(\tR\tmediaType*\xeb\x02\n" +
 	"\rDocumentState\x12\x1e\n" +
 	"\x1aDOCUMENT_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15DOCUMENT_STATE_QUEUED\x10\x01\x12\x1b\n" +
@@ -3055,7 +3273,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x18ON_DUPLICATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13ON_DUPLICATE_RETURN\x10\x01\x12\x1c\n" +
 	"\x18ON_DUPLICATE_NEW_VERSION\x10\x02\x12\x15\n" +
-	"\x11ON_DUPLICATE_FAIL\x10\x032\xbc\v\n" +
+	"\x11ON_DUPLICATE_FAIL\x10\x032\xa7\f\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
@@ -3071,7 +3289,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x11ReprocessDocument\x12$.granary.v1.ReprocessDocumentRequest\x1a%.granary.v1.ReprocessDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12X\n" +
 	"\n" +
 	"ListChunks\x12\x1d.granary.v1.ListChunksRequest\x1a\x1e.granary.v1.ListChunksResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12g\n" +
-	"\x0fGetDocumentText\x12\".granary.v1.GetDocumentTextRequest\x1a#.granary.v1.GetDocumentTextResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\x0fGetDocumentText\x12\".granary.v1.GetDocumentTextRequest\x1a#.granary.v1.GetDocumentTextResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12i\n" +
+	"\x10DownloadDocument\x12#.granary.v1.DownloadDocumentRequest\x1a$.granary.v1.DownloadDocumentResponse\"\b\xda\xd4\x18\x04\b\x01\x10\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_document_proto_rawDescOnce sync.Once
@@ -3086,7 +3305,7 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_granary_v1_document_proto_goTypes = []any{
 	(DocumentState)(0),                   // 0: granary.v1.DocumentState
 	(OnDuplicate)(0),                     // 1: granary.v1.OnDuplicate
@@ -3123,60 +3342,62 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(*ListChunksResponse)(nil),           // 32: granary.v1.ListChunksResponse
 	(*GetDocumentTextRequest)(nil),       // 33: granary.v1.GetDocumentTextRequest
 	(*GetDocumentTextResponse)(nil),      // 34: granary.v1.GetDocumentTextResponse
-	nil,                                  // 35: granary.v1.Document.MetadataEntry
-	nil,                                  // 36: granary.v1.Document.TypedMetadataEntry
-	nil,                                  // 37: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                  // 38: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                  // 39: granary.v1.FileDocument.MetadataEntry
-	nil,                                  // 40: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                  // 41: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                  // 42: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                  // 43: granary.v1.ListDocumentsResponse.StateCountsEntry
-	(*timestamppb.Timestamp)(nil),        // 44: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),               // 45: granary.v1.ChunkingConfig
-	(*durationpb.Duration)(nil),          // 46: google.protobuf.Duration
-	(ListOrder)(0),                       // 47: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),        // 48: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),                // 49: google.protobuf.Empty
+	(*DownloadDocumentRequest)(nil),      // 35: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),     // 36: granary.v1.DownloadDocumentResponse
+	nil,                                  // 37: granary.v1.Document.MetadataEntry
+	nil,                                  // 38: granary.v1.Document.TypedMetadataEntry
+	nil,                                  // 39: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                  // 40: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                  // 41: granary.v1.FileDocument.MetadataEntry
+	nil,                                  // 42: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                  // 43: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                  // 44: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                  // 45: granary.v1.ListDocumentsResponse.StateCountsEntry
+	(*timestamppb.Timestamp)(nil),        // 46: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),               // 47: granary.v1.ChunkingConfig
+	(*durationpb.Duration)(nil),          // 48: google.protobuf.Duration
+	(ListOrder)(0),                       // 49: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),        // 50: google.protobuf.FieldMask
+	(*emptypb.Empty)(nil),                // 51: google.protobuf.Empty
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
-	44, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
-	44, // 1: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
+	46, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
+	46, // 1: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
 	0,  // 2: granary.v1.Document.state:type_name -> granary.v1.DocumentState
 	3,  // 3: granary.v1.Document.error:type_name -> granary.v1.DocumentError
-	35, // 4: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
-	44, // 5: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
-	44, // 6: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
-	44, // 7: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
-	44, // 8: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
-	36, // 9: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
-	45, // 10: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
-	37, // 11: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	37, // 4: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
+	46, // 5: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
+	46, // 6: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	46, // 7: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
+	46, // 8: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
+	38, // 9: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
+	47, // 10: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
+	39, // 11: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
 	1,  // 12: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	45, // 13: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	44, // 14: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	46, // 15: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	38, // 16: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	47, // 13: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	46, // 14: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	48, // 15: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	40, // 16: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
 	5,  // 17: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
 	4,  // 18: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
 	9,  // 19: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	39, // 20: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	40, // 21: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	45, // 22: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	41, // 23: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	42, // 24: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	41, // 20: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	42, // 21: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	47, // 22: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	43, // 23: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	44, // 24: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
 	5,  // 25: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
 	4,  // 26: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
 	4,  // 27: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
 	0,  // 28: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	47, // 29: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	49, // 29: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
 	4,  // 30: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	43, // 31: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	45, // 31: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
 	4,  // 32: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	48, // 33: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	50, // 33: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
 	4,  // 34: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
 	4,  // 35: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	45, // 36: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	47, // 36: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
 	4,  // 37: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
 	30, // 38: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
 	2,  // 39: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
@@ -3196,22 +3417,24 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	28, // 53: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
 	31, // 54: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
 	33, // 55: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	7,  // 56: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	10, // 57: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	14, // 58: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	16, // 59: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	18, // 60: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	20, // 61: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	22, // 62: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	49, // 63: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	25, // 64: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	27, // 65: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	12, // 66: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	29, // 67: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	32, // 68: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	34, // 69: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	56, // [56:70] is the sub-list for method output_type
-	42, // [42:56] is the sub-list for method input_type
+	35, // 56: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	7,  // 57: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	10, // 58: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	14, // 59: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	16, // 60: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	18, // 61: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	20, // 62: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	22, // 63: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	51, // 64: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	25, // 65: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	27, // 66: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	12, // 67: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	29, // 68: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	32, // 69: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	34, // 70: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	36, // 71: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	57, // [57:72] is the sub-list for method output_type
+	42, // [42:57] is the sub-list for method input_type
 	42, // [42:42] is the sub-list for extension type_name
 	42, // [42:42] is the sub-list for extension extendee
 	0,  // [0:42] is the sub-list for field type_name
@@ -3246,13 +3469,18 @@ func file_granary_v1_document_proto_init() {
 		(*UploadDocumentRequest_Spec)(nil),
 		(*UploadDocumentRequest_Data)(nil),
 	}
+	file_granary_v1_document_proto_msgTypes[29].OneofWrappers = []any{
+		(*ListChunksRequest_FromOrdinal)(nil),
+		(*ListChunksRequest_FromOffset)(nil),
+		(*ListChunksRequest_FromPage)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_document_proto_rawDesc), len(file_granary_v1_document_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   42,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -366,6 +366,9 @@ type ListErasureReceiptsRequest struct {
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Only receipts of this knowledge base and its documents: knowledgeBases/{id}; all when empty.
 	KnowledgeBase string `protobuf:"bytes,3,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Those that the first
+	// release wrote are found by knowledge_base only.
+	Document      string `protobuf:"bytes,4,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +420,13 @@ func (x *ListErasureReceiptsRequest) GetPageToken() string {
 func (x *ListErasureReceiptsRequest) GetKnowledgeBase() string {
 	if x != nil {
 		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *ListErasureReceiptsRequest) GetDocument() string {
+	if x != nil {
+		return x.Document
 	}
 	return ""
 }
@@ -709,13 +719,14 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\x18GetErasureReceiptRequest\x129\n" +
 	"\x04name\x18\x01 \x01(\tB%\xbaH\"r 2\x1e^erasureReceipts/[0-9a-f]{32}$R\x04name\"Q\n" +
 	"\x19GetErasureReceiptResponse\x124\n" +
-	"\areceipt\x18\x01 \x01(\v2\x1a.granary.v1.ErasureReceiptR\areceipt\"\xd1\x01\n" +
+	"\areceipt\x18\x01 \x01(\v2\x1a.granary.v1.ErasureReceiptR\areceipt\"\xdb\x02\n" +
 	"\x1aListErasureReceiptsRequest\x12'\n" +
 	"\tpage_size\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\x12a\n" +
-	"\x0eknowledge_base\x18\x03 \x01(\tB:\xbaH7r5\x18N21^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\"}\n" +
+	"\x0eknowledge_base\x18\x03 \x01(\tB:\xbaH7r5\x18N21^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12\x87\x01\n" +
+	"\bdocument\x18\x04 \x01(\tBk\xbaHhrf\x18\x80\x022a^(knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\bdocument\"}\n" +
 	"\x1bListErasureReceiptsResponse\x126\n" +
 	"\breceipts\x18\x01 \x03(\v2\x1a.granary.v1.ErasureReceiptR\breceipts\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x16\n" +

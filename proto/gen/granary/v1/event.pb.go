@@ -491,6 +491,105 @@ func (x *Heartbeat) GetTime() *timestamppb.Timestamp {
 	return nil
 }
 
+type ListDocumentEventsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// knowledgeBases/{kb}/documents/{doc}
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDocumentEventsRequest) Reset() {
+	*x = ListDocumentEventsRequest{}
+	mi := &file_granary_v1_event_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDocumentEventsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDocumentEventsRequest) ProtoMessage() {}
+
+func (x *ListDocumentEventsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_event_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDocumentEventsRequest.ProtoReflect.Descriptor instead.
+func (*ListDocumentEventsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_event_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListDocumentEventsRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type ListDocumentEventsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The oldest first.
+	Events []*Event `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	// There were earlier ones. WatchEvents has them all.
+	Truncated     bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDocumentEventsResponse) Reset() {
+	*x = ListDocumentEventsResponse{}
+	mi := &file_granary_v1_event_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDocumentEventsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDocumentEventsResponse) ProtoMessage() {}
+
+func (x *ListDocumentEventsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_event_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDocumentEventsResponse.ProtoReflect.Descriptor instead.
+func (*ListDocumentEventsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_event_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListDocumentEventsResponse) GetEvents() []*Event {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *ListDocumentEventsResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
 var File_granary_v1_event_proto protoreflect.FileDescriptor
 
 const file_granary_v1_event_proto_rawDesc = "" +
@@ -540,9 +639,15 @@ const file_granary_v1_event_proto_rawDesc = "" +
 	"wait_until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\twaitUntil\"W\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12.\n" +
-	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2j\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\x9b\x01\n" +
+	"\x19ListDocumentEventsRequest\x12~\n" +
+	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"e\n" +
+	"\x1aListDocumentEventsResponse\x12)\n" +
+	"\x06events\x18\x01 \x03(\v2\x11.granary.v1.EventR\x06events\x12\x1c\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated2\xdc\x01\n" +
 	"\fEventService\x12Z\n" +
-	"\vWatchEvents\x12\x1e.granary.v1.WatchEventsRequest\x1a\x1f.granary.v1.WatchEventsResponse\"\b\xda\xd4\x18\x04\b\x01\x10\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\vWatchEvents\x12\x1e.granary.v1.WatchEventsRequest\x1a\x1f.granary.v1.WatchEventsResponse\"\b\xda\xd4\x18\x04\b\x01\x10\x010\x01\x12p\n" +
+	"\x12ListDocumentEvents\x12%.granary.v1.ListDocumentEventsRequest\x1a&.granary.v1.ListDocumentEventsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_event_proto_rawDescOnce sync.Once
@@ -556,39 +661,44 @@ func file_granary_v1_event_proto_rawDescGZIP() []byte {
 	return file_granary_v1_event_proto_rawDescData
 }
 
-var file_granary_v1_event_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_granary_v1_event_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_granary_v1_event_proto_goTypes = []any{
-	(*WatchEventsRequest)(nil),    // 0: granary.v1.WatchEventsRequest
-	(*WatchEventsResponse)(nil),   // 1: granary.v1.WatchEventsResponse
-	(*Event)(nil),                 // 2: granary.v1.Event
-	(*Progress)(nil),              // 3: granary.v1.Progress
-	(*Heartbeat)(nil),             // 4: granary.v1.Heartbeat
-	nil,                           // 5: granary.v1.Event.DetailsEntry
-	(*durationpb.Duration)(nil),   // 6: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
-	(DocumentState)(0),            // 8: granary.v1.DocumentState
-	(*DocumentError)(nil),         // 9: granary.v1.DocumentError
+	(*WatchEventsRequest)(nil),         // 0: granary.v1.WatchEventsRequest
+	(*WatchEventsResponse)(nil),        // 1: granary.v1.WatchEventsResponse
+	(*Event)(nil),                      // 2: granary.v1.Event
+	(*Progress)(nil),                   // 3: granary.v1.Progress
+	(*Heartbeat)(nil),                  // 4: granary.v1.Heartbeat
+	(*ListDocumentEventsRequest)(nil),  // 5: granary.v1.ListDocumentEventsRequest
+	(*ListDocumentEventsResponse)(nil), // 6: granary.v1.ListDocumentEventsResponse
+	nil,                                // 7: granary.v1.Event.DetailsEntry
+	(*durationpb.Duration)(nil),        // 8: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),      // 9: google.protobuf.Timestamp
+	(DocumentState)(0),                 // 10: granary.v1.DocumentState
+	(*DocumentError)(nil),              // 11: granary.v1.DocumentError
 }
 var file_granary_v1_event_proto_depIdxs = []int32{
-	6,  // 0: granary.v1.WatchEventsRequest.heartbeat:type_name -> google.protobuf.Duration
+	8,  // 0: granary.v1.WatchEventsRequest.heartbeat:type_name -> google.protobuf.Duration
 	2,  // 1: granary.v1.WatchEventsResponse.event:type_name -> granary.v1.Event
 	3,  // 2: granary.v1.WatchEventsResponse.progress:type_name -> granary.v1.Progress
 	4,  // 3: granary.v1.WatchEventsResponse.heartbeat:type_name -> granary.v1.Heartbeat
-	7,  // 4: granary.v1.Event.time:type_name -> google.protobuf.Timestamp
-	8,  // 5: granary.v1.Event.state:type_name -> granary.v1.DocumentState
-	9,  // 6: granary.v1.Event.error:type_name -> granary.v1.DocumentError
-	5,  // 7: granary.v1.Event.details:type_name -> granary.v1.Event.DetailsEntry
-	8,  // 8: granary.v1.Progress.state:type_name -> granary.v1.DocumentState
-	7,  // 9: granary.v1.Progress.retry_time:type_name -> google.protobuf.Timestamp
-	7,  // 10: granary.v1.Progress.wait_until:type_name -> google.protobuf.Timestamp
-	7,  // 11: granary.v1.Heartbeat.time:type_name -> google.protobuf.Timestamp
-	0,  // 12: granary.v1.EventService.WatchEvents:input_type -> granary.v1.WatchEventsRequest
-	1,  // 13: granary.v1.EventService.WatchEvents:output_type -> granary.v1.WatchEventsResponse
-	13, // [13:14] is the sub-list for method output_type
-	12, // [12:13] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	9,  // 4: granary.v1.Event.time:type_name -> google.protobuf.Timestamp
+	10, // 5: granary.v1.Event.state:type_name -> granary.v1.DocumentState
+	11, // 6: granary.v1.Event.error:type_name -> granary.v1.DocumentError
+	7,  // 7: granary.v1.Event.details:type_name -> granary.v1.Event.DetailsEntry
+	10, // 8: granary.v1.Progress.state:type_name -> granary.v1.DocumentState
+	9,  // 9: granary.v1.Progress.retry_time:type_name -> google.protobuf.Timestamp
+	9,  // 10: granary.v1.Progress.wait_until:type_name -> google.protobuf.Timestamp
+	9,  // 11: granary.v1.Heartbeat.time:type_name -> google.protobuf.Timestamp
+	2,  // 12: granary.v1.ListDocumentEventsResponse.events:type_name -> granary.v1.Event
+	0,  // 13: granary.v1.EventService.WatchEvents:input_type -> granary.v1.WatchEventsRequest
+	5,  // 14: granary.v1.EventService.ListDocumentEvents:input_type -> granary.v1.ListDocumentEventsRequest
+	1,  // 15: granary.v1.EventService.WatchEvents:output_type -> granary.v1.WatchEventsResponse
+	6,  // 16: granary.v1.EventService.ListDocumentEvents:output_type -> granary.v1.ListDocumentEventsResponse
+	15, // [15:17] is the sub-list for method output_type
+	13, // [13:15] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_event_proto_init() }
@@ -609,7 +719,7 @@ func file_granary_v1_event_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_event_proto_rawDesc), len(file_granary_v1_event_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -185,6 +185,13 @@ class DocumentService:
         """Reads extracted text, the text that byte offsets of chunks and hits point into."""
         return self._connection.call("granary.v1.DocumentService/GetDocumentText", request, v1.GetDocumentTextResponse, timeout)
 
+    def download_document(self, request: v1.DownloadDocumentRequest, *, silence: float | None = None) -> Generator[v1.DownloadDocumentResponse, None]:
+        """Streams the source of a document: the bytes that were added or fetched. Errors: NOT_FOUND
+        (DOCUMENT_NOT_FOUND), FAILED_PRECONDITION (DOCUMENT_STATE) when the version was replaced,
+        or its URL has not been fetched.
+        """
+        return self._connection.receive("granary.v1.DocumentService/DownloadDocument", request, v1.DownloadDocumentResponse, silence)
+
 
 class DraftService:
     """Drafts: sources that are put together beside a knowledge base, to see what they would
@@ -266,6 +273,12 @@ class EventService:
         INVALID_ARGUMENT (RESUME_TOKEN_INVALID).
         """
         return self._connection.receive("granary.v1.EventService/WatchEvents", request, v1.WatchEventsResponse, silence)
+
+    def list_document_events(self, request: v1.ListDocumentEventsRequest, *, timeout: float | None = None) -> v1.ListDocumentEventsResponse:
+        """Lists the last 64 events of one document: its versions, their stages and tries.
+        Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.EventService/ListDocumentEvents", request, v1.ListDocumentEventsResponse, timeout)
 
 
 class FileService:

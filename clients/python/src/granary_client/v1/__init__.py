@@ -5,9 +5,9 @@ from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateAp
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
 from .config import SearchMode, Fusion, ConfigLayer, Config, ChunkingConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig
 from .order import ListOrder
-from .document import DocumentState, OnDuplicate, MetadataValue, DocumentError, Document, DocumentSpec, CreateDocumentRequest, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse
+from .document import DocumentState, OnDuplicate, MetadataValue, DocumentError, Document, DocumentSpec, CreateDocumentRequest, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
 from .draft import DraftEffect, Draft, DraftSource, CreateDraftRequest, CreateDraftResponse, GetDraftRequest, GetDraftResponse, ListDraftsRequest, ListDraftsResponse, AddDraftSourceRequest, AddDraftSourceResponse, RemoveDraftSourceRequest, PreviewDraftRequest, PreviewDraftResponse, EstimateDraftRequest, EstimateDraftResponse, CommitDraftRequest, CommitDraftResponse, CommittedSource, DeleteDraftRequest
-from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Heartbeat
+from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Heartbeat, ListDocumentEventsRequest, ListDocumentEventsResponse
 from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadFileRequest, UploadFileResponse, UploadPartRequest, UploadPartResponse, GetFileRequest, GetFileResponse, ListFilesRequest, ListFilesResponse, DownloadFileRequest, DownloadFileResponse, DeleteFileRequest
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, KeptChunks, Retention, KnowledgeBase, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
 from .search import FeedbackKind, Feedback, GiveFeedbackRequest, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchResponse, ExplainSearchResponse, DocumentsOnTheWay, Hit, ScoreParts, Range, Explain, ExplainStep
@@ -97,6 +97,8 @@ __all__ = [
     "ListChunksResponse",
     "GetDocumentTextRequest",
     "GetDocumentTextResponse",
+    "DownloadDocumentRequest",
+    "DownloadDocumentResponse",
     "DraftEffect",
     "Draft",
     "DraftSource",
@@ -122,6 +124,8 @@ __all__ = [
     "Event",
     "Progress",
     "Heartbeat",
+    "ListDocumentEventsRequest",
+    "ListDocumentEventsResponse",
     "File",
     "FileSpec",
     "CreateFileRequest",

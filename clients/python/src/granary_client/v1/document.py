@@ -423,6 +423,12 @@ class ListChunksRequest(Message):
     # Most entries of a page; 0 means 50.
     page_size: int = 0
     page_token: str = ""
+    # With this chunk.
+    from_ordinal: int | None = None
+    # With the first chunk that ends after this byte offset of the extracted text.
+    from_offset: int | None = None
+    # With the first chunk of this page, slide or sheet, or of a later one.
+    from_page: int | None = None
 
 
 class ListChunksResponse(Message):
@@ -432,6 +438,8 @@ class ListChunksResponse(Message):
     next_page_token: str = ""
     # Version of the document the chunks belong to.
     version: int = 0
+    # How many chunks that version has.
+    total_size: int = 0
 
 
 class GetDocumentTextRequest(Message):
@@ -456,3 +464,24 @@ class GetDocumentTextResponse(Message):
     # Length of the whole text in bytes.
     total_bytes: int = 0
     version: int = 0
+
+
+class DownloadDocumentRequest(Message):
+    """What the method of this name takes."""
+
+    # knowledgeBases/{kb}/documents/{doc}
+    name: str = ""
+    # The newest version, or the one that searches see. 0: the newest.
+    version: int = 0
+
+
+class DownloadDocumentResponse(Message):
+    """What the method of this name answers."""
+
+    # The next bytes.
+    data: bytes = b""
+    # The rest is in the first message only.
+    version: int = 0
+    size_bytes: int = 0
+    # Empty when it is not known.
+    media_type: str = ""

@@ -71,6 +71,9 @@ class ListErasureReceiptsRequest(Message):
     page_token: str = ""
     # Only receipts of this knowledge base and its documents: knowledgeBases/{id}; all when empty.
     knowledge_base: str = ""
+    # Only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Those that the first
+    # release wrote are found by knowledge_base only.
+    document: str = ""
 
 
 class ListErasureReceiptsResponse(Message):

@@ -75,3 +75,19 @@ class Heartbeat(Message):
     # Revision of the knowledge base.
     revision: int = 0
     time: datetime.datetime | None = None
+
+
+class ListDocumentEventsRequest(Message):
+    """What the method of this name takes."""
+
+    # knowledgeBases/{kb}/documents/{doc}
+    name: str = ""
+
+
+class ListDocumentEventsResponse(Message):
+    """What the method of this name answers."""
+
+    # The oldest first.
+    events: list[Event] = []
+    # There were earlier ones. WatchEvents has them all.
+    truncated: bool = False

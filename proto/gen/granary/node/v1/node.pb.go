@@ -1572,6 +1572,8 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_ReprocessDocument
 	//	*KnowledgeBaseCall_ListChunks
 	//	*KnowledgeBaseCall_GetText
+	//	*KnowledgeBaseCall_FindSource
+	//	*KnowledgeBaseCall_ListDocumentEvents
 	//	*KnowledgeBaseCall_Search
 	//	*KnowledgeBaseCall_ReadEvents
 	//	*KnowledgeBaseCall_Wake
@@ -1764,6 +1766,24 @@ func (x *KnowledgeBaseCall) GetGetText() *v1.GetDocumentTextRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_GetText); ok {
 			return x.GetText
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetFindSource() *v1.DownloadDocumentRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_FindSource); ok {
+			return x.FindSource
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListDocumentEvents() *v1.ListDocumentEventsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListDocumentEvents); ok {
+			return x.ListDocumentEvents
 		}
 	}
 	return nil
@@ -2181,6 +2201,14 @@ type KnowledgeBaseCall_GetText struct {
 	GetText *v1.GetDocumentTextRequest `protobuf:"bytes,13,opt,name=get_text,json=getText,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_FindSource struct {
+	FindSource *v1.DownloadDocumentRequest `protobuf:"bytes,140,opt,name=find_source,json=findSource,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListDocumentEvents struct {
+	ListDocumentEvents *v1.ListDocumentEventsRequest `protobuf:"bytes,141,opt,name=list_document_events,json=listDocumentEvents,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_Search struct {
 	Search *v1.SearchRequest `protobuf:"bytes,14,opt,name=search,proto3,oneof"`
 }
@@ -2365,6 +2393,10 @@ func (*KnowledgeBaseCall_ListChunks) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_GetText) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_FindSource) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListDocumentEvents) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_Search) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ReadEvents) isKnowledgeBaseCall_Operation() {}
@@ -2445,6 +2477,67 @@ func (*KnowledgeBaseCall_BatchCancel) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_DropFile) isKnowledgeBaseCall_Operation() {}
 
+// Where the bytes of a document's version are.
+type FoundSource struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Blob          string                 `protobuf:"bytes,1,opt,name=blob,proto3" json:"blob,omitempty"`
+	Version       int64                  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	MediaType     string                 `protobuf:"bytes,3,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FoundSource) Reset() {
+	*x = FoundSource{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FoundSource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FoundSource) ProtoMessage() {}
+
+func (x *FoundSource) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
+func (*FoundSource) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *FoundSource) GetBlob() string {
+	if x != nil {
+		return x.Blob
+	}
+	return ""
+}
+
+func (x *FoundSource) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *FoundSource) GetMediaType() string {
+	if x != nil {
+		return x.MediaType
+	}
+	return ""
+}
+
 // Asks a knowledge base about its tenant's storage.
 type StorageCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2462,7 +2555,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2567,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2580,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -2530,7 +2623,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2635,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2648,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -2590,7 +2683,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +2695,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +2708,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -2647,7 +2740,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2659,7 +2752,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2672,7 +2765,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Use) GetUid() string {
@@ -2751,6 +2844,8 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Documents
 	//	*KnowledgeBaseReply_Chunks
 	//	*KnowledgeBaseReply_Text
+	//	*KnowledgeBaseReply_Source
+	//	*KnowledgeBaseReply_DocumentEvents
 	//	*KnowledgeBaseReply_Search
 	//	*KnowledgeBaseReply_Events
 	//	*KnowledgeBaseReply_Done
@@ -2781,7 +2876,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2888,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2901,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -2881,6 +2976,24 @@ func (x *KnowledgeBaseReply) GetText() *v1.GetDocumentTextResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_Text); ok {
 			return x.Text
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetSource() *FoundSource {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Source); ok {
+			return x.Source
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetDocumentEvents() *v1.ListDocumentEventsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_DocumentEvents); ok {
+			return x.DocumentEvents
 		}
 	}
 	return nil
@@ -3125,6 +3238,14 @@ type KnowledgeBaseReply_Text struct {
 	Text *v1.GetDocumentTextResponse `protobuf:"bytes,8,opt,name=text,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Source struct {
+	Source *FoundSource `protobuf:"bytes,140,opt,name=source,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_DocumentEvents struct {
+	DocumentEvents *v1.ListDocumentEventsResponse `protobuf:"bytes,141,opt,name=document_events,json=documentEvents,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_Search struct {
 	Search *v1.SearchResponse `protobuf:"bytes,9,opt,name=search,proto3,oneof"`
 }
@@ -3231,6 +3352,10 @@ func (*KnowledgeBaseReply_Chunks) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Text) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_Source) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_DocumentEvents) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_Search) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Events) isKnowledgeBaseReply_Result() {}
@@ -3295,7 +3420,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3307,7 +3432,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3320,7 +3445,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -3376,7 +3501,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3388,7 +3513,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3401,7 +3526,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -3433,7 +3558,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3570,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3583,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -3494,7 +3619,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3506,7 +3631,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3519,7 +3644,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -3553,7 +3678,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3565,7 +3690,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3578,7 +3703,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -3606,7 +3731,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3618,7 +3743,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3631,7 +3756,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -3660,7 +3785,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3672,7 +3797,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3685,7 +3810,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -3719,7 +3844,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3731,7 +3856,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3744,7 +3869,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -3798,7 +3923,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3810,7 +3935,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3823,7 +3948,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -3866,7 +3991,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3878,7 +4003,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3891,7 +4016,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -3925,7 +4050,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3937,7 +4062,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3950,7 +4075,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -3971,7 +4096,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3983,7 +4108,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3996,7 +4121,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -4031,7 +4156,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4043,7 +4168,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4056,7 +4181,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -4079,7 +4204,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4091,7 +4216,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4104,7 +4229,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -4152,7 +4277,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4164,7 +4289,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4177,7 +4302,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -4225,7 +4350,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4237,7 +4362,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4250,7 +4375,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -4353,7 +4478,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4365,7 +4490,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4378,7 +4503,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -4504,7 +4629,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4516,7 +4641,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4529,7 +4654,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -5285,7 +5410,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5422,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5435,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -5348,7 +5473,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5485,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5498,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -5428,7 +5553,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5440,7 +5565,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5453,7 +5578,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -5519,7 +5644,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5531,7 +5656,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5544,7 +5669,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -5584,7 +5709,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5721,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5734,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -5643,7 +5768,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5655,7 +5780,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5668,7 +5793,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -5687,7 +5812,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5699,7 +5824,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5712,7 +5837,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -5740,7 +5865,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5752,7 +5877,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5765,7 +5890,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -5818,7 +5943,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5830,7 +5955,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5843,7 +5968,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -5914,7 +6039,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5926,7 +6051,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5939,7 +6064,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -6411,7 +6536,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\fGiveFeedback\x120\n" +
 	"\bfeedback\x18\x01 \x01(\v2\x14.granary.v1.FeedbackR\bfeedback\x12\x1a\n" +
 	"\barchived\x18\x02 \x01(\bR\barchived\"\x06\n" +
-	"\x04Done\"\x9c\x1c\n" +
+	"\x04Done\"\xc1\x1d\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12@\n" +
 	"\x06create\x18\x02 \x01(\v2&.granary.v1.CreateKnowledgeBaseRequestH\x00R\x06create\x127\n" +
@@ -6427,7 +6552,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x12reprocess_document\x18\v \x01(\v2$.granary.v1.ReprocessDocumentRequestH\x00R\x11reprocessDocument\x12@\n" +
 	"\vlist_chunks\x18\f \x01(\v2\x1d.granary.v1.ListChunksRequestH\x00R\n" +
 	"listChunks\x12?\n" +
-	"\bget_text\x18\r \x01(\v2\".granary.v1.GetDocumentTextRequestH\x00R\agetText\x123\n" +
+	"\bget_text\x18\r \x01(\v2\".granary.v1.GetDocumentTextRequestH\x00R\agetText\x12G\n" +
+	"\vfind_source\x18\x8c\x01 \x01(\v2#.granary.v1.DownloadDocumentRequestH\x00R\n" +
+	"findSource\x12Z\n" +
+	"\x14list_document_events\x18\x8d\x01 \x01(\v2%.granary.v1.ListDocumentEventsRequestH\x00R\x12listDocumentEvents\x123\n" +
 	"\x06search\x18\x0e \x01(\v2\x19.granary.v1.SearchRequestH\x00R\x06search\x12>\n" +
 	"\vread_events\x18\x0f \x01(\v2\x1b.granary.node.v1.ReadEventsH\x00R\n" +
 	"readEvents\x12+\n" +
@@ -6476,7 +6604,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\radd_documents\x18P \x01(\v2\x1d.granary.node.v1.AddDocumentsH\x00R\faddDocuments\x12L\n" +
 	"\fbatch_cancel\x18Q \x01(\v2'.granary.v1.BatchCancelDocumentsRequestH\x00R\vbatchCancel\x128\n" +
 	"\tdrop_file\x18R \x01(\v2\x19.granary.node.v1.DropFileH\x00R\bdropFileB\v\n" +
-	"\toperation\"t\n" +
+	"\toperation\"Z\n" +
+	"\vFoundSource\x12\x12\n" +
+	"\x04blob\x18\x01 \x01(\tR\x04blob\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x1d\n" +
+	"\n" +
+	"media_type\x18\x03 \x01(\tR\tmediaType\"t\n" +
 	"\vStorageCall\x12\x1b\n" +
 	"\tgive_back\x18\x01 \x01(\bR\bgiveBack\x12\x14\n" +
 	"\x05check\x18\x02 \x01(\x03R\x05check\x12\x1a\n" +
@@ -6497,7 +6630,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x11documents_counted\x18\x06 \x01(\x03R\x10documentsCounted\x120\n" +
 	"\x14source_bytes_counted\x18\a \x01(\x03R\x12sourceBytesCounted\x12#\n" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
-	"\bdeleting\x18\t \x01(\bR\bdeleting\"\xea\x0e\n" +
+	"\bdeleting\x18\t \x01(\bR\bdeleting\"\xf7\x0f\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12B\n" +
@@ -6506,7 +6639,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bdocument\x18\x05 \x01(\v2\x14.granary.v1.DocumentH\x00R\bdocument\x12A\n" +
 	"\tdocuments\x18\x06 \x01(\v2!.granary.v1.ListDocumentsResponseH\x00R\tdocuments\x128\n" +
 	"\x06chunks\x18\a \x01(\v2\x1e.granary.v1.ListChunksResponseH\x00R\x06chunks\x129\n" +
-	"\x04text\x18\b \x01(\v2#.granary.v1.GetDocumentTextResponseH\x00R\x04text\x124\n" +
+	"\x04text\x18\b \x01(\v2#.granary.v1.GetDocumentTextResponseH\x00R\x04text\x127\n" +
+	"\x06source\x18\x8c\x01 \x01(\v2\x1c.granary.node.v1.FoundSourceH\x00R\x06source\x12R\n" +
+	"\x0fdocument_events\x18\x8d\x01 \x01(\v2&.granary.v1.ListDocumentEventsResponseH\x00R\x0edocumentEvents\x124\n" +
 	"\x06search\x18\t \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x06search\x12;\n" +
 	"\x06events\x18\n" +
 	" \x01(\v2!.granary.node.v1.ReadEventsResultH\x00R\x06events\x12+\n" +
@@ -6776,7 +6911,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_node_proto_rawDescData
 }
 
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(*Header)(nil),                            // 0: granary.node.v1.Header
 	(*Grant)(nil),                             // 1: granary.node.v1.Grant
@@ -6801,368 +6936,376 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*GiveFeedback)(nil),                      // 20: granary.node.v1.GiveFeedback
 	(*Done)(nil),                              // 21: granary.node.v1.Done
 	(*KnowledgeBaseCall)(nil),                 // 22: granary.node.v1.KnowledgeBaseCall
-	(*StorageCall)(nil),                       // 23: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                       // 24: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                            // 25: granary.node.v1.GetUse
-	(*Use)(nil),                               // 26: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                // 27: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                    // 28: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                       // 29: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                      // 30: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                     // 31: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),               // 32: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                     // 33: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                         // 34: granary.node.v1.GetAccess
-	(*Access)(nil),                            // 35: granary.node.v1.Access
-	(*KeyRecord)(nil),                         // 36: granary.node.v1.KeyRecord
-	(*CreateKey)(nil),                         // 37: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                      // 38: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                            // 39: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                       // 40: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),             // 41: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),           // 42: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                       // 43: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                        // 44: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                        // 45: granary.node.v1.TenantCall
-	(*AddFile)(nil),                           // 46: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                    // 47: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                      // 48: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                      // 49: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                         // 50: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                        // 51: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                      // 52: granary.node.v1.CheckStorage
-	(*LeasePlaces)(nil),                       // 53: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                        // 54: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                       // 55: granary.node.v1.TenantReply
-	nil,                                       // 56: granary.node.v1.Error.MetadataEntry
-	nil,                                       // 57: granary.node.v1.ReadEventsResult.DocumentsEntry
-	(*durationpb.Duration)(nil),               // 58: google.protobuf.Duration
-	(*v1.DocumentSpec)(nil),                   // 59: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                       // 60: granary.v1.Document
-	(*timestamppb.Timestamp)(nil),             // 61: google.protobuf.Timestamp
-	(*v1.Event)(nil),                          // 62: granary.v1.Event
-	(*v1.Progress)(nil),                       // 63: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                  // 64: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),     // 65: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                       // 66: granary.v1.Feedback
-	(*v1.GetKnowledgeBaseRequest)(nil),        // 67: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),     // 68: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),     // 69: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),             // 70: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),           // 71: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),          // 72: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),          // 73: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),       // 74: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),              // 75: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),         // 76: granary.v1.GetDocumentTextRequest
-	(*v1.SearchRequest)(nil),                  // 77: granary.v1.SearchRequest
-	(*v1.UpdateDocumentRequest)(nil),          // 78: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),    // 79: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),              // 80: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                 // 81: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),               // 82: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),              // 83: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),              // 84: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                 // 85: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),            // 86: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),             // 87: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),    // 88: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),          // 89: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),          // 90: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),   // 91: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),      // 92: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),            // 93: granary.v1.ListFeedbackRequest
-	(*v1.CreateDraftRequest)(nil),             // 94: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                // 95: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),              // 96: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),       // 97: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),            // 98: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),           // 99: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),             // 100: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),             // 101: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),    // 102: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListDocumentsResponse)(nil),          // 103: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),             // 104: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),        // 105: granary.v1.GetDocumentTextResponse
-	(*v1.SearchResponse)(nil),                 // 106: granary.v1.SearchResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),   // 107: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.Site)(nil),                           // 108: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),              // 109: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                        // 110: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),           // 111: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),            // 112: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),     // 113: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),           // 114: granary.v1.ListFeedbackResponse
-	(*v1.Draft)(nil),                          // 115: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),             // 116: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),         // 117: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),           // 118: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),          // 119: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),            // 120: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),   // 121: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),   // 122: granary.v1.BatchCancelDocumentsResponse
-	(*v1.Config)(nil),                         // 123: granary.v1.Config
-	(*v1.TenantLimits)(nil),                   // 124: granary.v1.TenantLimits
-	(v1.TenantState)(0),                       // 125: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),           // 126: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),     // 127: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                        // 128: granary.v1.Webhook
-	(*v1.CreateApiKeyRequest)(nil),            // 129: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),               // 130: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),      // 131: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),      // 132: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),               // 133: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),             // 134: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),            // 135: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                    // 136: granary.v1.RoleBinding
-	(*v1.RemoveRoleBindingRequest)(nil),       // 137: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),        // 138: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),         // 139: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),          // 140: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                      // 141: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),         // 142: granary.v1.DeleteWorkspaceRequest
-	(*v1.CreateTenantRequest)(nil),            // 143: granary.v1.CreateTenantRequest
-	(*v1.UpdateTenantRequest)(nil),            // 144: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),           // 145: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),            // 146: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),            // 147: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),          // 148: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),          // 149: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),            // 150: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                // 151: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),            // 152: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),              // 153: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),              // 154: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),            // 155: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),           // 156: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),           // 157: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),             // 158: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),   // 159: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil), // 160: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                       // 161: granary.v1.FileSpec
-	(*v1.File)(nil),                           // 162: granary.v1.File
-	(*v1.Tenant)(nil),                         // 163: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),     // 164: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                         // 165: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),            // 166: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),       // 167: granary.v1.ListRoleBindingsResponse
-	(*v1.ListWorkspacesResponse)(nil),         // 168: granary.v1.ListWorkspacesResponse
-	(*v1.Usage)(nil),                          // 169: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),           // 170: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),           // 171: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                // 172: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),  // 173: granary.v1.ListWebhookDeliveriesResponse
+	(*FoundSource)(nil),                       // 23: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                       // 24: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                       // 25: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                            // 26: granary.node.v1.GetUse
+	(*Use)(nil),                               // 27: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                // 28: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                    // 29: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                       // 30: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                      // 31: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                     // 32: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),               // 33: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                     // 34: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                         // 35: granary.node.v1.GetAccess
+	(*Access)(nil),                            // 36: granary.node.v1.Access
+	(*KeyRecord)(nil),                         // 37: granary.node.v1.KeyRecord
+	(*CreateKey)(nil),                         // 38: granary.node.v1.CreateKey
+	(*ReportKeyUse)(nil),                      // 39: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                            // 40: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                       // 41: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),             // 42: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),           // 43: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                       // 44: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                        // 45: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                        // 46: granary.node.v1.TenantCall
+	(*AddFile)(nil),                           // 47: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                    // 48: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                      // 49: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                      // 50: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                         // 51: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                        // 52: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                      // 53: granary.node.v1.CheckStorage
+	(*LeasePlaces)(nil),                       // 54: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                        // 55: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                       // 56: granary.node.v1.TenantReply
+	nil,                                       // 57: granary.node.v1.Error.MetadataEntry
+	nil,                                       // 58: granary.node.v1.ReadEventsResult.DocumentsEntry
+	(*durationpb.Duration)(nil),               // 59: google.protobuf.Duration
+	(*v1.DocumentSpec)(nil),                   // 60: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                       // 61: granary.v1.Document
+	(*timestamppb.Timestamp)(nil),             // 62: google.protobuf.Timestamp
+	(*v1.Event)(nil),                          // 63: granary.v1.Event
+	(*v1.Progress)(nil),                       // 64: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                  // 65: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),     // 66: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                       // 67: granary.v1.Feedback
+	(*v1.GetKnowledgeBaseRequest)(nil),        // 68: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),     // 69: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),     // 70: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),             // 71: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),           // 72: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),          // 73: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),          // 74: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),       // 75: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),              // 76: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),         // 77: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),        // 78: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),      // 79: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                  // 80: granary.v1.SearchRequest
+	(*v1.UpdateDocumentRequest)(nil),          // 81: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),    // 82: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),              // 83: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                 // 84: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),               // 85: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),              // 86: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),              // 87: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                 // 88: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),            // 89: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),             // 90: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),    // 91: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),          // 92: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),          // 93: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),   // 94: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),      // 95: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),            // 96: granary.v1.ListFeedbackRequest
+	(*v1.CreateDraftRequest)(nil),             // 97: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                // 98: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),              // 99: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),       // 100: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),            // 101: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),           // 102: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),             // 103: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),             // 104: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),    // 105: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListDocumentsResponse)(nil),          // 106: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),             // 107: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),        // 108: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),     // 109: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                 // 110: granary.v1.SearchResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),   // 111: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.Site)(nil),                           // 112: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),              // 113: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                        // 114: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),           // 115: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),            // 116: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),     // 117: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),           // 118: granary.v1.ListFeedbackResponse
+	(*v1.Draft)(nil),                          // 119: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),             // 120: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),         // 121: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),           // 122: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),          // 123: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),            // 124: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),   // 125: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),   // 126: granary.v1.BatchCancelDocumentsResponse
+	(*v1.Config)(nil),                         // 127: granary.v1.Config
+	(*v1.TenantLimits)(nil),                   // 128: granary.v1.TenantLimits
+	(v1.TenantState)(0),                       // 129: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),           // 130: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),     // 131: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                        // 132: granary.v1.Webhook
+	(*v1.CreateApiKeyRequest)(nil),            // 133: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),               // 134: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),      // 135: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),      // 136: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),               // 137: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),             // 138: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),            // 139: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                    // 140: granary.v1.RoleBinding
+	(*v1.RemoveRoleBindingRequest)(nil),       // 141: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),        // 142: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),         // 143: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),          // 144: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                      // 145: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),         // 146: granary.v1.DeleteWorkspaceRequest
+	(*v1.CreateTenantRequest)(nil),            // 147: granary.v1.CreateTenantRequest
+	(*v1.UpdateTenantRequest)(nil),            // 148: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),           // 149: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),            // 150: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),            // 151: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),          // 152: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),          // 153: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),            // 154: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                // 155: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),            // 156: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),              // 157: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),              // 158: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),            // 159: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),           // 160: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),           // 161: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),             // 162: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),   // 163: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil), // 164: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                       // 165: granary.v1.FileSpec
+	(*v1.File)(nil),                           // 166: granary.v1.File
+	(*v1.Tenant)(nil),                         // 167: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),     // 168: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                         // 169: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),            // 170: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),       // 171: granary.v1.ListRoleBindingsResponse
+	(*v1.ListWorkspacesResponse)(nil),         // 172: granary.v1.ListWorkspacesResponse
+	(*v1.Usage)(nil),                          // 173: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),           // 174: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),           // 175: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                // 176: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),  // 177: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	58,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	59,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	1,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
-	56,  // 2: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	57,  // 2: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	3,   // 3: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	58,  // 4: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	59,  // 5: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	59,  // 4: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	60,  // 5: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	4,   // 6: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	5,   // 7: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	60,  // 8: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	59,  // 9: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	61,  // 8: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	60,  // 9: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	4,   // 10: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	58,  // 11: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	61,  // 12: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	62,  // 13: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	63,  // 14: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	57,  // 15: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	64,  // 16: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	59,  // 11: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	62,  // 12: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	63,  // 13: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	64,  // 14: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	58,  // 15: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	65,  // 16: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	17,  // 17: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	59,  // 18: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	60,  // 18: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	4,   // 19: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	60,  // 20: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	65,  // 21: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	66,  // 22: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	61,  // 20: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	66,  // 21: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	67,  // 22: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
 	0,   // 23: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	65,  // 24: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	67,  // 25: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	68,  // 26: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	69,  // 27: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	66,  // 24: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	68,  // 25: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	69,  // 26: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	70,  // 27: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	5,   // 28: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	70,  // 29: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	71,  // 30: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	72,  // 31: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	73,  // 32: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	74,  // 33: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	75,  // 34: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	76,  // 35: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	77,  // 36: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	11,  // 37: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	14,  // 38: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	28,  // 39: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	15,  // 40: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	18,  // 41: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	19,  // 42: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	13,  // 43: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	78,  // 44: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	79,  // 45: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	80,  // 46: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	81,  // 47: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	82,  // 48: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	83,  // 49: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	84,  // 50: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	85,  // 51: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	86,  // 52: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	87,  // 53: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	8,   // 54: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	88,  // 55: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	89,  // 56: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	90,  // 57: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	91,  // 58: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	92,  // 59: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	20,  // 60: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	93,  // 61: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	23,  // 62: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	25,  // 63: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	94,  // 64: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	95,  // 65: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	96,  // 66: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	10,  // 67: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	97,  // 68: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	98,  // 69: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	99,  // 70: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	100, // 71: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	101, // 72: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	6,   // 73: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	102, // 74: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	7,   // 75: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	2,   // 76: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	64,  // 77: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	9,   // 78: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	60,  // 79: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	103, // 80: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	104, // 81: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	105, // 82: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	106, // 83: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	12,  // 84: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	21,  // 85: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	107, // 86: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	108, // 87: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	109, // 88: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	110, // 89: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	111, // 90: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	112, // 91: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	113, // 92: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	66,  // 93: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	114, // 94: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	16,  // 95: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	24,  // 96: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	26,  // 97: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	115, // 98: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	116, // 99: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	117, // 100: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	118, // 101: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	119, // 102: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	120, // 103: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	121, // 104: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	122, // 105: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	123, // 106: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	124, // 107: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	125, // 108: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	29,  // 109: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	126, // 110: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	127, // 111: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	128, // 112: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	125, // 113: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	1,   // 114: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	61,  // 115: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	36,  // 116: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	61,  // 117: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	129, // 118: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	39,  // 119: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	61,  // 120: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	61,  // 121: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	58,  // 122: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	58,  // 123: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 124: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	130, // 125: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	131, // 126: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	40,  // 127: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	41,  // 128: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	42,  // 129: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	132, // 130: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	14,  // 131: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	34,  // 132: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	38,  // 133: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	37,  // 134: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	133, // 135: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	134, // 136: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	135, // 137: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	136, // 138: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	137, // 139: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	138, // 140: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	139, // 141: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	140, // 142: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	141, // 143: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	142, // 144: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	143, // 145: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	144, // 146: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	145, // 147: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	146, // 148: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	147, // 149: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	148, // 150: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	149, // 151: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	150, // 152: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	43,  // 153: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	151, // 154: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	48,  // 155: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	53,  // 156: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	152, // 157: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	52,  // 158: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	47,  // 159: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	50,  // 160: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	46,  // 161: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	153, // 162: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	31,  // 163: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	154, // 164: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	155, // 165: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	156, // 166: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	157, // 167: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	32,  // 168: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	158, // 169: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	159, // 170: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	160, // 171: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	30,  // 172: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	161, // 173: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	4,   // 174: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	162, // 175: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	123, // 176: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	141, // 177: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	136, // 178: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	2,   // 179: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	61,  // 180: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	58,  // 181: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	2,   // 182: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	163, // 183: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	28,  // 184: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	164, // 185: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	21,  // 186: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	35,  // 187: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	165, // 188: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	166, // 189: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	167, // 190: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	141, // 191: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	168, // 192: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	44,  // 193: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	169, // 194: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	49,  // 195: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	54,  // 196: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	170, // 197: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	51,  // 198: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	33,  // 199: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	171, // 200: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	172, // 201: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	173, // 202: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	60,  // 203: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	204, // [204:204] is the sub-list for method output_type
-	204, // [204:204] is the sub-list for method input_type
-	204, // [204:204] is the sub-list for extension type_name
-	204, // [204:204] is the sub-list for extension extendee
-	0,   // [0:204] is the sub-list for field type_name
+	71,  // 29: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	72,  // 30: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	73,  // 31: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	74,  // 32: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	75,  // 33: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	76,  // 34: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	77,  // 35: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	78,  // 36: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	79,  // 37: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	80,  // 38: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	11,  // 39: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	14,  // 40: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	29,  // 41: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	15,  // 42: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	18,  // 43: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	19,  // 44: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	13,  // 45: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	81,  // 46: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	82,  // 47: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	83,  // 48: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	84,  // 49: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	85,  // 50: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	86,  // 51: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	87,  // 52: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	88,  // 53: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	89,  // 54: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	90,  // 55: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	8,   // 56: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	91,  // 57: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	92,  // 58: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	93,  // 59: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	94,  // 60: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	95,  // 61: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	20,  // 62: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	96,  // 63: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	24,  // 64: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	26,  // 65: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	97,  // 66: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	98,  // 67: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	99,  // 68: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	10,  // 69: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	100, // 70: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	101, // 71: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	102, // 72: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	103, // 73: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	104, // 74: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	6,   // 75: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	105, // 76: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	7,   // 77: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	2,   // 78: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	65,  // 79: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	9,   // 80: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	61,  // 81: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	106, // 82: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	107, // 83: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	108, // 84: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	23,  // 85: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	109, // 86: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	110, // 87: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	12,  // 88: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	21,  // 89: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	111, // 90: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	112, // 91: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	113, // 92: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	114, // 93: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	115, // 94: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	116, // 95: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	117, // 96: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	67,  // 97: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	118, // 98: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	16,  // 99: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	25,  // 100: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	27,  // 101: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	119, // 102: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	120, // 103: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	121, // 104: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	122, // 105: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	123, // 106: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	124, // 107: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	125, // 108: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	126, // 109: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	127, // 110: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	128, // 111: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	129, // 112: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	30,  // 113: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	130, // 114: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	131, // 115: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	132, // 116: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	129, // 117: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	1,   // 118: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	62,  // 119: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	37,  // 120: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	62,  // 121: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	133, // 122: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	40,  // 123: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	62,  // 124: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	62,  // 125: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	59,  // 126: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	59,  // 127: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	0,   // 128: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	134, // 129: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	135, // 130: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	41,  // 131: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	42,  // 132: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	43,  // 133: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	136, // 134: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	14,  // 135: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	35,  // 136: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	39,  // 137: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	38,  // 138: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	137, // 139: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	138, // 140: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	139, // 141: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	140, // 142: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	141, // 143: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	142, // 144: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	143, // 145: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	144, // 146: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	145, // 147: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	146, // 148: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	147, // 149: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	148, // 150: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	149, // 151: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	150, // 152: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	151, // 153: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	152, // 154: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	153, // 155: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	154, // 156: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	44,  // 157: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	155, // 158: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	49,  // 159: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	54,  // 160: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	156, // 161: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	53,  // 162: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	48,  // 163: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	51,  // 164: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	47,  // 165: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	157, // 166: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	32,  // 167: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	158, // 168: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	159, // 169: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	160, // 170: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	161, // 171: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	33,  // 172: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	162, // 173: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	163, // 174: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	164, // 175: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	31,  // 176: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	165, // 177: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	4,   // 178: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	166, // 179: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	127, // 180: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	145, // 181: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	140, // 182: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	2,   // 183: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	62,  // 184: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	59,  // 185: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	2,   // 186: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	167, // 187: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	29,  // 188: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	168, // 189: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	21,  // 190: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	36,  // 191: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	169, // 192: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	170, // 193: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	171, // 194: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	145, // 195: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	172, // 196: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	45,  // 197: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	173, // 198: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	50,  // 199: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	55,  // 200: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	174, // 201: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	52,  // 202: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	34,  // 203: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	175, // 204: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	176, // 205: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	177, // 206: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	61,  // 207: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	208, // [208:208] is the sub-list for method output_type
+	208, // [208:208] is the sub-list for method input_type
+	208, // [208:208] is the sub-list for extension type_name
+	208, // [208:208] is the sub-list for extension extendee
+	0,   // [0:208] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -7183,6 +7326,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ReprocessDocument)(nil),
 		(*KnowledgeBaseCall_ListChunks)(nil),
 		(*KnowledgeBaseCall_GetText)(nil),
+		(*KnowledgeBaseCall_FindSource)(nil),
+		(*KnowledgeBaseCall_ListDocumentEvents)(nil),
 		(*KnowledgeBaseCall_Search)(nil),
 		(*KnowledgeBaseCall_ReadEvents)(nil),
 		(*KnowledgeBaseCall_Wake)(nil),
@@ -7224,7 +7369,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_BatchCancel)(nil),
 		(*KnowledgeBaseCall_DropFile)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[27].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[28].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -7232,6 +7377,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Documents)(nil),
 		(*KnowledgeBaseReply_Chunks)(nil),
 		(*KnowledgeBaseReply_Text)(nil),
+		(*KnowledgeBaseReply_Source)(nil),
+		(*KnowledgeBaseReply_DocumentEvents)(nil),
 		(*KnowledgeBaseReply_Search)(nil),
 		(*KnowledgeBaseReply_Events)(nil),
 		(*KnowledgeBaseReply_Done)(nil),
@@ -7256,7 +7403,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Added)(nil),
 		(*KnowledgeBaseReply_Cancelled)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[45].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[46].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -7306,7 +7453,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[55].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[56].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -7336,7 +7483,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -66,6 +66,9 @@ const (
 	// DocumentServiceGetDocumentTextProcedure is the procedure name of the DocumentService's
 	// GetDocumentText RPC.
 	DocumentServiceGetDocumentTextProcedure = "/granary.v1.DocumentService/GetDocumentText"
+	// DocumentServiceDownloadDocumentProcedure is the procedure name of the DocumentService's
+	// DownloadDocument RPC.
+	DocumentServiceDownloadDocumentProcedure = "/granary.v1.DocumentService/DownloadDocument"
 )
 
 var (
@@ -180,6 +183,13 @@ var (
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
 		}
 	})
+	documentServiceDownloadDocumentSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("DownloadDocument"),
+			Procedure:  DocumentServiceDownloadDocumentProcedure,
+		}
+	})
 )
 
 // DocumentServiceClient is a client for the granary.v1.DocumentService service.
@@ -243,6 +253,10 @@ type DocumentServiceClient interface {
 	ListChunks(context.Context, *v1.ListChunksRequest) (*v1.ListChunksResponse, error)
 	// Reads extracted text, the text that byte offsets of chunks and hits point into.
 	GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error)
+	// Streams the source of a document: the bytes that were added or fetched. Errors: NOT_FOUND
+	// (DOCUMENT_NOT_FOUND), FAILED_PRECONDITION (DOCUMENT_STATE) when the version was replaced,
+	// or its URL has not been fetched.
+	DownloadDocument(context.Context, *v1.DownloadDocumentRequest) (DocumentServiceDownloadDocumentClientStream, error)
 }
 
 // NewDocumentServiceClient constructs a client for the granary.v1.DocumentService service. Multiple
@@ -279,6 +293,27 @@ func (s DocumentServiceUploadDocumentClientStream) CloseAndReceive() (*v1.Upload
 		return nil, err
 	}
 	return &res, nil
+}
+
+// DocumentServiceDownloadDocumentClientStream is the client stream for the DocumentService's
+// DownloadDocument RPC.
+type DocumentServiceDownloadDocumentClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s DocumentServiceDownloadDocumentClientStream) Receive() (*v1.DownloadDocumentResponse, error) {
+	var res v1.DownloadDocumentResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s DocumentServiceDownloadDocumentClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // DocumentServiceHandler is an implementation of the granary.v1.DocumentService service.
@@ -342,6 +377,10 @@ type DocumentServiceHandler interface {
 	ListChunks(context.Context, *v1.ListChunksRequest) (*v1.ListChunksResponse, error)
 	// Reads extracted text, the text that byte offsets of chunks and hits point into.
 	GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error)
+	// Streams the source of a document: the bytes that were added or fetched. Errors: NOT_FOUND
+	// (DOCUMENT_NOT_FOUND), FAILED_PRECONDITION (DOCUMENT_STATE) when the version was replaced,
+	// or its URL has not been fetched.
+	DownloadDocument(context.Context, *v1.DownloadDocumentRequest, DocumentServiceDownloadDocumentServerStream) error
 }
 
 // RegisterDocumentServiceHandler registers svc as the granary.v1.DocumentService implementation on
@@ -363,6 +402,7 @@ func RegisterDocumentServiceHandler(server *connect.Server, svc DocumentServiceH
 		connect.Method{Spec: documentServiceReprocessDocumentSpec(), Handler: adapter.reprocessDocument},
 		connect.Method{Spec: documentServiceListChunksSpec(), Handler: adapter.listChunks},
 		connect.Method{Spec: documentServiceGetDocumentTextSpec(), Handler: adapter.getDocumentText},
+		connect.Method{Spec: documentServiceDownloadDocumentSpec(), Handler: adapter.downloadDocument},
 	)
 }
 
@@ -379,6 +419,22 @@ func (s DocumentServiceUploadDocumentServerStream) Receive() (*v1.UploadDocument
 		return nil, err
 	}
 	return &req, nil
+}
+
+// DocumentServiceDownloadDocumentServerStream is the server stream for the DocumentService's
+// DownloadDocument RPC.
+type DocumentServiceDownloadDocumentServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s DocumentServiceDownloadDocumentServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s DocumentServiceDownloadDocumentServerStream) Send(res *v1.DownloadDocumentResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedDocumentServiceHandler returns CodeUnimplemented from all methods.
@@ -438,6 +494,10 @@ func (UnimplementedDocumentServiceHandler) ListChunks(context.Context, *v1.ListC
 
 func (UnimplementedDocumentServiceHandler) GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.GetDocumentText is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) DownloadDocument(context.Context, *v1.DownloadDocumentRequest, DocumentServiceDownloadDocumentServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.DownloadDocument is not implemented")
 }
 
 type documentServiceClient struct {
@@ -554,6 +614,14 @@ func (c *documentServiceClient) GetDocumentText(ctx context.Context, req *v1.Get
 		return nil, err
 	}
 	return &res, nil
+}
+
+func (c *documentServiceClient) DownloadDocument(ctx context.Context, req *v1.DownloadDocumentRequest) (DocumentServiceDownloadDocumentClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, documentServiceDownloadDocumentSpec(), req)
+	if err != nil {
+		return DocumentServiceDownloadDocumentClientStream{}, err
+	}
+	return DocumentServiceDownloadDocumentClientStream{stream: stream}, nil
 }
 
 type documentServiceHandler struct{ svc DocumentServiceHandler }
@@ -720,4 +788,12 @@ func (h documentServiceHandler) getDocumentText(ctx context.Context, _ connect.S
 		return err
 	}
 	return stream.Send(res)
+}
+
+func (h documentServiceHandler) downloadDocument(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DownloadDocumentRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.DownloadDocument(ctx, &req, DocumentServiceDownloadDocumentServerStream{stream: stream})
 }

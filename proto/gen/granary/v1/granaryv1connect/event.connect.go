@@ -26,6 +26,9 @@ const (
 const (
 	// EventServiceWatchEventsProcedure is the procedure name of the EventService's WatchEvents RPC.
 	EventServiceWatchEventsProcedure = "/granary.v1.EventService/WatchEvents"
+	// EventServiceListDocumentEventsProcedure is the procedure name of the EventService's
+	// ListDocumentEvents RPC.
+	EventServiceListDocumentEventsProcedure = "/granary.v1.EventService/ListDocumentEvents"
 )
 
 var (
@@ -36,6 +39,14 @@ var (
 			Procedure:  EventServiceWatchEventsProcedure,
 		}
 	})
+	eventServiceListDocumentEventsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_event_proto.Services().ByName("EventService").Methods().ByName("ListDocumentEvents"),
+			Procedure:        EventServiceListDocumentEventsProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
 )
 
 // EventServiceClient is a client for the granary.v1.EventService service.
@@ -44,6 +55,9 @@ type EventServiceClient interface {
 	// progress of processing. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND),
 	// INVALID_ARGUMENT (RESUME_TOKEN_INVALID).
 	WatchEvents(context.Context, *v1.WatchEventsRequest) (EventServiceWatchEventsClientStream, error)
+	// Lists the last 64 events of one document: its versions, their stages and tries.
+	// Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+	ListDocumentEvents(context.Context, *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error)
 }
 
 // NewEventServiceClient constructs a client for the granary.v1.EventService service. Multiple
@@ -78,6 +92,9 @@ type EventServiceHandler interface {
 	// progress of processing. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND),
 	// INVALID_ARGUMENT (RESUME_TOKEN_INVALID).
 	WatchEvents(context.Context, *v1.WatchEventsRequest, EventServiceWatchEventsServerStream) error
+	// Lists the last 64 events of one document: its versions, their stages and tries.
+	// Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+	ListDocumentEvents(context.Context, *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error)
 }
 
 // RegisterEventServiceHandler registers svc as the granary.v1.EventService implementation on
@@ -86,6 +103,7 @@ func RegisterEventServiceHandler(server *connect.Server, svc EventServiceHandler
 	adapter := eventServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: eventServiceWatchEventsSpec(), Handler: adapter.watchEvents},
+		connect.Method{Spec: eventServiceListDocumentEventsSpec(), Handler: adapter.listDocumentEvents},
 	)
 }
 
@@ -111,6 +129,10 @@ func (UnimplementedEventServiceHandler) WatchEvents(context.Context, *v1.WatchEv
 	return connect.NewError(connect.CodeUnimplemented, "granary.v1.EventService.WatchEvents is not implemented")
 }
 
+func (UnimplementedEventServiceHandler) ListDocumentEvents(context.Context, *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.EventService.ListDocumentEvents is not implemented")
+}
+
 type eventServiceClient struct {
 	client *connect.Client
 }
@@ -123,6 +145,14 @@ func (c *eventServiceClient) WatchEvents(ctx context.Context, req *v1.WatchEvent
 	return EventServiceWatchEventsClientStream{stream: stream}, nil
 }
 
+func (c *eventServiceClient) ListDocumentEvents(ctx context.Context, req *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error) {
+	var res v1.ListDocumentEventsResponse
+	if err := c.client.CallUnary(ctx, eventServiceListDocumentEventsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 type eventServiceHandler struct{ svc EventServiceHandler }
 
 func (h eventServiceHandler) watchEvents(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
@@ -131,4 +161,16 @@ func (h eventServiceHandler) watchEvents(ctx context.Context, _ connect.Spec, st
 		return err
 	}
 	return h.svc.WatchEvents(ctx, &req, EventServiceWatchEventsServerStream{stream: stream})
+}
+
+func (h eventServiceHandler) listDocumentEvents(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListDocumentEventsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListDocumentEvents(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

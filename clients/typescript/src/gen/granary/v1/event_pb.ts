@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/event.proto.
  */
 export const file_granary_v1_event: GenFile = /*@__PURE__*/
-  fileDesc("ChZncmFuYXJ5L3YxL2V2ZW50LnByb3RvEgpncmFuYXJ5LnYxIp4BChJXYXRjaEV2ZW50c1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSFAoMcmVzdW1lX3Rva2VuGAIgASgJEhIKCmZyb21fc3RhcnQYAyABKAgSGAoQaW5jbHVkZV9wcm9ncmVzcxgEIAEoCBIsCgloZWFydGJlYXQYBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24irQEKE1dhdGNoRXZlbnRzUmVzcG9uc2USIgoFZXZlbnQYASABKAsyES5ncmFuYXJ5LnYxLkV2ZW50SAASKAoIcHJvZ3Jlc3MYAiABKAsyFC5ncmFuYXJ5LnYxLlByb2dyZXNzSAASKgoJaGVhcnRiZWF0GAMgASgLMhUuZ3JhbmFyeS52MS5IZWFydGJlYXRIABIUCgxyZXN1bWVfdG9rZW4YBCABKAlCBgoEaXRlbSLQAgoFRXZlbnQSEAoIcmV2aXNpb24YASABKAMSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEdHlwZRgDIAEoCRIRCglwcmluY2lwYWwYBCABKAkSEgoKcmVxdWVzdF9pZBgFIAEoCRIQCghkb2N1bWVudBgGIAEoCRIPCgd2ZXJzaW9uGAcgASgDEigKBXN0YXRlGAggASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEigKBWVycm9yGAkgASgLMhkuZ3JhbmFyeS52MS5Eb2N1bWVudEVycm9yEi8KB2RldGFpbHMYCiADKAsyHi5ncmFuYXJ5LnYxLkV2ZW50LkRldGFpbHNFbnRyeRouCgxEZXRhaWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASL0AQoIUHJvZ3Jlc3MSEAoIZG9jdW1lbnQYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKAMSKAoFc3RhdGUYBCABKA4yGS5ncmFuYXJ5LnYxLkRvY3VtZW50U3RhdGUSEAoIZnJhY3Rpb24YBSABKAESLgoKcmV0cnlfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLd2FpdF9yZWFzb24YByABKAkSLgoKd2FpdF91bnRpbBgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiRwoJSGVhcnRiZWF0EhAKCHJldmlzaW9uGAEgASgDEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wMmAKDEV2ZW50U2VydmljZRJQCgtXYXRjaEV2ZW50cxIeLmdyYW5hcnkudjEuV2F0Y2hFdmVudHNSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5XYXRjaEV2ZW50c1Jlc3BvbnNlMAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_document]);
+  fileDesc("ChZncmFuYXJ5L3YxL2V2ZW50LnByb3RvEgpncmFuYXJ5LnYxIp4BChJXYXRjaEV2ZW50c1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSFAoMcmVzdW1lX3Rva2VuGAIgASgJEhIKCmZyb21fc3RhcnQYAyABKAgSGAoQaW5jbHVkZV9wcm9ncmVzcxgEIAEoCBIsCgloZWFydGJlYXQYBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24irQEKE1dhdGNoRXZlbnRzUmVzcG9uc2USIgoFZXZlbnQYASABKAsyES5ncmFuYXJ5LnYxLkV2ZW50SAASKAoIcHJvZ3Jlc3MYAiABKAsyFC5ncmFuYXJ5LnYxLlByb2dyZXNzSAASKgoJaGVhcnRiZWF0GAMgASgLMhUuZ3JhbmFyeS52MS5IZWFydGJlYXRIABIUCgxyZXN1bWVfdG9rZW4YBCABKAlCBgoEaXRlbSLQAgoFRXZlbnQSEAoIcmV2aXNpb24YASABKAMSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEdHlwZRgDIAEoCRIRCglwcmluY2lwYWwYBCABKAkSEgoKcmVxdWVzdF9pZBgFIAEoCRIQCghkb2N1bWVudBgGIAEoCRIPCgd2ZXJzaW9uGAcgASgDEigKBXN0YXRlGAggASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEigKBWVycm9yGAkgASgLMhkuZ3JhbmFyeS52MS5Eb2N1bWVudEVycm9yEi8KB2RldGFpbHMYCiADKAsyHi5ncmFuYXJ5LnYxLkV2ZW50LkRldGFpbHNFbnRyeRouCgxEZXRhaWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASL0AQoIUHJvZ3Jlc3MSEAoIZG9jdW1lbnQYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKAMSKAoFc3RhdGUYBCABKA4yGS5ncmFuYXJ5LnYxLkRvY3VtZW50U3RhdGUSEAoIZnJhY3Rpb24YBSABKAESLgoKcmV0cnlfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLd2FpdF9yZWFzb24YByABKAkSLgoKd2FpdF91bnRpbBgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiRwoJSGVhcnRiZWF0EhAKCHJldmlzaW9uGAEgASgDEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIikKGUxpc3REb2N1bWVudEV2ZW50c1JlcXVlc3QSDAoEbmFtZRgBIAEoCSJSChpMaXN0RG9jdW1lbnRFdmVudHNSZXNwb25zZRIhCgZldmVudHMYASADKAsyES5ncmFuYXJ5LnYxLkV2ZW50EhEKCXRydW5jYXRlZBgCIAEoCDLKAQoMRXZlbnRTZXJ2aWNlElAKC1dhdGNoRXZlbnRzEh4uZ3JhbmFyeS52MS5XYXRjaEV2ZW50c1JlcXVlc3QaHy5ncmFuYXJ5LnYxLldhdGNoRXZlbnRzUmVzcG9uc2UwARJoChJMaXN0RG9jdW1lbnRFdmVudHMSJS5ncmFuYXJ5LnYxLkxpc3REb2N1bWVudEV2ZW50c1JlcXVlc3QaJi5ncmFuYXJ5LnYxLkxpc3REb2N1bWVudEV2ZW50c1Jlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_document]);
 
 /**
  * @generated from message granary.v1.WatchEventsRequest
@@ -263,6 +263,51 @@ export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
   messageDesc(file_granary_v1_event, 4);
 
 /**
+ * @generated from message granary.v1.ListDocumentEventsRequest
+ */
+export type ListDocumentEventsRequest = Message<"granary.v1.ListDocumentEventsRequest"> & {
+  /**
+   * knowledgeBases/{kb}/documents/{doc}
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+};
+
+/**
+ * Describes the message granary.v1.ListDocumentEventsRequest.
+ * Use `create(ListDocumentEventsRequestSchema)` to create a new message.
+ */
+export const ListDocumentEventsRequestSchema: GenMessage<ListDocumentEventsRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_event, 5);
+
+/**
+ * @generated from message granary.v1.ListDocumentEventsResponse
+ */
+export type ListDocumentEventsResponse = Message<"granary.v1.ListDocumentEventsResponse"> & {
+  /**
+   * The oldest first.
+   *
+   * @generated from field: repeated granary.v1.Event events = 1;
+   */
+  events: Event[];
+
+  /**
+   * There were earlier ones. WatchEvents has them all.
+   *
+   * @generated from field: bool truncated = 2;
+   */
+  truncated: boolean;
+};
+
+/**
+ * Describes the message granary.v1.ListDocumentEventsResponse.
+ * Use `create(ListDocumentEventsResponseSchema)` to create a new message.
+ */
+export const ListDocumentEventsResponseSchema: GenMessage<ListDocumentEventsResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_event, 6);
+
+/**
  * What happens in a knowledge base.
  *
  * @generated from service granary.v1.EventService
@@ -279,6 +324,17 @@ export const EventService: GenService<{
     methodKind: "server_streaming";
     input: typeof WatchEventsRequestSchema;
     output: typeof WatchEventsResponseSchema;
+  },
+  /**
+   * Lists the last 64 events of one document: its versions, their stages and tries.
+   * Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+   *
+   * @generated from rpc granary.v1.EventService.ListDocumentEvents
+   */
+  listDocumentEvents: {
+    methodKind: "unary";
+    input: typeof ListDocumentEventsRequestSchema;
+    output: typeof ListDocumentEventsResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_granary_v1_event, 0);
