@@ -1,6 +1,99 @@
+import { errorOf } from "@granary/errors";
+import { Anchor, Group, Stack, Tabs } from "@mantine/core";
+import { DocumentService, DocumentState, type Document as Stored } from "@v1/document_pb";
 import type { ReactNode } from "react";
+import { Link } from "wouter";
+import { useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { bytes, count, idOf } from "../../ui/format";
+import { Loaded } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
+import { StateBadge } from "../../ui/StateBadge";
+import { Actions } from "./Actions";
+import { Content } from "./Content";
+import { Details } from "./Details";
+import { useFollowed } from "./follow";
+import { Gone } from "./Gone";
+import { History } from "./History";
+import { Standing } from "./Standing";
+import "./document.css";
 
-export default function Document(_: { kb: string; doc: string }): ReactNode {
-  return <Page title="Document" />;
+export default function Document({ kb, doc }: { kb: string; doc: string }): ReactNode {
+  const name = `knowledgeBases/${kb}/documents/${doc}`;
+  const read = useRead(DocumentService.method.getDocument, { name });
+  const document = read.data?.document;
+  const gone = read.error && errorOf(read.error).reason === "DOCUMENT_NOT_FOUND";
+  useFollowed(kb, name);
+  return (
+    <Stack gap="xs">
+      <Anchor component={Link} to={`/kbs/${kb}/documents`} size="sm" w="fit-content">
+        ← Documents of {kb}
+      </Anchor>
+      {gone ? (
+        <Page title={doc}>
+          <Gone name={name} />
+        </Page>
+      ) : (
+        <Page
+          title={document?.displayName || document?.title || idOf(name)}
+          about={document && <Summary document={document} />}
+          actions={document && <Actions kb={kb} document={document} />}
+        >
+          <Loaded of={read}>{() => document && <Views document={document} />}</Loaded>
+        </Page>
+      )}
+    </Stack>
+  );
+}
+
+function Summary({ document }: { document: Stored }): ReactNode {
+  const { version, sizeBytes, pages, chunkCount } = document;
+  const facts = [
+    `Version ${version}`,
+    sizeBytes && bytes(sizeBytes),
+    pages && count(pages, "page"),
+    chunkCount && count(chunkCount, "chunk"),
+  ];
+  return (
+    <Group gap="xs" mt={4} aria-live="polite">
+      <StateBadge state={DocumentState[document.state]} />
+      <span>{facts.filter(Boolean).join(" · ")}</span>
+    </Group>
+  );
+}
+
+/** A PDF is loaded whole. A larger one is only when somebody asks for its pages. */
+const LARGE_PDF = 32 << 20;
+
+function Views({ document }: { document: Stored }): ReactNode {
+  const [address, change] = useAddress();
+  const isPdf = document.mediaType === "application/pdf";
+  const content = isPdf && document.sizeBytes <= LARGE_PDF ? "pages" : "text";
+  const tabs = [...(isPdf ? ["pages"] : []), "text", "history", "details"];
+  const tab = tabs.find((tab) => tab === address.get("tab")) ?? (document.searchableVersion ? content : "history");
+  return (
+    <>
+      <Standing document={document} />
+      <Tabs value={tab} onChange={(tab) => change({ tab: tab ?? undefined })} keepMounted={false}>
+        <Tabs.List mb="md" aria-label="Document">
+          {tabs.map((tab) => (
+            <Tabs.Tab key={tab} value={tab} tt="capitalize" fw={600}>
+              {tab}
+            </Tabs.Tab>
+          ))}
+        </Tabs.List>
+        {["pages", "text"].map((tab) => (
+          <Tabs.Panel key={tab} value={tab}>
+            <Content key={document.searchableVersion} document={document} asPages={tab === "pages"} />
+          </Tabs.Panel>
+        ))}
+        <Tabs.Panel value="history">
+          <History document={document} />
+        </Tabs.Panel>
+        <Tabs.Panel value="details">
+          <Details document={document} />
+        </Tabs.Panel>
+      </Tabs>
+    </>
+  );
 }

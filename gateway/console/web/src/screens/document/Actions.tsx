@@ -1,0 +1,65 @@
+import { Button, Text } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { type Document, DocumentService } from "@v1/document_pb";
+import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import type { ReactNode } from "react";
+import { useMay } from "../../api/caller";
+import { useChange, useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { Dialog } from "../../ui/Dialog";
+import { idOf } from "../../ui/format";
+import { Problem } from "../../ui/Loaded";
+import { save, sourceOf } from "./source";
+import { isPending } from "./stages";
+
+const { cancelDocument, deleteDocument, getDocument, listDocuments, reprocessDocument } = DocumentService.method;
+
+export function Actions({ kb, document }: { kb: string; document: Document }): ReactNode {
+  const { name } = document;
+  const label = document.displayName || idOf(name);
+  const [address, change] = useAddress();
+  const mayEdit = useMay(
+    "editor",
+    useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }).data?.knowledgeBase,
+  );
+  const download = useMutation({ mutationFn: async () => save(idOf(label), await sourceOf(name, 0n)) });
+  const cancel = useChange(cancelDocument, getDocument);
+  const reprocess = useChange(reprocessDocument, getDocument);
+  const remove = useChange(deleteDocument, getDocument, listDocuments);
+  const [turn, turnLabel] = isPending(document.state) ? [cancel, "Stop processing"] : [reprocess, "Process again"];
+  const close = (): void => change({ dialog: undefined }, { replace: true });
+  return (
+    <>
+      {document.sha256 && (
+        <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>
+          Download
+        </Button>
+      )}
+      {mayEdit && (
+        <Button variant="default" onClick={() => turn.isPending || turn.mutate({ name })}>
+          {turnLabel}
+        </Button>
+      )}
+      {mayEdit && (
+        <Button variant="light" color="red" onClick={() => change({ dialog: "delete" })}>
+          Delete
+        </Button>
+      )}
+      <Problem error={download.error ?? turn.error} />
+      {mayEdit && address.get("dialog") === "delete" && (
+        <Dialog
+          danger
+          title={`Delete ${label}?`}
+          action="Delete"
+          change={remove}
+          onClose={close}
+          onSubmit={() => remove.mutate({ name }, { onSuccess: close })}
+        >
+          <Text size="sm">
+            Searches stop finding it at once. Then it is erased, which a signed receipt proves. This cannot be undone.
+          </Text>
+        </Dialog>
+      )}
+    </>
+  );
+}

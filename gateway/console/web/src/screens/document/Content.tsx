@@ -1,0 +1,81 @@
+import { Alert, Stack, Text } from "@mantine/core";
+import { type Document, DocumentService } from "@v1/document_pb";
+import { lazy, type ReactNode, Suspense } from "react";
+import { useRead } from "../../api/calls";
+import { Empty, Problem, Waiting } from "../../ui/Loaded";
+import { type Place, useChunks, useView, type View } from "./place";
+import { isPending } from "./stages";
+import { TextView } from "./TextView";
+
+const PdfView = lazy(() => import("./PdfView"));
+
+const MAX_QUOTE = 16 << 10;
+
+export function Content({ document, asPages }: { document: Document; asPages: boolean }): ReactNode {
+  const { replaced, ...view } = useView(document);
+  if (!document.searchableVersion) {
+    return (
+      <Empty title="There is no text to show">
+        {isPending(document.state)
+          ? "It appears here as soon as the document has been read."
+          : "The document was not processed to its end."}
+      </Empty>
+    );
+  }
+  return (
+    <Stack>
+      {replaced && <Replaced document={document} place={replaced} />}
+      <AtPlace {...view} asPages={asPages} />
+    </Stack>
+  );
+}
+
+/** Finds the chunk and page of a place, of which an address has to name one thing only. */
+function AtPlace({ asPages, ...view }: View & { asPages: boolean }): ReactNode {
+  const { document, place } = view;
+  const sought = soughtFor(place, asPages);
+  const near = useChunks(document, sought, 16);
+  if (sought && (!near.data || near.isPlaceholderData))
+    return near.error ? <Problem error={near.error} retry={near.refetch} /> : <Waiting />;
+
+  const { cited } = place;
+  const chunks = (sought && near.data?.chunks) || [];
+  // Chunks overlap: a citation begins in the end of the one before its own, too.
+  const first = (cited && chunks.findLast(({ start }) => start <= cited.from)) ?? chunks[0];
+  const found = { ...place, chunk: first?.ordinal ?? place.chunk, page: place.page ?? first?.page };
+  const Shown = asPages ? PdfView : TextView;
+  return (
+    <Suspense fallback={<Waiting />}>
+      <Shown {...view} place={found} />
+    </Suspense>
+  );
+}
+
+/** Offsets go first: they outlast a rebuild that cuts the text anew. */
+function soughtFor({ cited, chunk, page }: Place, asPages: boolean): Parameters<typeof useChunks>[1] {
+  if (cited) return { case: "fromOffset", value: BigInt(cited.from) };
+  if (asPages && !page && chunk !== undefined) return { case: "fromOrdinal", value: chunk };
+  if (!asPages && page && chunk === undefined) return { case: "fromPage", value: page };
+  return undefined;
+}
+
+/** Says that a citation is of another version, and quotes it while the server still has that text. */
+function Replaced({ document, place: { version = 0, cited } }: { document: Document; place: Place }): ReactNode {
+  const span = cited && { offset: BigInt(cited.from), maxBytes: Math.min(MAX_QUOTE, cited.to - cited.from) };
+  const former = useRead(
+    DocumentService.method.getDocumentText,
+    { name: document.name, version: BigInt(version), ...span },
+    { enabled: Boolean(cited) },
+  ).data;
+  const quote = Number(former?.version) === version && former?.text;
+  const fate = version < document.searchableVersion ? "has been replaced" : "searches do not see";
+  return (
+    <Alert color="yellow" title={`This link is to version ${version}, which ${fate}`}>
+      <Text size="sm">
+        Below is version {document.searchableVersion}. Nothing is marked in it, since it may say something else.
+        {quote && " The cited text was:"}
+      </Text>
+      {quote && <blockquote className="former-text written">{quote}</blockquote>}
+    </Alert>
+  );
+}

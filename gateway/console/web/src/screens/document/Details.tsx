@@ -1,0 +1,63 @@
+import { Anchor, Paper, Stack } from "@mantine/core";
+import type { Document } from "@v1/document_pb";
+import { Fragment, type ReactNode } from "react";
+import { Section } from "../../ui/Page";
+import { When } from "../../ui/When";
+
+/** Names with their values. Those without one are left out. */
+export function Facts({ of }: { of: Record<string, ReactNode> }): ReactNode {
+  return (
+    <dl className="document-facts written">
+      {Object.entries(of).map(
+        ([name, value]) =>
+          value && (
+            <Fragment key={name}>
+              <dt>{name}</dt>
+              <dd>{value}</dd>
+            </Fragment>
+          ),
+      )}
+    </dl>
+  );
+}
+
+export function Details({ document }: { document: Document }): ReactNode {
+  const origin = document.sourceUrl || document.origin;
+  const metadata = Object.keys(document.metadata)
+    .sort()
+    .map((key) => [key, document.metadata[key] || "(empty)"]);
+  const facts = {
+    Name: document.name,
+    Title: document.title,
+    Origin: /^https?:\/\//.test(origin) ? (
+      <Anchor inherit href={origin} target="_blank" rel="noreferrer">
+        {origin}
+      </Anchor>
+    ) : (
+      origin
+    ),
+    Type: document.mediaType,
+    Language: document.language,
+    "SHA-256": document.sha256,
+    Added: <When time={document.createTime} />,
+    Changed: <When time={document.updateTime} />,
+    Expires: <When time={document.expireTime} />,
+    Site: document.site,
+    File: document.file,
+    Batch: document.batch,
+  };
+  return (
+    <Stack>
+      <Paper p="md">
+        <Facts of={facts} />
+      </Paper>
+      {metadata.length > 0 && (
+        <Paper p="md">
+          <Section title="Metadata">
+            <Facts of={Object.fromEntries(metadata)} />
+          </Section>
+        </Paper>
+      )}
+    </Stack>
+  );
+}

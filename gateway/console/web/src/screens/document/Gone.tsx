@@ -1,0 +1,80 @@
+import { timestampDate } from "@bufbuild/protobuf/wkt";
+import { Button, Paper } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { type ErasureReceipt, ErasureService } from "@v1/erasure_pb";
+import type { ReactNode } from "react";
+import { useCaller, useMay } from "../../api/caller";
+import { api, useRead } from "../../api/calls";
+import { Copyable } from "../../ui/Copyable";
+import { count, idOf } from "../../ui/format";
+import { Empty, Loaded, Problem, Waiting } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { Facts } from "./Details";
+import { save } from "./source";
+
+/** What is left at the address of a document that is not there: the receipt of its last erasure. */
+export function Gone({ name }: { name: string }): ReactNode {
+  const caller = useCaller();
+  const enabled = useMay("viewer");
+  const read = useRead(ErasureService.method.listErasureReceipts, { document: name, pageSize: 1000 }, { enabled });
+  if (!caller) return <Waiting />;
+  if (!enabled)
+    return (
+      <Empty title="This document is not there">
+        If it was deleted, anyone with a role in the whole tenant finds the receipt at this address.
+      </Empty>
+    );
+  return (
+    <Loaded of={read}>
+      {({ receipts }) => {
+        const receipt = receipts.at(-1);
+        return receipt ? (
+          <Receipt receipt={receipt} />
+        ) : (
+          <Empty title="This document is not there">
+            If it has just been deleted, its receipt appears here when all of it is erased.
+          </Empty>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function Receipt({ receipt }: { receipt: ErasureReceipt }): ReactNode {
+  const { counts, requestTime, completeTime } = receipt;
+  const file = `receipt-${idOf(receipt.name)}.json`;
+  const key = useMutation({
+    mutationFn: async () => save("receipts.pem", (await api(ErasureService).getReceiptKey({})).publicKey),
+  });
+  const facts = {
+    Receipt: idOf(receipt.name),
+    Document: receipt.target,
+    Why: receipt.reason === "EXPIRED" ? "Its time was over" : `${receipt.requestedBy} asked for it`,
+    Begun: requestTime && timestampDate(requestTime).toLocaleString(),
+    Finished: completeTime && timestampDate(completeTime).toLocaleString(),
+    Erased:
+      counts &&
+      [count(counts.blobs, "source"), count(counts.chunks, "chunk"), count(counts.vectors, "vector")].join(", "),
+  };
+  const actions = (
+    <>
+      <Button onClick={() => save(file, receipt.envelope as BlobPart)}>Download receipt</Button>
+      <Button variant="default" onClick={() => key.mutate()}>
+        Download key
+      </Button>
+    </>
+  );
+  return (
+    <Paper p="md">
+      <Section
+        title="This document was erased"
+        about="The server has signed a receipt, which can be checked without it."
+        actions={actions}
+      >
+        <Problem error={key.error} />
+        <Facts of={facts} />
+        <Copyable label="Command to check it" text={`granary receipt verify ${file} --public-key receipts.pem`} />
+      </Section>
+    </Paper>
+  );
+}

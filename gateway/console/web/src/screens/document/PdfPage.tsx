@@ -1,0 +1,110 @@
+import { Anchor } from "@mantine/core";
+import { useDebouncedValue, useViewportSize } from "@mantine/hooks";
+import type { Chunk } from "@v1/document_pb";
+import type { PDFDocumentProxy } from "pdfjs-dist";
+import { type MouseEvent, type ReactNode, type RefObject, useEffect, useRef, useState } from "react";
+import { goesOn, lettersOf, runsOf } from "./locate";
+import { reveal } from "./Pane";
+import { boxesOf, type Drawn, drawPage } from "./pdf";
+import { type Span, textOf } from "./text";
+
+type Frame = RefObject<HTMLDivElement | null>;
+
+/** Draws a page as wide as its frame, and again when the window has another width. */
+export function useDrawn(
+  pdf: PDFDocumentProxy | undefined,
+  page: number,
+): { frame: Frame; drawn?: Drawn; failed?: boolean } {
+  const frame = useRef<HTMLDivElement>(null);
+  const [windowWidth] = useDebouncedValue(useViewportSize().width, 100);
+  const [result, setResult] = useState<{ page: number; drawn?: Drawn; failed?: boolean }>();
+  useEffect(() => {
+    const into = frame.current;
+    if (!pdf || !into || !windowWidth) return;
+    const over = new AbortController();
+    pdf
+      .getPage(page)
+      .then((read) => drawPage(read, into, into.clientWidth, over.signal))
+      .then(
+        (drawn) => setResult({ page, drawn }),
+        () => {
+          if (over.signal.aborted) return;
+          into.replaceChildren();
+          setResult({ page, failed: true });
+        },
+      );
+    return () => over.abort();
+  }, [pdf, page, windowWidth]);
+  return { frame, ...(result?.page === page && result) };
+}
+
+interface Props {
+  frame: Frame;
+  drawn?: Drawn;
+  chunks: Chunk[];
+  mark?: Span;
+  onSelect(chunk: Chunk): void;
+  onNext?(): void;
+}
+
+export function PdfPage({ frame, drawn, chunks, mark, onSelect, onNext }: Props): ReactNode {
+  const marked = drawn && mark ? markedOn(drawn, chunks, mark) : undefined;
+  const boxes = drawn && marked ? boxesOf(drawn, marked.runs) : [];
+  const top = boxes[0]?.top;
+  useEffect(() => reveal(top === undefined ? drawn?.layer : frame.current?.nextElementSibling), [frame, drawn, top]);
+
+  function pick(event: MouseEvent<HTMLElement>): void {
+    if (!drawn || !getSelection()?.isCollapsed) return;
+    const corner = drawn.layer.getBoundingClientRect();
+    const [x, y] = [event.clientX - corner.left, event.clientY - corner.top];
+    const chunk = chunks.find((chunk) =>
+      boxesOf(drawn, runsOf(drawn, chunk)).some(
+        (box) =>
+          x >= box.left && x <= box.left + box.width && Math.abs(y - box.top - box.height / 2) <= 0.8 * box.height,
+      ),
+    );
+    if (chunk) onSelect(chunk);
+  }
+
+  return (
+    <>
+      <div className="pdf-page">
+        {/* biome-ignore lint/a11y: the keyboard selects in the list of chunks, and this stays text to read */}
+        <div ref={frame} className="pdf-frame" onClick={pick} />
+        {boxes.map((box) => (
+          <mark key={Object.values(box).join()} style={box} />
+        ))}
+      </div>
+      {marked && !boxes.length && (
+        <p className="pdf-note">The place was not found on the drawn page. Choose Text to see it marked.</p>
+      )}
+      {marked?.goesOn && onNext && (
+        <p className="pdf-note">
+          <Anchor component="button" inherit onClick={onNext}>
+            The marked text continues on the next page
+          </Anchor>
+        </p>
+      )}
+    </>
+  );
+}
+
+/** What a page has of a span; nothing if none of its chunks is in it. */
+function markedOn(drawn: Drawn, chunks: Chunk[], mark: Span) {
+  const touched = chunks.filter(({ start, end }) => start < mark.to && end > mark.from);
+  const last = touched.find(({ end }) => end >= mark.to) ?? touched.at(-1);
+  if (!last) return undefined;
+  const lettersTo = (chunk: Chunk, to: number): number => lettersOf(textOf(chunk, { from: 0, to })).length;
+  // Whole chunks are sought, and then cut to the span: a few words of them may be anywhere.
+  const runs = touched.flatMap((chunk) => {
+    const [begin, end] = [lettersTo(chunk, mark.from), lettersTo(chunk, mark.to)];
+    return runsOf(drawn, chunk).flatMap((run) => {
+      const from = Math.max(run.from, begin);
+      const length = Math.min(run.from + run.length, end) - from;
+      return length > 0 ? { from, at: run.at + from - run.from, length } : [];
+    });
+  });
+  const found = runsOf(drawn, last);
+  if (!runs.length && found.length) return undefined; // the chunk is here, and the span on its other page
+  return { runs, goesOn: last.end < mark.to || goesOn(lettersTo(last, mark.to), found) };
+}

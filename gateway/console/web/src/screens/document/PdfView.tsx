@@ -1,0 +1,90 @@
+import { Alert } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import type { Chunk, Document } from "@v1/document_pb";
+import type { PDFDocumentProxy } from "pdfjs-dist";
+import { type ReactNode, useEffect, useState } from "react";
+import { Problem, Waiting } from "../../ui/Loaded";
+import { ChunkList } from "./ChunkList";
+import { runsOf } from "./locate";
+import { Pager, Pane } from "./Pane";
+import { PdfPage, useDrawn } from "./PdfPage";
+import { openPdf } from "./pdf";
+import { PART, useChunks, type View } from "./place";
+import { sourceOf } from "./source";
+import { markOf } from "./text";
+
+/** A page of a PDF beside the chunks that are on it. */
+export default function PdfView({ document, place, go, select }: View): ReactNode {
+  const { pdf, source, unreadable } = usePdf(document);
+  const pages = pdf?.numPages ?? document.pages;
+  const page = Math.max(1, Math.min(place.page ?? 1, pages));
+  const { frame, drawn, failed } = useDrawn(pdf, page);
+  const { near, total, error } = useChunksNear(document, page);
+  const chunks = near.filter((chunk) => chunk.page === page || (drawn && runsOf(drawn, chunk).length > 0));
+  const onSelect = (chunk: Chunk): void => select(chunk, page);
+  const broken = unreadable || failed;
+  return (
+    <div className="panes">
+      <Pane title="Page" tools={<Pager noun="page" at={page} of={pages} onChange={(page) => go({ page })} />}>
+        <Problem error={source.error} retry={source.refetch} />
+        <Problem error={error} />
+        {broken && (
+          <Alert color="yellow" m="md">
+            This page cannot be drawn here. Choose Text to see what was read of it.
+          </Alert>
+        )}
+        {!pdf && !broken && !source.error && <Waiting />}
+        <PdfPage
+          frame={frame}
+          drawn={drawn}
+          chunks={chunks}
+          mark={markOf(chunks, place)}
+          onSelect={onSelect}
+          onNext={page < pages ? () => go({ page: page + 1 }) : undefined}
+        />
+      </Pane>
+      <ChunkList key={page} chunks={chunks} total={total} selected={place.chunk} onSelect={onSelect} />
+    </div>
+  );
+}
+
+function usePdf({ name, searchableVersion: version, sha256 }: Document) {
+  const source = useQuery({
+    queryKey: ["source", name, String(version), sha256],
+    queryFn: ({ signal }) => sourceOf(name, version, signal),
+    staleTime: "static",
+    gcTime: 60_000,
+  });
+  const [opened, setOpened] = useState<{ pdf?: PDFDocumentProxy; unreadable?: boolean }>({});
+  useEffect(() => {
+    let wanted = true;
+    const opening = source.data?.arrayBuffer().then(openPdf);
+    opening
+      ?.then((task) => task.promise)
+      .then(
+        (pdf) => wanted && setOpened({ pdf }),
+        () => wanted && setOpened({ unreadable: true }),
+      );
+    return () => {
+      wanted = false;
+      setOpened({});
+      void opening?.then((task) => task.destroy());
+    };
+  }, [source.data]);
+  return { ...opened, source };
+}
+
+/** A chunk knows the page that it begins on. So many before a page's first one may reach into it, since they overlap. */
+const REACHING = 2;
+
+function useChunksNear(document: Document, page: number): { near: Chunk[]; total: number; error: unknown } {
+  const found = useChunks(document, { case: "fromPage", value: page }, 1);
+  const total = found.data?.totalSize ?? 0;
+  const first = Math.max(0, (found.data?.chunks[0]?.ordinal ?? total) - REACHING);
+  // From a round number on, so that one answer serves many pages.
+  const read = useChunks(document, found.data && { case: "fromOrdinal", value: first - (first % PART) }, 2 * PART);
+  const near = found.isPlaceholderData
+    ? []
+    : (read.data?.chunks.filter((chunk) => chunk.ordinal >= first && chunk.page <= page) ?? []);
+  return { near, total, error: found.error ?? read.error };
+}

@@ -1,0 +1,50 @@
+import { Alert, Text } from "@mantine/core";
+import { type Document, DocumentState } from "@v1/document_pb";
+import type { ReactNode } from "react";
+import { count, words } from "../../ui/format";
+import { When } from "../../ui/When";
+import { isPending, sentenceOf } from "./stages";
+
+/** Why a document is not ready, and what its readers should know. */
+export function Standing({ document }: { document: Document }): ReactNode {
+  const { error, state, waitReason, waitUntil, version, searchableVersion, warnings } = document;
+  const behind = searchableVersion > 0n && searchableVersion !== version;
+  if (!error && !waitReason && !behind && !warnings.length) return null;
+  return (
+    <Alert color={state === DocumentState.FAILED ? "red" : "yellow"} className="written">
+      {error && (
+        <>
+          <Text size="sm" fw={600}>
+            {sentenceOf(error)}
+          </Text>
+          <Text size="sm">
+            {error.reason} · {count(document.attempts, "try", "tries")}
+            {isPending(state) && error.retryTime && (
+              <>
+                {" "}
+                · the next one <When time={error.retryTime} />
+              </>
+            )}
+          </Text>
+        </>
+      )}
+      {waitReason && (
+        <Text size="sm">
+          It waits: {words(waitReason)}.
+          {waitUntil && (
+            <>
+              {" "}
+              It goes on <When time={waitUntil} /> at the latest.
+            </>
+          )}
+        </Text>
+      )}
+      {behind && <Text size="sm">Searches still see version {searchableVersion}, whose content is shown here.</Text>}
+      {[...new Set(warnings)].map((warning) => (
+        <Text key={warning} size="sm">
+          {warning}
+        </Text>
+      ))}
+    </Alert>
+  );
+}

@@ -1,0 +1,53 @@
+import { errorOf, Unavailable } from "@granary/errors";
+import { backoff, sleep } from "@granary/retry";
+import { useDocumentVisibility, useThrottledCallback } from "@mantine/hooks";
+import { DocumentService } from "@v1/document_pb";
+import { ErasureService } from "@v1/erasure_pb";
+import { EventService } from "@v1/event_pb";
+import { useEffect } from "react";
+import { api, queries, readAgain } from "../../api/calls";
+import { whenBack } from "../../api/connection";
+
+const outdated = [
+  DocumentService.method.getDocument,
+  EventService.method.listDocumentEvents,
+  ErasureService.method.listErasureReceipts,
+];
+
+async function refresh(): Promise<void> {
+  // A first read that is under way would be waited for, though it may be from before the change.
+  await Promise.all(outdated.map(({ name }) => queries.cancelQueries({ queryKey: [name] })));
+  await readAgain(...outdated);
+}
+
+/** Has a document read again when something happens to it. Tabs in the background leave the browser's few connections to others. */
+export function useFollowed(kb: string, name: string): void {
+  const visibility = useDocumentVisibility();
+  const changed = useThrottledCallback(refresh, 500);
+  useEffect(() => {
+    const over = new AbortController();
+    if (visibility === "visible" && !document.hidden) void follow(kb, name, changed, over.signal);
+    return () => over.abort();
+  }, [kb, name, visibility, changed]);
+}
+
+async function follow(knowledgeBase: string, name: string, changed: () => void, signal: AbortSignal): Promise<void> {
+  for (let failures = 0; !signal.aborted; failures++) {
+    let pause: number | undefined;
+    try {
+      let first = true; // anything may have happened before it
+      for await (const { item } of api(EventService).watchEvents({ knowledgeBase }, { signal, timeoutMs: 0 })) {
+        if (first || (item.case === "event" && item.value.document === name)) changed();
+        if (!first) failures = 0;
+        first = false;
+      }
+    } catch (thrown) {
+      if (signal.aborted) return;
+      const error = errorOf(thrown);
+      pause = error.retryAfterMs;
+      if (!(error instanceof Unavailable) && pause === undefined) return changed(); // the read says what is wrong
+      await whenBack();
+    }
+    await sleep(pause ?? backoff(failures), signal);
+  }
+}

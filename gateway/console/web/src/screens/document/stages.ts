@@ -1,0 +1,85 @@
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { type DocumentError, DocumentState } from "@v1/document_pb";
+import type { Event } from "@v1/event_pb";
+
+export function isPending(state: DocumentState): boolean {
+  return state >= DocumentState.QUEUED && state <= DocumentState.INDEXING;
+}
+
+const failures: Record<string, string> = {
+  fetch: "It could not be fetched",
+  parse: "It could not be read",
+  chunk: "It could not be cut into chunks",
+  embed: "It could not be embedded",
+  index: "It could not be indexed",
+};
+
+export function sentenceOf({ stage, message, reason }: DocumentError): string {
+  return `${failures[stage] ?? "It could not be processed"}: ${(message || reason).replace(/\.$/, "")}.`;
+}
+
+/** The journal has an event where work becomes durable, so that some states share a stage. */
+const stageNames: Partial<Record<DocumentState, string>> = {
+  [DocumentState.FETCHING]: "Fetching",
+  [DocumentState.PARSING]: "Reading and cutting into chunks",
+  [DocumentState.CHUNKING]: "Reading and cutting into chunks",
+  [DocumentState.EMBEDDING]: "Embedding and indexing",
+  [DocumentState.INDEXING]: "Embedding and indexing",
+};
+
+/** The time from one event of a document to its next. */
+export interface Stage {
+  name: string;
+  begin: Event;
+  /** Both are missing while it lasts. */
+  end?: Event;
+  ms?: number;
+  /** Which try it is part of; 0 while it waits, and when the first tries are not known. */
+  attempt: number;
+}
+
+export interface Version {
+  number: bigint;
+  added?: Event;
+  last: Event;
+  tries: number;
+  stages: Stage[];
+}
+
+export function msOf(event: Event): number {
+  return event.time ? timestampMs(event.time) : 0;
+}
+
+/** What the events of a document tell of its versions, the newest first. */
+export function versionsOf(all: Event[]): Version[] {
+  const events = all.filter((event) => event.version > 0n);
+  const versions: Version[] = [];
+  for (const [i, event] of events.entries()) {
+    let [version] = versions;
+    if (version?.number !== event.version) {
+      version = {
+        number: event.version,
+        added: event.type === "document.added" ? event : undefined,
+        last: event,
+        tries: 0,
+        stages: [],
+      };
+      versions.unshift(version);
+    }
+    // A run that made way for another document goes on as the same try.
+    if (version.added && event.type === "document.started" && version.last.type !== "document.paused") version.tries++;
+    version.last = event;
+    if (isPending(event.state)) {
+      const end = events[i + 1];
+      const work = stageNames[event.state];
+      version.stages.push({
+        name: work ?? (event.error ? "Waiting for the next try" : "Waiting for its turn"),
+        begin: event,
+        end,
+        ms: end && Math.max(0, msOf(end) - msOf(event)),
+        attempt: work ? version.tries : 0,
+      });
+    }
+  }
+  return versions;
+}
