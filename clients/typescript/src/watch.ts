@@ -35,7 +35,14 @@ export async function position(granary: Granary, kb: string): Promise<string> {
   return "";
 }
 
-async function* messages(granary: Granary, kb: string, options: WatchOptions): AsyncGenerator<WatchEventsResponse> {
+/** All that the server sends, heartbeats too, over as many connections as it takes. */
+export async function* messages(
+  granary: Pick<Granary, "service">,
+  kb: string,
+  options: WatchOptions & { includeProgress?: boolean },
+): AsyncGenerator<WatchEventsResponse> {
+  const { includeProgress = false } = options;
+  const heartbeat = { seconds: heartbeatSeconds };
   let { resumeToken = "", fromStart = false } = options;
   let met = false;
   for (let failures = 0; !options.signal?.aborted; failures++) {
@@ -45,7 +52,7 @@ async function* messages(granary: Granary, kb: string, options: WatchOptions): A
     let silence = setTimeout(end, silenceMs);
     let pause: number | undefined;
     try {
-      const request = { knowledgeBase: kb, resumeToken, fromStart, heartbeat: { seconds: heartbeatSeconds } };
+      const request = { knowledgeBase: kb, resumeToken, fromStart, includeProgress, heartbeat };
       for await (const message of granary.service(EventService).watchEvents(request, { signal: connection.signal })) {
         clearTimeout(silence);
         met = true;

@@ -16,7 +16,8 @@ import {
   Unavailable,
 } from "granary-client";
 import { DocumentState, TenantService } from "granary-client/v1";
-import { escapePath, noText, stableId } from "../dist/files.js";
+import { stableId } from "../dist/files.js";
+import { escapePath, noText } from "../dist/names.js";
 import { filesOf } from "../dist/no-files.js";
 
 const server = process.env.GRANARY_WIRE;

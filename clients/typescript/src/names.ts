@@ -1,0 +1,33 @@
+// What documents are called, and which files of a folder are added. Browsers need it, too.
+
+/** A path as part of an address that people can read: letters of all scripts stay. */
+export function escapePath(path: string): string {
+  return path.replace(
+    /[\0- \x7f%?#"<>\\^{|}`]/g,
+    (c) => `%${c.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`,
+  );
+}
+
+/** The same name is the same document for ever; the hash keeps names apart whose readable parts agree. */
+export function idWithHash(name: string, sha256: string): string {
+  const readable = (name.split("://").slice(1).join("://") || name).replace(/[^A-Za-z0-9._]+/g, "-").slice(-80);
+  return `${readable.replace(/^[-._]+|[-._]+$/g, "") || "doc"}-${sha256.slice(0, 8)}`;
+}
+
+/** Whether a file or folder of this name is left out of the folder that has it. */
+export function hidden(name: string): boolean {
+  return name.startsWith(".") || name === "node_modules";
+}
+
+/** Extensions of files that hold no text Granary can read. Anything else is left to the server. */
+export const noText = new Set(
+  `.png .jpg .jpeg .gif .bmp .ico .tif .tiff .webp .heic .avif .psd .ai .eps .raw
+  .mp3 .wav .flac .ogg .m4a .aac .mp4 .m4v .mov .avi .mkv .webm .wmv
+  .zip .gz .tgz .bz2 .xz .zst .7z .rar .tar .jar .war .whl .deb .rpm .apk
+  .dmg .iso .img .cab .msi
+  .exe .dll .so .dylib .a .o .obj .lib .class .pyc .pyo .wasm .bin .dat
+  .ttf .otf .woff .woff2 .eot
+  .db .sqlite .sqlite3 .mdb .parquet .arrow .npy .npz .pkl .pt .onnx .safetensors .gguf
+  .doc .xls .ppt .odt .ods .odp .pages .numbers .key .one .vsd
+  .p12 .pfx .jks .der`.split(/\s+/),
+);

@@ -1,0 +1,69 @@
+import { Button, Group, Text } from "@mantine/core";
+import { useWindowEvent } from "@mantine/hooks";
+import { type ChangeEvent, type ReactNode, useRef, useState } from "react";
+import { Problem } from "../../ui/Loaded";
+import "./drop-zone.css";
+import { chosen, dropped, type Picking } from "./picked";
+
+interface Props {
+  onPick(picking: Picking): void;
+  /** One line, above something else. */
+  slim?: boolean;
+  /** More buttons. */
+  children?: ReactNode;
+}
+
+/** Takes files and folders. They may be dropped anywhere on the page, since a miss would make the browser leave it. */
+export function DropZone({ onPick, slim, children }: Props): ReactNode {
+  const files = useRef<HTMLInputElement>(null);
+  const folder = useRef<HTMLInputElement>(null);
+  const { over, error } = useDrop(onPick);
+  function take({ target }: ChangeEvent<HTMLInputElement>): void {
+    onPick(chosen([...(target.files ?? [])]));
+    // Else the same file could not be chosen again.
+    target.value = "";
+  }
+  return (
+    <>
+      <div className="drop-zone" data-over={over || undefined} data-slim={slim || undefined}>
+        <div>
+          <Text fw={600}>{over ? "Drop to add" : "Drop files or folders here"}</Text>
+          <Text size="sm" c="dimmed">
+            PDF, Word, PowerPoint, Excel, HTML, Markdown or text
+          </Text>
+        </div>
+        <Group gap="xs" justify={slim ? "start" : "center"}>
+          <Button onClick={() => files.current?.click()}>Choose files</Button>
+          <Button variant="default" onClick={() => folder.current?.click()}>
+            Choose a folder
+          </Button>
+          {children}
+        </Group>
+        <input ref={files} type="file" hidden multiple onChange={take} />
+        <input ref={folder} type="file" hidden onChange={take} {...{ webkitdirectory: "" }} />
+      </div>
+      <Problem error={error} />
+    </>
+  );
+}
+
+function useDrop(onPick: Props["onPick"]): { over: boolean; error: unknown } {
+  const [over, setOver] = useState(false);
+  const [error, setError] = useState<unknown>();
+  useWindowEvent("dragover", (event) => {
+    if (event.dataTransfer?.types.includes("Files")) {
+      event.preventDefault();
+      setOver(true);
+    }
+  });
+  useWindowEvent("dragleave", (event) => event.relatedTarget || setOver(false));
+  useWindowEvent("drop", (event) => {
+    if (event.dataTransfer?.types.includes("Files")) {
+      event.preventDefault();
+      setOver(false);
+      setError(undefined);
+      dropped(event.dataTransfer).then(onPick, setError);
+    }
+  });
+  return { over, error };
+}

@@ -1,0 +1,64 @@
+import { InvalidArgument } from "@granary/errors";
+import { escapePath, idWithHash } from "@granary/names";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
+import { type CreateDocumentResponse, DocumentService } from "@v1/document_pb";
+import { api } from "../../api/calls";
+import type { Picked } from "./picked";
+
+/** A file, or the address of a web page. */
+export type Source = Picked | { url: string };
+
+export interface Sending {
+  signal?: AbortSignal;
+  /** Hears which share of a large file has arrived. */
+  onProgress?(share: number): void;
+}
+
+/** The most that one message takes, and that any tenant may have in one document. */
+const partBytes = 4 << 20;
+const mostBytes = 512 << 20;
+/** For one message over a slow line. */
+export const partTimeoutMs = 300_000;
+
+/** What its document is called: as by the other clients, the way to a file below the folder that was picked. */
+export function nameOf(source: Source): string {
+  return "url" in source ? source.url : source.path.slice(source.path.indexOf("/") + 1);
+}
+
+/** Adds a source to a knowledge base. The same path or address again is the same document. */
+export async function upload(kb: string, source: Source, sending: Sending = {}): Promise<CreateDocumentResponse> {
+  const request = await requestFor(kb, source, sending);
+  return api(DocumentService).createDocument(request, { signal: sending.signal, timeoutMs: partTimeoutMs });
+}
+
+/** What CreateDocument and AddDraftSource take. A large file has been sent by then. */
+export async function requestFor(kb: string, source: Source, sending: Sending) {
+  const name = nameOf(source);
+  // Pages without TLS have no crypto.subtle.
+  const documentId = idWithHash(name, bytesToHex(sha256(utf8ToBytes(name))));
+  const spec = { knowledgeBase: kb, documentId, displayName: name.slice(-1024) };
+  if ("url" in source) {
+    return { spec, source: { case: "url", value: source.url } as const };
+  }
+  // A browser does not tell where a folder lies. Its name still keeps the README.md of two folders apart.
+  const origin = `upload:///${escapePath(source.path)}`;
+  return { spec: { ...spec, origin }, source: await contentOf(source.file, sending) };
+}
+
+async function contentOf(file: File, { signal, onProgress }: Sending) {
+  if (file.size > mostBytes) {
+    throw new InvalidArgument("A document has 512 MiB at most.", { reason: "UPLOAD_TOO_LARGE" });
+  }
+  const part = async (from: number) => new Uint8Array(await file.slice(from, from + partBytes).arrayBuffer());
+  if (file.size < partBytes) {
+    return { case: "data", value: await part(0) } as const;
+  }
+  let uploadToken = "";
+  for (let at = 0; at < file.size; at += partBytes) {
+    const request = { uploadToken, data: await part(at) };
+    ({ uploadToken } = await api(DocumentService).appendUpload(request, { signal, timeoutMs: partTimeoutMs }));
+    onProgress?.(Math.min(1, (at + partBytes) / file.size));
+  }
+  return { case: "uploadToken", value: uploadToken } as const;
+}
