@@ -50,6 +50,8 @@ func reads(m *nodev1.KnowledgeBaseCall) bool {
 		*nodev1.KnowledgeBaseCall_GetSite, *nodev1.KnowledgeBaseCall_ListSites, *nodev1.KnowledgeBaseCall_ListSiteRuns, *nodev1.KnowledgeBaseCall_PreviewSite,
 		*nodev1.KnowledgeBaseCall_ListFeedback,
 		*nodev1.KnowledgeBaseCall_FindSource, *nodev1.KnowledgeBaseCall_ListDocumentEvents,
+		*nodev1.KnowledgeBaseCall_GetAnalytics, *nodev1.KnowledgeBaseCall_ListUnanswered, *nodev1.KnowledgeBaseCall_DeleteUnanswered, *nodev1.KnowledgeBaseCall_ListTestQuestions,
+		*nodev1.KnowledgeBaseCall_SuggestTestQuestions, *nodev1.KnowledgeBaseCall_ListTestRuns, *nodev1.KnowledgeBaseCall_GetTestRun,
 		// Drafts are beside the journal.
 		*nodev1.KnowledgeBaseCall_CreateDraft, *nodev1.KnowledgeBaseCall_GetDraft, *nodev1.KnowledgeBaseCall_ListDrafts, *nodev1.KnowledgeBaseCall_AddDraftSource,
 		*nodev1.KnowledgeBaseCall_RemoveDraftSource, *nodev1.KnowledgeBaseCall_PreviewDraft, *nodev1.KnowledgeBaseCall_EstimateDraft, *nodev1.KnowledgeBaseCall_DeleteDraft:
@@ -114,6 +116,9 @@ func (g *kbGrain) serve(c call, m *nodev1.KnowledgeBaseCall) {
 		g.readSites(c, m)
 	case *nodev1.KnowledgeBaseCall_ListFeedback:
 		g.listFeedback(c, op.ListFeedback)
+	case *nodev1.KnowledgeBaseCall_GetAnalytics, *nodev1.KnowledgeBaseCall_ListUnanswered, *nodev1.KnowledgeBaseCall_DeleteUnanswered, *nodev1.KnowledgeBaseCall_ListTestQuestions,
+		*nodev1.KnowledgeBaseCall_SuggestTestQuestions, *nodev1.KnowledgeBaseCall_ListTestRuns, *nodev1.KnowledgeBaseCall_GetTestRun:
+		g.serveQuality(c, m)
 	case *nodev1.KnowledgeBaseCall_GetUse:
 		g.getUse(c, op.GetUse)
 	case *nodev1.KnowledgeBaseCall_CreateDraft, *nodev1.KnowledgeBaseCall_GetDraft, *nodev1.KnowledgeBaseCall_ListDrafts,

@@ -52,7 +52,7 @@ func (g *kbGrain) countAll() {
 
 func (g *kbGrain) removeAll() {
 	scope, uid, fence, word := g.scope(), g.kb.UID(), g.fence, g.storageWord()
-	outside, since := g.kb.Outside(), g.since
+	outside, since, searches := g.kb.Outside(), g.since, g.endSearchLog()
 	word.Held, word.Used = 0, 0
 	g.inBackground(func(ctx context.Context) error {
 		if err := g.deps.runs.wait(ctx, ofScope(scope)); err != nil {
@@ -76,6 +76,9 @@ func (g *kbGrain) removeAll() {
 			return err
 		}
 		if err := g.remove(ctx, scope, kb.Garbage{Blobs: blobs}); err != nil {
+			return err
+		}
+		if err := searches.Erase(ctx); err != nil {
 			return err
 		}
 		if err := g.eraseDrafts(ctx, scope); err != nil {

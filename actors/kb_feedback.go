@@ -2,7 +2,6 @@ package actors
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/actors/quality"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -36,7 +36,13 @@ func (g *kbGrain) decideFeedback(m *nodev1.KnowledgeBaseCall) (decision, error) 
 		given.ID, given.By, given.At = firstOf(in.GetId(), given.ID), in.GetPrincipal(), in.GetCreateTime().AsTime()
 		at, by = given.At, given.By
 	}
-	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
+	note := func(send func()) {
+		if !r.GetArchived() && quality.Unanswered(given.Feedback) && g.kb.Exists() == nil {
+			g.searchLog().Reported(given.Query)
+		}
+		send()
+	}
+	return decision{events: events, after: note, reply: func() *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Feedback{Feedback: g.feedbackProto(given, by, journal.Event{Time: at})}}
 	}}, nil
 }
@@ -88,13 +94,9 @@ func (g *kbGrain) listFeedback(c call, r *granaryv1.ListFeedbackRequest) {
 			return nil, err
 		}
 		for _, e := range events {
-			ev, err := kb.DecodeEvent(e.Type, e.Data)
+			f, err := decodeAs[*kb.FeedbackGiven](e)
 			if err != nil {
 				return nil, err
-			}
-			f, ok := ev.(*kb.FeedbackGiven)
-			if !ok {
-				return nil, fmt.Errorf("event %d is no feedback", e.Seq)
 			}
 			by := e.Principal
 			if !f.At.IsZero() {

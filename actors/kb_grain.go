@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/cache"
 	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/actors/quality/searchlog"
 	"granary.dev/granary/actors/supervise"
 )
 
@@ -57,6 +58,9 @@ type kbWork struct {
 	ticks           int64                // counts changes of progress
 	watchers        map[*watcher]struct{}
 	revisionWaiters []*minRevision // searches
+
+	searches     *searchlog.Recorder // nil until somebody searches
+	lastSearches bool                // a drain waits until they are saved
 
 	index         *kbIndex   // nil until somebody searches or ingests
 	background    int        // pieces of work beside the mailbox

@@ -37,7 +37,7 @@ func isUse(m *nodev1.KnowledgeBaseCall) bool {
 		*nodev1.KnowledgeBaseCall_AddDocument, *nodev1.KnowledgeBaseCall_AddDocuments, *nodev1.KnowledgeBaseCall_UpdateDocument,
 		*nodev1.KnowledgeBaseCall_DeleteDocument, *nodev1.KnowledgeBaseCall_BatchDelete, *nodev1.KnowledgeBaseCall_ReprocessDocument,
 		*nodev1.KnowledgeBaseCall_CommitDraft:
-		return !m.GetHeader().GetInternal()
+		return !m.GetHeader().GetInternal() && !m.GetTrial()
 	}
 	return false
 }

@@ -26,7 +26,7 @@ func (g *kbGrain) trim() {
 	if !g.atRest() || g.work == nil {
 		return
 	}
-	g.saveIndex(loadTimeout, func() {
+	g.saveForRest(func() {
 		if g.work == nil || !g.atRest() || g.work.index != nil && g.work.index.changes > 0 {
 			return
 		}
@@ -46,6 +46,9 @@ func (g *kbGrain) dropWork() {
 			t.Stop()
 		}
 	}
+	if w.searches != nil {
+		w.searches.Close()
+	}
 	if w.supervisor != nil {
 		w.supervisor.Close()
 	}
@@ -61,7 +64,7 @@ func (g *kbGrain) passivate() {
 	if !g.atRest() || g.owes() {
 		return
 	}
-	g.saveIndex(loadTimeout, func() {
+	g.saveForRest(func() {
 		if g.atRest() {
 			g.leave()
 		}
@@ -91,6 +94,8 @@ func (g *kbGrain) windDown(ctx actor.Context) {
 		// goes on after the hand-over. Mostly it ends in time to be done here.
 		w.grace = time.AfterFunc(eraseGrace, func() { g.tell(&backgroundMsg{of: w, done: func() { w.grace = nil }}) })
 	}
+	w.lastSearches = true
+	g.saveSearches(handOffSearches, func() { w.lastSearches = false })
 	g.leaveWhenDrained()
 }
 
@@ -100,7 +105,7 @@ const eraseGrace = 200 * time.Millisecond
 // leaveWhenDrained goes on with a drain when nothing is under way.
 func (g *kbGrain) leaveWhenDrained() {
 	w := g.work
-	if !g.drained() || w != nil && w.grace != nil && w.background > 0 {
+	if !g.drained() || w != nil && (w.lastSearches || w.grace != nil && w.background > 0) {
 		return
 	}
 	leave := func() {

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/actors/pipeline"
 	"granary.dev/granary/actors/pipeline/embed"
+	"granary.dev/granary/actors/quality/searchlog"
 	"granary.dev/granary/actors/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -52,7 +53,7 @@ func (g *kbGrain) search(c call, r *granaryv1.SearchRequest, stale bool) {
 	}
 	s := g.work.settings
 	q := &query{deps: g.deps.of(g.kb), kbID: g.id.ID, scope: g.scope(), request: r, filter: filter, stale: stale, retention: g.kb.Retention(),
-		eff: g.effective(override), own: g.kb.ConfigVersion(), tenant: s.version, began: time.Now()}
+		eff: g.effective(override), own: g.kb.ConfigVersion(), tenant: s.version, began: time.Now(), searches: g.searchLogFor(c)}
 	g.ensureIndex(orReply(c, func() {
 		ix := g.work.index
 		q.on(g.deps, ix, ix.idx) // another generation may be on its way to the journal
@@ -117,6 +118,8 @@ type query struct {
 	answers     *cache.Group // that hold for this state of the knowledge base
 	state       string       // what names it for all nodes; "" when nothing does
 	revision    int64
+
+	searches *searchlog.Recorder // nil: it is for a test question, and not told of
 
 	language    string
 	highlighter *search.Highlighter

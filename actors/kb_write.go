@@ -206,6 +206,13 @@ func (g *kbGrain) decide(m *nodev1.KnowledgeBaseCall) (decision, error) {
 		return g.decideReprocess(op.ReprocessDocument)
 	case *nodev1.KnowledgeBaseCall_GiveFeedback:
 		return g.decideFeedback(m)
+	case *nodev1.KnowledgeBaseCall_SetTestQuestions:
+		return g.decideTestQuestions(op.SetTestQuestions)
+	case *nodev1.KnowledgeBaseCall_DeleteTestQuestions:
+		events, err := g.kb.DeleteTestQuestions(op.DeleteTestQuestions.GetIds())
+		return decision{events: events, reply: doneReply}, err
+	case *nodev1.KnowledgeBaseCall_RecordTestRun:
+		return g.decideTestRun(op.RecordTestRun)
 	case *nodev1.KnowledgeBaseCall_CommitDraft:
 		return g.decideCommitDraft(op.CommitDraft)
 	case *nodev1.KnowledgeBaseCall_Rebuild, *nodev1.KnowledgeBaseCall_ControlRebuild, *nodev1.KnowledgeBaseCall_PromoteRebuild, *nodev1.KnowledgeBaseCall_RollBack:
@@ -408,6 +415,9 @@ func requestHash(m *nodev1.KnowledgeBaseCall) string {
 	m.Header = nil
 	if s := m.GetAddDocument().GetSource(); s != nil {
 		s.Blob = ""
+	}
+	if r := m.GetRecordTestRun(); r != nil {
+		r.Run = nil // a second try may find something else
 	}
 	return messageHash(m)
 }

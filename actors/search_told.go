@@ -43,11 +43,16 @@ func (t *SearchTold) scanned(p search.Plan) {
 
 // tell tells of the search, once it is answered.
 func (q *query) tell(out *granaryv1.SearchResponse) {
+	if q.searches == nil {
+		return
+	}
+	took := time.Since(q.began)
+	q.searches.Searched(q.request.GetQuery(), took, len(out.GetHits()) > 0 && !out.GetDoubtful())
 	if q.deps.Searched == nil {
 		return
 	}
 	t := &q.told
-	t.All, t.Weaker = time.Since(q.began), out.GetFallbackUsed() != ""
+	t.All, t.Weaker = took, out.GetFallbackUsed() != ""
 	for _, s := range q.steps {
 		switch took := s.GetTook().AsDuration(); s.GetName() {
 		case "embed":

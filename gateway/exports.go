@@ -247,7 +247,10 @@ func (e *exporter) write(w *archive.Writer, page *nodev1.ExportPage) (erased int
 			return erased, err
 		}
 		if page.GetLast() {
-			return erased, e.feedback(w)
+			if err := e.feedback(w); err != nil {
+				return erased, err
+			}
+			return erased, e.testQuestions(w)
 		}
 		if page, err = e.page(); err != nil {
 			return erased, err

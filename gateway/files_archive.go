@@ -82,6 +82,11 @@ type fileImporter struct {
 // Header implements archive.Sink.
 func (fi *fileImporter) Header(archive.Header) error { return nil }
 
+// TestQuestions implements archive.Sink.
+func (fi *fileImporter) TestQuestions(archive.TestQuestions) error {
+	return invalid(kb.ReasonArchiveInvalid, "data", "The archive has test questions on files.")
+}
+
 // Feedback implements archive.Sink.
 func (fi *fileImporter) Feedback(archive.Feedback) error {
 	return invalid(kb.ReasonArchiveInvalid, "data", "The archive has feedback on files.")

@@ -245,6 +245,7 @@ func (g *Gateway) apiServer() *connect.Server {
 	granaryv1connect.RegisterFileServiceHandler(s, files{documents{g}})
 	granaryv1connect.RegisterSiteServiceHandler(s, sites{g})
 	granaryv1connect.RegisterDraftServiceHandler(s, drafts{documents{g}})
+	granaryv1connect.RegisterQualityServiceHandler(s, qualities{g})
 	granaryv1connect.RegisterSearchServiceHandler(s, searches{g})
 	granaryv1connect.RegisterAskServiceHandler(s, asking{g})
 	granaryv1connect.RegisterEventServiceHandler(s, events{g})

@@ -63,6 +63,9 @@ func (im *importer) addLine(uid string, text []byte) error {
 	if err := json.Unmarshal(text, &line); err != nil {
 		return err
 	}
+	if line.TestQuestions != nil {
+		return im.setTestQuestions(uid, line.TestQuestions)
+	}
 	if line.Feedback != nil {
 		return im.say(uid, line.Feedback)
 	}

@@ -238,6 +238,8 @@ type planLine struct {
 	File   string          `json:"file,omitempty"`
 	// Feedback stands alone in its line.
 	Feedback json.RawMessage `json:"feedback,omitempty"`
+	// So do the test questions.
+	TestQuestions json.RawMessage `json:"test_questions,omitempty"`
 }
 
 // Document implements archive.Sink: checks the document as a request is, and plans it.

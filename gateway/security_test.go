@@ -23,6 +23,7 @@ func unaryMethods(t *testing.T) map[string]string {
 	t.Helper()
 	const site = `{"name":"knowledgeBases/handbook/sites/web"}`
 	const hook = `{"name":"webhooks/a"}`
+	const handbook = `{"knowledgeBase":"handbook"}`
 	const draft, source = `{"name":"knowledgeBases/handbook/drafts/may"}`, `{"name":"knowledgeBases/handbook/drafts/may/sources/1"}`
 	least := map[string]string{
 		"GetTenant": `{}`, "GetUsage": `{}`, "RecountUsage": `{}`, "UpdateTenantConfig": `{"defaultConfig":{}}`,
@@ -48,6 +49,11 @@ func unaryMethods(t *testing.T) map[string]string {
 		"Search": `{"knowledgeBase":"handbook","query":"q"}`, "ExplainSearch": `{"knowledgeBase":"handbook","query":"q"}`,
 		"ListFeedback": `{"knowledgeBase":"handbook"}`,
 		"GiveFeedback": `{"knowledgeBase":"handbook","feedback":{"rating":5,"query":"q"}}`,
+
+		"GetAnalytics": handbook, "ListUnansweredQuestions": handbook, "DeleteUnansweredQuestions": `{"knowledgeBase":"handbook","queries":["q"]}`,
+		"ListTestQuestions": handbook, "SuggestTestQuestions": handbook, "SetTestQuestions": `{"knowledgeBase":"handbook","questions":[{"query":"q","phrase":"p"}]}`,
+		"DeleteTestQuestions": `{"knowledgeBase":"handbook","ids":["q1"]}`, "CreateTestRun": handbook, "ListTestRuns": handbook,
+		"GetTestRun": `{"knowledgeBase":"handbook","number":1}`,
 
 		"CreateWebhook": `{"webhook":{"url":"https://example.com/"}}`, "ListWebhooks": `{}`, "GetWebhook": hook, "DeleteWebhook": hook, "TestWebhook": hook,
 		"RotateWebhookSecret": hook, "UpdateWebhook": `{"webhook":` + hook + `,"updateMask":"url"}`, "ListWebhookDeliveries": `{"parent":"webhooks/a"}`,
@@ -152,6 +158,8 @@ func TestRoles_B1(t *testing.T) {
 		"CreateSite": true, "UpdateSite": true, "DeleteSite": true, "RunSite": true, "PreviewSite": true,
 		"CreateDraft": true, "GetDraft": true, "ListDrafts": true, "AddDraftSource": true, "RemoveDraftSource": true, "PreviewDraft": true,
 		"EstimateDraft": true, "CommitDraft": true, "DeleteDraft": true, "ListFeedback": true,
+		"ListUnansweredQuestions": true, "DeleteUnansweredQuestions": true, "ListTestQuestions": true, "SuggestTestQuestions": true,
+		"SetTestQuestions": true, "DeleteTestQuestions": true, "CreateTestRun": true, "ListTestRuns": true, "GetTestRun": true,
 		"GetWebhook": true, "ListWebhooks": true, "ListWebhookDeliveries": true,
 		"BatchCreateDocuments": true, "BatchCancelDocuments": true, "CreateFile": true, "DeleteFile": true,
 	}

@@ -43,6 +43,8 @@ tags:
     description: Search in a knowledge base.
   - name: AskService
     description: Written answers, by a language model that the server's operator chose.
+  - name: QualityService
+    description: How well a knowledge base answers, and how it is used.
   - name: WebhookService
     description: |-
       Tells programs what happens in the tenant's knowledge bases, by signed HTTP requests as
@@ -1966,6 +1968,309 @@ paths:
             application/x-ndjson:
               schema:
                 $ref: "#/components/schemas/AskResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/GetAnalytics:
+    post:
+      tags:
+        - QualityService
+      operationId: getAnalytics
+      summary: Counts documents and chunks by state, searches over time and ratings, and tells how the index is
+      description: |-
+        Counts documents and chunks by state, searches over time and ratings, and tells how the
+        index is.
+
+        Needs the role viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetAnalyticsRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetAnalyticsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/ListUnansweredQuestions:
+    post:
+      tags:
+        - QualityService
+      operationId: listUnansweredQuestions
+      summary: "Lists what was asked in the last 30 days and found nothing good, the most frequent first: up to 200 questions"
+      description: |-
+        Lists what was asked in the last 30 days and found nothing good, the most frequent first:
+        up to 200 questions.
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListUnansweredQuestionsRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListUnansweredQuestionsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/DeleteUnansweredQuestions:
+    post:
+      tags:
+        - QualityService
+      operationId: deleteUnansweredQuestions
+      summary: Forgets questions that found nothing good
+      description: |-
+        Forgets questions that found nothing good. Those that are not listed are no error.
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeleteUnansweredQuestionsRequest"
+            example:
+              knowledgeBase: handbook
+              queries:
+                - what is for lunch?
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DeleteUnansweredQuestionsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/ListTestQuestions:
+    post:
+      tags:
+        - QualityService
+      operationId: listTestQuestions
+      summary: Lists all test questions, the oldest first
+      description: |-
+        Lists all test questions, the oldest first.
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListTestQuestionsRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListTestQuestionsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/SuggestTestQuestions:
+    post:
+      tags:
+        - QualityService
+      operationId: suggestTestQuestions
+      summary: "Makes test questions of the newest 1,000 pieces of feedback: each query that is none yet, with the documents that were last rated 4 or 5 for it"
+      description: |-
+        Makes test questions of the newest 1,000 pieces of feedback: each query that is none yet,
+        with the documents that were last rated 4 or 5 for it. SetTestQuestions keeps them.
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SuggestTestQuestionsRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SuggestTestQuestionsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/SetTestQuestions:
+    post:
+      tags:
+        - QualityService
+      operationId: setTestQuestions
+      summary: "Adds test questions, and replaces those that have an id: all or none"
+      description: |-
+        Adds test questions, and replaces those that have an id: all or none.
+
+        Errors: NOT_FOUND
+        (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS (TEST_QUESTION_EXISTS),
+        FAILED_PRECONDITION (TEST_SET_FULL).
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetTestQuestionsRequest"
+            example:
+              knowledgeBase: handbook
+              questions:
+                - query: opening hours
+                  phrase: is open
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SetTestQuestionsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/DeleteTestQuestions:
+    post:
+      tags:
+        - QualityService
+      operationId: deleteTestQuestions
+      summary: Takes questions out of the set
+      description: |-
+        Takes questions out of the set. Those that are not in it are no error.
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeleteTestQuestionsRequest"
+            example:
+              knowledgeBase: handbook
+              ids:
+                - q1
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DeleteTestQuestionsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/CreateTestRun:
+    post:
+      tags:
+        - QualityService
+      operationId: createTestRun
+      summary: Searches for each test question, and keeps at which rank its answer came
+      description: |-
+        Searches for each test question, and keeps at which rank its answer came. These searches
+        are in no statistics of use.
+
+        Errors: FAILED_PRECONDITION (TEST_SET_EMPTY), and those of Search.
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CreateTestRunRequest"
+            example:
+              knowledgeBase: handbook
+              label: words only
+              retrieval:
+                mode: SEARCH_MODE_KEYWORD
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/CreateTestRunResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/ListTestRuns:
+    post:
+      tags:
+        - QualityService
+      operationId: listTestRuns
+      summary: Lists the last 100 runs without their results, the newest first
+      description: |-
+        Lists the last 100 runs without their results, the newest first.
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListTestRunsRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListTestRunsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/GetTestRun:
+    post:
+      tags:
+        - QualityService
+      operationId: getTestRun
+      summary: Reads a run with its results
+      description: |-
+        Reads a run with its results.
+
+        Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetTestRunRequest"
+            example:
+              knowledgeBase: handbook
+              number: 1
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetTestRunResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.WebhookService/CreateWebhook:
@@ -5365,6 +5670,32 @@ components:
       properties:
         tenant:
           $ref: "#/components/schemas/Tenant"
+    CreateTestRunRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        retrieval:
+          $ref: "#/components/schemas/RetrievalConfig"
+          description: Overrides of the retrieval settings for this run.
+        requestId:
+          type: string
+          maxLength: 128
+        label:
+          description: What is being tried, for people.
+          type: string
+          maxLength: 100
+    CreateTestRunResponse:
+      type: object
+      properties:
+        run:
+          $ref: "#/components/schemas/TestRun"
     CreateWebhookRequest:
       type: object
       required:
@@ -5529,6 +5860,50 @@ components:
       properties:
         tenant:
           $ref: "#/components/schemas/Tenant"
+    DeleteTestQuestionsRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - ids
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        ids:
+          type: array
+          items:
+            type: string
+            maxLength: 32
+          minItems: 1
+          maxItems: 200
+        requestId:
+          type: string
+          maxLength: 128
+    DeleteTestQuestionsResponse:
+      type: object
+    DeleteUnansweredQuestionsRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - queries
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        queries:
+          type: array
+          items:
+            type: string
+          minItems: 1
+          maxItems: 200
+    DeleteUnansweredQuestionsResponse:
+      type: object
     DeleteWebhookRequest:
       type: object
       required:
@@ -6244,6 +6619,11 @@ components:
                       - TENANT_EXISTS
                       - TENANT_NOT_FOUND
                       - TENANT_SUSPENDED
+                      - TEST_QUESTION_EXISTS
+                      - TEST_QUESTION_NOT_FOUND
+                      - TEST_RUN_NOT_FOUND
+                      - TEST_SET_EMPTY
+                      - TEST_SET_FULL
                       - TOO_MANY
                       - UNAUTHENTICATED
                       - UNAVAILABLE
@@ -6377,6 +6757,22 @@ components:
           type: object
           additionalProperties:
             type: string
+    ExpectedDocument:
+      type: object
+      required:
+        - id
+      properties:
+        id:
+          description: The last part of the document's name.
+          type: string
+          pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
+          maxLength: 128
+        displayName:
+          description: Output only.
+          type: string
+        deleted:
+          description: The document is not there any more. Output only.
+          type: boolean
     Explain:
       description: How an answer was made.
       type: object
@@ -6816,6 +7212,43 @@ components:
           type: array
           items:
             type: string
+    GetAnalyticsRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+    GetAnalyticsResponse:
+      type: object
+      properties:
+        states:
+          description: The states that documents are in.
+          type: array
+          items:
+            $ref: "#/components/schemas/StateCount"
+        index:
+          $ref: "#/components/schemas/IndexHealth"
+        hours:
+          description: Each of the last 48 hours, the oldest first.
+          type: array
+          items:
+            $ref: "#/components/schemas/SearchCount"
+        days:
+          description: Each of the last 30 days of UTC, the oldest first.
+          type: array
+          items:
+            $ref: "#/components/schemas/SearchCount"
+        ratings:
+          description: How often the ratings 1 to 5 are among the last 10,000 pieces of feedback.
+          type: array
+          items:
+            type: integer
+            format: int32
     GetApiKeyRequest:
       type: object
       required:
@@ -7093,6 +7526,27 @@ components:
       properties:
         tenant:
           $ref: "#/components/schemas/Tenant"
+    GetTestRunRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - number
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        number:
+          type: integer
+          format: int32
+          minimum: 1
+    GetTestRunResponse:
+      type: object
+      properties:
+        run:
+          $ref: "#/components/schemas/TestRun"
     GetUsageReportRequest:
       type: object
       properties:
@@ -7433,6 +7887,38 @@ components:
           type: string
           format: int64
         sourceBytes:
+          type: string
+          format: int64
+    IndexHealth:
+      description: How much of a knowledge base searches can find.
+      type: object
+      properties:
+        embeddedChunks:
+          description: Found by words and by meaning.
+          type: string
+          format: int64
+        keywordOnlyChunks:
+          description: "Found by words only: they have no vectors of the model that serves."
+          type: string
+          format: int64
+        unsearchableDocuments:
+          description: Documents of which nothing is found, those being deleted aside.
+          type: string
+          format: int64
+        model:
+          description: Embedding model that serves.
+          type: string
+        loaded:
+          description: The index is in memory. If not, the next search loads it, and the fields below are 0.
+          type: boolean
+        memoryBytes:
+          type: string
+          format: int64
+        segments:
+          type: integer
+          format: int32
+        deadChunks:
+          description: Deleted or replaced, never found, and in memory until segments are merged.
           type: string
           format: int64
     InvalidateCacheRequest:
@@ -8222,6 +8708,66 @@ components:
         nextPageToken:
           description: Empty at the end.
           type: string
+    ListTestQuestionsRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+    ListTestQuestionsResponse:
+      type: object
+      properties:
+        questions:
+          type: array
+          items:
+            $ref: "#/components/schemas/TestQuestion"
+        revision:
+          description: Both as a TestRun would have them now.
+          type: string
+          format: int64
+        questionsHash:
+          type: string
+    ListTestRunsRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+    ListTestRunsResponse:
+      type: object
+      properties:
+        runs:
+          type: array
+          items:
+            $ref: "#/components/schemas/TestRun"
+    ListUnansweredQuestionsRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+    ListUnansweredQuestionsResponse:
+      type: object
+      properties:
+        questions:
+          type: array
+          items:
+            $ref: "#/components/schemas/UnansweredQuestion"
     ListWebhookDeliveriesRequest:
       type: object
       required:
@@ -9328,6 +9874,28 @@ components:
           format: double
         hasVector:
           type: boolean
+    SearchCount:
+      description: The searches that were answered in an hour or on a day.
+      type: object
+      properties:
+        startTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        searches:
+          type: string
+          format: int64
+        unanswered:
+          description: Those without hits, or with doubtful ones.
+          type: string
+          format: int64
+        meanLatency:
+          description: On the node that has the knowledge base.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
     SearchMode:
       description: |-
         How search combines keyword and vector results.
@@ -9441,6 +10009,35 @@ components:
       properties:
         binding:
           $ref: "#/components/schemas/RoleBinding"
+    SetTestQuestionsRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - questions
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        questions:
+          type: array
+          items:
+            $ref: "#/components/schemas/TestQuestion"
+          minItems: 1
+          maxItems: 200
+        requestId:
+          type: string
+          maxLength: 128
+    SetTestQuestionsResponse:
+      type: object
+      properties:
+        questions:
+          description: Those of the request, with their ids.
+          type: array
+          items:
+            $ref: "#/components/schemas/TestQuestion"
     SharedCacheState:
       description: |-
         What became of the cache that nodes share.
@@ -9589,6 +10186,40 @@ components:
           description: Documents that followed their page to another address.
           type: integer
           format: int32
+    StateCount:
+      type: object
+      properties:
+        state:
+          $ref: "#/components/schemas/DocumentState"
+        documents:
+          type: string
+          format: int64
+        chunks:
+          description: What searches see of them, which may be of former versions.
+          type: string
+          format: int64
+        sourceBytes:
+          type: string
+          format: int64
+    SuggestTestQuestionsRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+    SuggestTestQuestionsResponse:
+      type: object
+      properties:
+        questions:
+          description: The newest first, and no more than the set has room for.
+          type: array
+          items:
+            $ref: "#/components/schemas/TestQuestion"
     SuspendTenantRequest:
       type: object
       required:
@@ -9747,6 +10378,102 @@ components:
         - TENANT_STATE_SUSPENDED
         - TENANT_STATE_DELETED
         - TENANT_STATE_PURGING
+    TestQuestion:
+      description: A question whose answer is known. A knowledge base has up to 200.
+      type: object
+      required:
+        - query
+      properties:
+        id:
+          description: Set by the server.
+          type: string
+          pattern: ^[a-z0-9]*$
+          maxLength: 32
+        query:
+          description: At most 1 KiB in UTF-8.
+          type: string
+          minLength: 1
+        documents:
+          description: A hit answers if it is of one of these. There must be a document, a phrase, or both.
+          type: array
+          items:
+            $ref: "#/components/schemas/ExpectedDocument"
+          maxItems: 10
+        phrase:
+          description: |-
+            A hit answers only if its text has this, whatever the case and the spaces.
+
+            At most 512 bytes in UTF-8.
+          type: string
+    TestResult:
+      type: object
+      properties:
+        questionId:
+          type: string
+        rank:
+          description: "Of the first hit that answers, from 1; 0: none does."
+          type: integer
+          format: int32
+    TestRun:
+      description: How the test questions were answered at one revision, with one setting.
+      type: object
+      properties:
+        number:
+          description: From 1.
+          type: integer
+          format: int32
+        label:
+          type: string
+        createTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        revision:
+          description: |-
+            Of the last change before the run. Feedback, test questions and runs are no changes here,
+            so that runs over the same content have the same revision.
+          type: string
+          format: int64
+        retrieval:
+          $ref: "#/components/schemas/RetrievalConfig"
+          description: The settings that applied; keywordWeight only if somebody set it.
+        model:
+          description: Embedding model.
+          type: string
+        questionsHash:
+          description: Runs with the same hash had the same questions and expected the same answers.
+          type: string
+        questionCount:
+          type: integer
+          format: int32
+        hitRate:
+          description: Share of the questions whose answer is among the topN hits, 0..1.
+          type: number
+          format: double
+        firstHitRate:
+          description: Share of those whose answer is the first hit.
+          type: number
+          format: double
+        meanRank:
+          description: Of the answers that were found; 0 without any.
+          type: number
+          format: double
+        meanReciprocalRank:
+          description: Mean of 1/rank over all questions, 0 for one whose answer was not found.
+          type: number
+          format: double
+        fallbackCount:
+          description: Questions that a weaker method had to answer, see SearchResponse.fallbackUsed.
+          type: integer
+          format: int32
+        unsettled:
+          description: The knowledge base changed during the run, or documents were on their way.
+          type: boolean
+        results:
+          type: array
+          items:
+            $ref: "#/components/schemas/TestResult"
     TestWebhookRequest:
       type: object
       required:
@@ -9777,6 +10504,26 @@ components:
         answer:
           description: At most 64 KiB in UTF-8.
           type: string
+    UnansweredQuestion:
+      description: Queries that differ only in case, spaces or the marks at their end are one question.
+      type: object
+      properties:
+        query:
+          description: Its first 512 bytes.
+          type: string
+        searches:
+          description: Searches for it without hits, or with doubtful ones.
+          type: string
+          format: int64
+        reports:
+          description: Feedback that its answer is missing, or that rates the whole answer 1 or 2.
+          type: string
+          format: int64
+        lastTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     UndeleteTenantRequest:
       type: object
       required:

@@ -267,8 +267,13 @@ func newEvent(typ string) Event { //nolint:cyclop // one flat table
 	case "tenant.kb_unregistered":
 		return &KBUnregistered{}
 	}
-	if typ == "feedback.given" {
+	switch typ {
+	case "feedback.given":
 		return &FeedbackGiven{}
+	case "test.questions_changed":
+		return &TestQuestionsChanged{}
+	case "test.run_recorded":
+		return &TestRunRecorded{}
 	}
 	if e := newSiteEvent(typ); e != nil {
 		return e

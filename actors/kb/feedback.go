@@ -46,8 +46,10 @@ func (*FeedbackGiven) Type() string { return "feedback.given" }
 
 // FeedbackMark is where in the journal a piece of feedback is.
 type FeedbackMark struct {
-	Seq  int64        `json:"seq"`
-	Kind FeedbackKind `json:"kind,omitempty"`
+	Seq      int64        `json:"seq"`
+	Kind     FeedbackKind `json:"kind,omitempty"`
+	Rating   uint8        `json:"rating,omitempty"`
+	Document string       `json:"document,omitempty"`
 }
 
 // GiveFeedback decides to keep what somebody said of an answer. Archived feedback may be about
@@ -85,9 +87,18 @@ func feedbackError(field, message string) error {
 // Feedback lists where feedback is, the oldest first. It is read only.
 func (k *KB) Feedback() []FeedbackMark { return k.feedback }
 
+// Ratings counts the feedback that is listed by its rating, from the worst to the best.
+func (k *KB) Ratings() []int32 {
+	var counts [bestRating + 1]int32
+	for _, m := range k.feedback {
+		counts[m.Rating]++
+	}
+	return counts[worstRating:]
+}
+
 func (k *KB) applyFeedback(seq int64, e *FeedbackGiven) {
 	if len(k.feedback) >= MaxFeedback {
 		k.feedback = k.feedback[1:] // a snapshot may be reading what was there
 	}
-	k.feedback = append(k.feedback, FeedbackMark{seq, e.Kind})
+	k.feedback = append(k.feedback, FeedbackMark{seq, e.Kind, uint8(e.Rating), e.Document})
 }

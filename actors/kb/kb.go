@@ -51,6 +51,8 @@ type KB struct {
 
 	filling  Filling
 	feedback []FeedbackMark // by seq
+	tests    *testSet       // nil until there is a question
+	remarks  int64          // events since ContentRevision
 
 	generations generations
 	importing   string   // hash of the archive it is made of, until all of it is in
@@ -231,6 +233,10 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		k.phase, k.uid, k.firstSeq, k.erasure = PhaseDeleted, uid, first, erasure
 	case *FeedbackGiven:
 		k.applyFeedback(seq, e)
+	case *TestQuestionsChanged:
+		k.tests = k.testSet().changed(e)
+	case *TestRunRecorded:
+		k.tests = k.testSet().withRun(TestRunMark{e.TestRun, seq, at})
 	case *SiteSet, *SiteRemoved, *SiteRunBegun, *SiteRunEnded:
 		k.applySite(at, e)
 	default:
@@ -243,6 +249,7 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		return fmt.Errorf("kb: apply event %d (%s): %w", seq, e.Type(), err)
 	}
 	k.fill(at)
+	k.countRemarks(e)
 	k.revision = seq
 	return nil
 }

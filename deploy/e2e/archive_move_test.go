@@ -62,6 +62,8 @@ func (a *archivedKB) Source(sha string, _ int64, r io.Reader) error {
 	return err
 }
 
+func (a *archivedKB) TestQuestions(format.TestQuestions) error { return nil }
+
 func (a *archivedKB) Feedback(format.Feedback) error {
 	return errors.New("nobody has said anything of answers")
 }

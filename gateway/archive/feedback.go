@@ -23,3 +23,17 @@ func (r *reader) feedback(h *tar.Header) error {
 	}
 	return nil
 }
+
+// maxTestQuestions is more bytes than the largest set has.
+const maxTestQuestions = 4 << 20
+
+func (r *reader) testQuestions(h *tar.Header) error {
+	data, err := r.whole(h, maxTestQuestions)
+	if err != nil {
+		return err
+	}
+	if !json.Valid(data) {
+		return invalidf("%s is no JSON", h.Name)
+	}
+	return r.sink.TestQuestions(data)
+}

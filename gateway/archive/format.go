@@ -4,7 +4,7 @@
 //
 // Entries come in this order: granary.json, then for each page of documents their
 // sources/{sha256} and documents/{number}.jsonl, then feedback/{number}.jsonl if there is
-// any, and manifest.json at the end. An
+// any, test-questions.json likewise, and manifest.json at the end. An
 // archive without its manifest is cut off. A reader believes nothing: names, order,
 // types, sizes, hashes and numbers are checked, and only then does it say that the
 // archive is good. The archive of a tenant (tenant.go) has such archives as parts.
@@ -24,6 +24,7 @@ const (
 	sourceDir    = "sources/"
 	documentDir  = "documents/"
 	feedbackDir  = "feedback/"
+	testsName    = "test-questions.json"
 )
 
 // Format and a version are in every header. Archives of tenants have a version of their own.
@@ -91,6 +92,9 @@ type Document struct {
 
 // Feedback is what somebody said of an answer, in protobuf JSON.
 type Feedback = json.RawMessage
+
+// TestQuestions are all of a knowledge base, in protobuf JSON.
+type TestQuestions = json.RawMessage
 
 // Manifest is the last entry.
 type Manifest struct {

@@ -34,6 +34,8 @@ type Sink interface {
 	Document(Document) error
 	// Feedback comes after all documents, the oldest first.
 	Feedback(Feedback) error
+	// TestQuestions come last, if there are any.
+	TestQuestions(TestQuestions) error
 }
 
 // Summary is a good archive in numbers.
@@ -163,6 +165,7 @@ type reader struct {
 	sink     Sink
 	began    bool
 	said     int              // pages of feedback, behind which there are no documents
+	tested   bool             // the test questions were read, behind which there is only the manifest
 	sources  map[string]int64 // sizes
 	bytes    int64
 	docs     int64
@@ -187,6 +190,10 @@ func (r *reader) entry(h *tar.Header) (done bool, err error) {
 		return false, r.header(h)
 	case h.Name == manifestName:
 		return true, r.end(h)
+	case r.tested:
+	case h.Name == testsName:
+		r.tested = true
+		return false, r.testQuestions(h)
 	case sourceName.MatchString(h.Name):
 		return false, r.source(h.Name[len(sourceDir):], h.Size)
 	case docName.MatchString(h.Name) && h.Name == pageName(len(r.entries)) && r.said == 0:

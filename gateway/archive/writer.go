@@ -86,6 +86,9 @@ func (w *Writer) Feedback(page []Feedback) error {
 	return w.entry(feedbackPage(w.said), b.Bytes())
 }
 
+// TestQuestions writes them, after all else.
+func (w *Writer) TestQuestions(q TestQuestions) error { return w.entry(testsName, q) }
+
 func feedbackPage(n int) string { return fmt.Sprintf("%s%06d.jsonl", feedbackDir, n) }
 
 func pageName(n int) string { return fmt.Sprintf("%s%06d.jsonl", documentDir, n) }

@@ -14,6 +14,7 @@ export * from "./gen/granary/v1/event_pb.js";
 export * from "./gen/granary/v1/file_pb.js";
 export * from "./gen/granary/v1/knowledge_base_pb.js";
 export * from "./gen/granary/v1/order_pb.js";
+export * from "./gen/granary/v1/quality_pb.js";
 export * from "./gen/granary/v1/scaling_pb.js";
 export * from "./gen/granary/v1/search_pb.js";
 export * from "./gen/granary/v1/site_pb.js";

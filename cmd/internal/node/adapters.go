@@ -45,6 +45,7 @@ func repeatable(m proto.Message) bool {
 			*nodev1.KnowledgeBaseCall_CancelDocument, *nodev1.KnowledgeBaseCall_ReprocessDocument, *nodev1.KnowledgeBaseCall_UpdateDocument,
 			*nodev1.KnowledgeBaseCall_BatchDelete, *nodev1.KnowledgeBaseCall_AddDocuments, *nodev1.KnowledgeBaseCall_CreateSite, *nodev1.KnowledgeBaseCall_UpdateSite,
 			*nodev1.KnowledgeBaseCall_DeleteSite, *nodev1.KnowledgeBaseCall_RunSite, *nodev1.KnowledgeBaseCall_MoveDocument, *nodev1.KnowledgeBaseCall_GiveFeedback,
+			*nodev1.KnowledgeBaseCall_SetTestQuestions, *nodev1.KnowledgeBaseCall_RecordTestRun,
 			*nodev1.KnowledgeBaseCall_Rebuild, *nodev1.KnowledgeBaseCall_ControlRebuild, *nodev1.KnowledgeBaseCall_PromoteRebuild, *nodev1.KnowledgeBaseCall_RollBack:
 			return m.GetHeader().GetIdempotencyKey() != ""
 		}

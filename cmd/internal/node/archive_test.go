@@ -82,6 +82,8 @@ func (c *content) Document(d archive.Document) error {
 	return nil
 }
 
+func (c *content) TestQuestions(q archive.TestQuestions) error { return c.Feedback(q) }
+
 func (c *content) Feedback(f archive.Feedback) error {
 	c.said = append(c.said, string(f))
 	return nil

@@ -120,6 +120,7 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	}
 	_, err = s.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{KnowledgeBase: kb, Feedback: &granaryv1.Feedback{Query: "rotate the signing key", Rating: 4}})
 	must("give feedback", err)
+	everyQualityMethod(t, s, kb)
 	if said, err := s.Search.ListFeedback(ctx, &granaryv1.ListFeedbackRequest{KnowledgeBase: kb}); err != nil || len(said.GetFeedback()) != 1 {
 		t.Errorf("feedback: %v, %v", said, err)
 	}

@@ -154,6 +154,22 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"Ask": one(func(m *matrix) proto.Message {
 		return &granaryv1.AskRequest{KnowledgeBase: m.name(), Question: "What is planned?"}
 	}),
+	"GetAnalytics":            one(func(m *matrix) proto.Message { return &granaryv1.GetAnalyticsRequest{KnowledgeBase: m.kb} }),
+	"ListUnansweredQuestions": one(func(m *matrix) proto.Message { return &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: m.kb} }),
+	"ListTestQuestions":       one(func(m *matrix) proto.Message { return &granaryv1.ListTestQuestionsRequest{KnowledgeBase: m.kb} }),
+	"SuggestTestQuestions":    one(func(m *matrix) proto.Message { return &granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: m.kb} }),
+	"CreateTestRun":           one(func(m *matrix) proto.Message { return &granaryv1.CreateTestRunRequest{KnowledgeBase: m.kb} }),
+	"ListTestRuns":            one(func(m *matrix) proto.Message { return &granaryv1.ListTestRunsRequest{KnowledgeBase: m.kb} }),
+	"GetTestRun":              one(func(m *matrix) proto.Message { return &granaryv1.GetTestRunRequest{KnowledgeBase: m.kb, Number: 1} }),
+	"DeleteUnansweredQuestions": one(func(m *matrix) proto.Message {
+		return &granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: m.kb, Queries: []string{"lunch"}}
+	}),
+	"SetTestQuestions": one(func(m *matrix) proto.Message {
+		return &granaryv1.SetTestQuestionsRequest{KnowledgeBase: m.kb, Questions: []*granaryv1.TestQuestion{{Id: "q1", Query: "signing key", Phrase: "key"}}}
+	}),
+	"DeleteTestQuestions": one(func(m *matrix) proto.Message {
+		return &granaryv1.DeleteTestQuestionsRequest{KnowledgeBase: m.kb, Ids: []string{"q2"}}
+	}),
 	"GiveFeedback": one(func(m *matrix) proto.Message {
 		return &granaryv1.GiveFeedbackRequest{KnowledgeBase: m.kb, Feedback: &granaryv1.Feedback{Rating: 4, Query: "signing key"}}
 	}),

@@ -286,6 +286,7 @@ func (m *matrix) settle() {
 		m.Fatal(err)
 	}
 	m.webhook = hook.GetWebhook().GetName()
+	everyQualityMethod(m.T, c, m.kb)
 	m.erase(c)
 }
 

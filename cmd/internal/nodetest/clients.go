@@ -23,6 +23,7 @@ type Clients struct {
 	Files     granaryv1connect.FileServiceClient
 	Sites     granaryv1connect.SiteServiceClient
 	Drafts    granaryv1connect.DraftServiceClient
+	Quality   granaryv1connect.QualityServiceClient
 	Search    granaryv1connect.SearchServiceClient
 	Answers   granaryv1connect.AskServiceClient
 	Events    granaryv1connect.EventServiceClient
@@ -51,6 +52,7 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Files:     granaryv1connect.NewFileServiceClient(client),
 		Sites:     granaryv1connect.NewSiteServiceClient(client),
 		Drafts:    granaryv1connect.NewDraftServiceClient(client),
+		Quality:   granaryv1connect.NewQualityServiceClient(client),
 		Search:    granaryv1connect.NewSearchServiceClient(client),
 		Answers:   granaryv1connect.NewAskServiceClient(client),
 		Events:    granaryv1connect.NewEventServiceClient(client),

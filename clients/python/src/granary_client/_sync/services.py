@@ -394,6 +394,64 @@ class KnowledgeBaseService:
         return self._connection.call("granary.v1.KnowledgeBaseService/RollBackKnowledgeBase", request, v1.RollBackKnowledgeBaseResponse, timeout)
 
 
+class QualityService:
+    """How well a knowledge base answers, and how it is used."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def get_analytics(self, request: v1.GetAnalyticsRequest, *, timeout: float | None = None) -> v1.GetAnalyticsResponse:
+        """Counts documents and chunks by state, searches over time and ratings, and tells how the
+        index is.
+        """
+        return self._connection.call("granary.v1.QualityService/GetAnalytics", request, v1.GetAnalyticsResponse, timeout)
+
+    def list_unanswered_questions(self, request: v1.ListUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.ListUnansweredQuestionsResponse:
+        """Lists what was asked in the last 30 days and found nothing good, the most frequent first:
+        up to 200 questions.
+        """
+        return self._connection.call("granary.v1.QualityService/ListUnansweredQuestions", request, v1.ListUnansweredQuestionsResponse, timeout)
+
+    def delete_unanswered_questions(self, request: v1.DeleteUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.DeleteUnansweredQuestionsResponse:
+        """Forgets questions that found nothing good. Those that are not listed are no error."""
+        return self._connection.call("granary.v1.QualityService/DeleteUnansweredQuestions", request, v1.DeleteUnansweredQuestionsResponse, timeout)
+
+    def list_test_questions(self, request: v1.ListTestQuestionsRequest, *, timeout: float | None = None) -> v1.ListTestQuestionsResponse:
+        """Lists all test questions, the oldest first."""
+        return self._connection.call("granary.v1.QualityService/ListTestQuestions", request, v1.ListTestQuestionsResponse, timeout)
+
+    def suggest_test_questions(self, request: v1.SuggestTestQuestionsRequest, *, timeout: float | None = None) -> v1.SuggestTestQuestionsResponse:
+        """Makes test questions of the newest 1,000 pieces of feedback: each query that is none yet,
+        with the documents that were last rated 4 or 5 for it. SetTestQuestions keeps them.
+        """
+        return self._connection.call("granary.v1.QualityService/SuggestTestQuestions", request, v1.SuggestTestQuestionsResponse, timeout)
+
+    def set_test_questions(self, request: v1.SetTestQuestionsRequest, *, timeout: float | None = None) -> v1.SetTestQuestionsResponse:
+        """Adds test questions, and replaces those that have an id: all or none. Errors: NOT_FOUND
+        (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS (TEST_QUESTION_EXISTS),
+        FAILED_PRECONDITION (TEST_SET_FULL).
+        """
+        return self._connection.call("granary.v1.QualityService/SetTestQuestions", request, v1.SetTestQuestionsResponse, timeout)
+
+    def delete_test_questions(self, request: v1.DeleteTestQuestionsRequest, *, timeout: float | None = None) -> v1.DeleteTestQuestionsResponse:
+        """Takes questions out of the set. Those that are not in it are no error."""
+        return self._connection.call("granary.v1.QualityService/DeleteTestQuestions", request, v1.DeleteTestQuestionsResponse, timeout)
+
+    def create_test_run(self, request: v1.CreateTestRunRequest, *, timeout: float | None = None) -> v1.CreateTestRunResponse:
+        """Searches for each test question, and keeps at which rank its answer came. These searches
+        are in no statistics of use. Errors: FAILED_PRECONDITION (TEST_SET_EMPTY), and those of Search.
+        """
+        return self._connection.call("granary.v1.QualityService/CreateTestRun", request, v1.CreateTestRunResponse, timeout)
+
+    def list_test_runs(self, request: v1.ListTestRunsRequest, *, timeout: float | None = None) -> v1.ListTestRunsResponse:
+        """Lists the last 100 runs without their results, the newest first."""
+        return self._connection.call("granary.v1.QualityService/ListTestRuns", request, v1.ListTestRunsResponse, timeout)
+
+    def get_test_run(self, request: v1.GetTestRunRequest, *, timeout: float | None = None) -> v1.GetTestRunResponse:
+        """Reads a run with its results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND)."""
+        return self._connection.call("granary.v1.QualityService/GetTestRun", request, v1.GetTestRunResponse, timeout)
+
+
 class SearchService:
     """Search in a knowledge base."""
 
@@ -920,6 +978,7 @@ class Services:
         self.event = EventService(connection)
         self.file = FileService(connection)
         self.knowledge_base = KnowledgeBaseService(connection)
+        self.quality = QualityService(connection)
         self.search = SearchService(connection)
         self.site = SiteService(connection)
         self.tenant = TenantService(connection)

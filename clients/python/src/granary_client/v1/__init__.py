@@ -10,6 +10,7 @@ from .draft import DraftEffect, Draft, DraftSource, CreateDraftRequest, CreateDr
 from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Heartbeat, ListDocumentEventsRequest, ListDocumentEventsResponse
 from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadFileRequest, UploadFileResponse, UploadPartRequest, UploadPartResponse, GetFileRequest, GetFileResponse, ListFilesRequest, ListFilesResponse, DownloadFileRequest, DownloadFileResponse, DeleteFileRequest
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, KeptChunks, Retention, KnowledgeBase, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
+from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse
 from .search import FeedbackKind, Feedback, GiveFeedbackRequest, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchResponse, ExplainSearchResponse, DocumentsOnTheWay, Hit, ScoreParts, Range, Explain, ExplainStep
 from .site import Site, SiteRun, SitePageFailure, CreateSiteRequest, CreateSiteResponse, GetSiteRequest, GetSiteResponse, ListSitesRequest, ListSitesResponse, UpdateSiteRequest, UpdateSiteResponse, DeleteSiteRequest, RunSiteRequest, RunSiteResponse, ListSiteRunsRequest, ListSiteRunsResponse, PreviewSiteRequest, PreviewSiteResponse
 from .tenant import TenantState, TenantLimits, Tenant, Quota, Usage, GetUsageRequest, GetUsageResponse, RecountUsageRequest, RecountUsageResponse, Recount, GetTenantRequest, GetTenantResponse, UpdateTenantConfigRequest, UpdateTenantConfigResponse
@@ -165,6 +166,34 @@ __all__ = [
     "PromoteRebuildResponse",
     "RollBackKnowledgeBaseRequest",
     "RollBackKnowledgeBaseResponse",
+    "GetAnalyticsRequest",
+    "GetAnalyticsResponse",
+    "StateCount",
+    "IndexHealth",
+    "SearchCount",
+    "UnansweredQuestion",
+    "ListUnansweredQuestionsRequest",
+    "ListUnansweredQuestionsResponse",
+    "DeleteUnansweredQuestionsRequest",
+    "DeleteUnansweredQuestionsResponse",
+    "TestQuestion",
+    "ExpectedDocument",
+    "ListTestQuestionsRequest",
+    "ListTestQuestionsResponse",
+    "SuggestTestQuestionsRequest",
+    "SuggestTestQuestionsResponse",
+    "SetTestQuestionsRequest",
+    "SetTestQuestionsResponse",
+    "DeleteTestQuestionsRequest",
+    "DeleteTestQuestionsResponse",
+    "TestRun",
+    "TestResult",
+    "CreateTestRunRequest",
+    "CreateTestRunResponse",
+    "ListTestRunsRequest",
+    "ListTestRunsResponse",
+    "GetTestRunRequest",
+    "GetTestRunResponse",
     "FeedbackKind",
     "Feedback",
     "GiveFeedbackRequest",

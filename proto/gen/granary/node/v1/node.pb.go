@@ -1519,6 +1519,112 @@ func (x *GiveFeedback) GetArchived() bool {
 	return false
 }
 
+type SetTestQuestions struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Questions []*v1.TestQuestion     `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
+	// Of an archive: they may expect documents that are gone.
+	Archived      bool `protobuf:"varint,2,opt,name=archived,proto3" json:"archived,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetTestQuestions) Reset() {
+	*x = SetTestQuestions{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetTestQuestions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetTestQuestions) ProtoMessage() {}
+
+func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
+func (*SetTestQuestions) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
+	if x != nil {
+		return x.Questions
+	}
+	return nil
+}
+
+func (x *SetTestQuestions) GetArchived() bool {
+	if x != nil {
+		return x.Archived
+	}
+	return false
+}
+
+// Keeps what a gateway found. The knowledge base numbers and scores it.
+type RecordTestRun struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Request       *v1.CreateTestRunRequest `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	Run           *v1.TestRun              `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordTestRun) Reset() {
+	*x = RecordTestRun{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordTestRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordTestRun) ProtoMessage() {}
+
+func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
+func (*RecordTestRun) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *RecordTestRun) GetRun() *v1.TestRun {
+	if x != nil {
+		return x.Run
+	}
+	return nil
+}
+
 type Done struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1527,7 +1633,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1645,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,12 +1658,14 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 type KnowledgeBaseCall struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// A search for a test question, which is in no statistics of use.
+	Trial bool `protobuf:"varint,119,opt,name=trial,proto3" json:"trial,omitempty"`
 	// Types that are valid to be assigned to Operation:
 	//
 	//	*KnowledgeBaseCall_Create
@@ -1600,6 +1708,16 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_Check
 	//	*KnowledgeBaseCall_GiveFeedback
 	//	*KnowledgeBaseCall_ListFeedback
+	//	*KnowledgeBaseCall_GetAnalytics
+	//	*KnowledgeBaseCall_ListUnanswered
+	//	*KnowledgeBaseCall_DeleteUnanswered
+	//	*KnowledgeBaseCall_ListTestQuestions
+	//	*KnowledgeBaseCall_SuggestTestQuestions
+	//	*KnowledgeBaseCall_SetTestQuestions
+	//	*KnowledgeBaseCall_DeleteTestQuestions
+	//	*KnowledgeBaseCall_RecordTestRun
+	//	*KnowledgeBaseCall_ListTestRuns
+	//	*KnowledgeBaseCall_GetTestRun
 	//	*KnowledgeBaseCall_Storage
 	//	*KnowledgeBaseCall_GetUse
 	//	*KnowledgeBaseCall_CreateDraft
@@ -1621,7 +1739,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +1751,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +1764,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -1654,6 +1772,13 @@ func (x *KnowledgeBaseCall) GetHeader() *Header {
 		return x.Header
 	}
 	return nil
+}
+
+func (x *KnowledgeBaseCall) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
 }
 
 func (x *KnowledgeBaseCall) GetOperation() isKnowledgeBaseCall_Operation {
@@ -2023,6 +2148,96 @@ func (x *KnowledgeBaseCall) GetListFeedback() *v1.ListFeedbackRequest {
 	return nil
 }
 
+func (x *KnowledgeBaseCall) GetGetAnalytics() *v1.GetAnalyticsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_GetAnalytics); ok {
+			return x.GetAnalytics
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListUnanswered() *v1.ListUnansweredQuestionsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListUnanswered); ok {
+			return x.ListUnanswered
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetDeleteUnanswered() *v1.DeleteUnansweredQuestionsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_DeleteUnanswered); ok {
+			return x.DeleteUnanswered
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListTestQuestions() *v1.ListTestQuestionsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListTestQuestions); ok {
+			return x.ListTestQuestions
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetSuggestTestQuestions() *v1.SuggestTestQuestionsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_SuggestTestQuestions); ok {
+			return x.SuggestTestQuestions
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetSetTestQuestions() *SetTestQuestions {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_SetTestQuestions); ok {
+			return x.SetTestQuestions
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetDeleteTestQuestions() *v1.DeleteTestQuestionsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_DeleteTestQuestions); ok {
+			return x.DeleteTestQuestions
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetRecordTestRun() *RecordTestRun {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_RecordTestRun); ok {
+			return x.RecordTestRun
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListTestRuns() *v1.ListTestRunsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListTestRuns); ok {
+			return x.ListTestRuns
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetGetTestRun() *v1.GetTestRunRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_GetTestRun); ok {
+			return x.GetTestRun
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseCall) GetStorage() *StorageCall {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_Storage); ok {
@@ -2313,6 +2528,46 @@ type KnowledgeBaseCall_ListFeedback struct {
 	ListFeedback *v1.ListFeedbackRequest `protobuf:"bytes,61,opt,name=list_feedback,json=listFeedback,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_GetAnalytics struct {
+	GetAnalytics *v1.GetAnalyticsRequest `protobuf:"bytes,120,opt,name=get_analytics,json=getAnalytics,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListUnanswered struct {
+	ListUnanswered *v1.ListUnansweredQuestionsRequest `protobuf:"bytes,121,opt,name=list_unanswered,json=listUnanswered,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_DeleteUnanswered struct {
+	DeleteUnanswered *v1.DeleteUnansweredQuestionsRequest `protobuf:"bytes,122,opt,name=delete_unanswered,json=deleteUnanswered,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListTestQuestions struct {
+	ListTestQuestions *v1.ListTestQuestionsRequest `protobuf:"bytes,123,opt,name=list_test_questions,json=listTestQuestions,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_SuggestTestQuestions struct {
+	SuggestTestQuestions *v1.SuggestTestQuestionsRequest `protobuf:"bytes,124,opt,name=suggest_test_questions,json=suggestTestQuestions,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_SetTestQuestions struct {
+	SetTestQuestions *SetTestQuestions `protobuf:"bytes,125,opt,name=set_test_questions,json=setTestQuestions,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_DeleteTestQuestions struct {
+	DeleteTestQuestions *v1.DeleteTestQuestionsRequest `protobuf:"bytes,126,opt,name=delete_test_questions,json=deleteTestQuestions,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_RecordTestRun struct {
+	RecordTestRun *RecordTestRun `protobuf:"bytes,127,opt,name=record_test_run,json=recordTestRun,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListTestRuns struct {
+	ListTestRuns *v1.ListTestRunsRequest `protobuf:"bytes,128,opt,name=list_test_runs,json=listTestRuns,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_GetTestRun struct {
+	GetTestRun *v1.GetTestRunRequest `protobuf:"bytes,129,opt,name=get_test_run,json=getTestRun,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_Storage struct {
 	Storage *StorageCall `protobuf:"bytes,21,opt,name=storage,proto3,oneof"`
 }
@@ -2449,6 +2704,26 @@ func (*KnowledgeBaseCall_GiveFeedback) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ListFeedback) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_GetAnalytics) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListUnanswered) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_DeleteUnanswered) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListTestQuestions) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_SuggestTestQuestions) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_SetTestQuestions) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_DeleteTestQuestions) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_RecordTestRun) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListTestRuns) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_GetTestRun) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_Storage) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_GetUse) isKnowledgeBaseCall_Operation() {}
@@ -2489,7 +2764,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2776,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2789,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -2555,7 +2830,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2842,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2855,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -2623,7 +2898,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2635,7 +2910,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2648,7 +2923,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -2683,7 +2958,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2970,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2983,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -2740,7 +3015,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +3027,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +3040,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Use) GetUid() string {
@@ -2858,6 +3133,11 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Checked
 	//	*KnowledgeBaseReply_Feedback
 	//	*KnowledgeBaseReply_FeedbackList
+	//	*KnowledgeBaseReply_Analytics
+	//	*KnowledgeBaseReply_Unanswered
+	//	*KnowledgeBaseReply_TestQuestions
+	//	*KnowledgeBaseReply_TestRun
+	//	*KnowledgeBaseReply_TestRuns
 	//	*KnowledgeBaseReply_ExportPage
 	//	*KnowledgeBaseReply_StorageHeld
 	//	*KnowledgeBaseReply_Use
@@ -2876,7 +3156,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2888,7 +3168,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2901,7 +3181,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -3107,6 +3387,51 @@ func (x *KnowledgeBaseReply) GetFeedbackList() *v1.ListFeedbackResponse {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetAnalytics() *v1.GetAnalyticsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Analytics); ok {
+			return x.Analytics
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetUnanswered() *v1.ListUnansweredQuestionsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Unanswered); ok {
+			return x.Unanswered
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetTestQuestions() *v1.ListTestQuestionsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_TestQuestions); ok {
+			return x.TestQuestions
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetTestRun() *v1.TestRun {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_TestRun); ok {
+			return x.TestRun
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetTestRuns() *v1.ListTestRunsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_TestRuns); ok {
+			return x.TestRuns
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseReply) GetExportPage() *ExportPage {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_ExportPage); ok {
@@ -3294,6 +3619,26 @@ type KnowledgeBaseReply_FeedbackList struct {
 	FeedbackList *v1.ListFeedbackResponse `protobuf:"bytes,61,opt,name=feedback_list,json=feedbackList,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Analytics struct {
+	Analytics *v1.GetAnalyticsResponse `protobuf:"bytes,120,opt,name=analytics,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Unanswered struct {
+	Unanswered *v1.ListUnansweredQuestionsResponse `protobuf:"bytes,121,opt,name=unanswered,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_TestQuestions struct {
+	TestQuestions *v1.ListTestQuestionsResponse `protobuf:"bytes,122,opt,name=test_questions,json=testQuestions,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_TestRun struct {
+	TestRun *v1.TestRun `protobuf:"bytes,123,opt,name=test_run,json=testRun,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_TestRuns struct {
+	TestRuns *v1.ListTestRunsResponse `protobuf:"bytes,124,opt,name=test_runs,json=testRuns,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_ExportPage struct {
 	ExportPage *ExportPage `protobuf:"bytes,23,opt,name=export_page,json=exportPage,proto3,oneof"`
 }
@@ -3380,6 +3725,16 @@ func (*KnowledgeBaseReply_Feedback) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_FeedbackList) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_Analytics) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Unanswered) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_TestQuestions) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_TestRun) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_TestRuns) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_ExportPage) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_StorageHeld) isKnowledgeBaseReply_Result() {}
@@ -3420,7 +3775,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3432,7 +3787,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3445,7 +3800,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -3501,7 +3856,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3513,7 +3868,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3526,7 +3881,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -3558,7 +3913,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3570,7 +3925,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3583,7 +3938,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -3619,7 +3974,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3631,7 +3986,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3644,7 +3999,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -3678,7 +4033,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3690,7 +4045,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3703,7 +4058,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -3731,7 +4086,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +4098,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +4111,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -3785,7 +4140,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3797,7 +4152,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3810,7 +4165,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -3844,7 +4199,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3856,7 +4211,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3869,7 +4224,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -3923,7 +4278,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3935,7 +4290,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3948,7 +4303,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -3991,7 +4346,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4003,7 +4358,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4016,7 +4371,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -4050,7 +4405,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4062,7 +4417,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4075,7 +4430,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -4096,7 +4451,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4108,7 +4463,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4121,7 +4476,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -4156,7 +4511,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4168,7 +4523,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4181,7 +4536,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -4204,7 +4559,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4216,7 +4571,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4229,7 +4584,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -4277,7 +4632,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4644,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4657,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -4350,7 +4705,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4717,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4730,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -4478,7 +4833,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4490,7 +4845,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4503,7 +4858,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -4629,7 +4984,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4641,7 +4996,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4654,7 +5009,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -5410,7 +5765,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5422,7 +5777,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5435,7 +5790,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -5473,7 +5828,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5485,7 +5840,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5498,7 +5853,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -5553,7 +5908,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5565,7 +5920,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5578,7 +5933,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -5644,7 +5999,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5656,7 +6011,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5669,7 +6024,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -5709,7 +6064,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5721,7 +6076,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5734,7 +6089,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -5768,7 +6123,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +6135,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +6148,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -5812,7 +6167,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5824,7 +6179,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5837,7 +6192,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -5865,7 +6220,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5877,7 +6232,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5890,7 +6245,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -5943,7 +6298,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +6310,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +6323,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -6039,7 +6394,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6051,7 +6406,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6064,7 +6419,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -6413,7 +6768,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\x92\x03\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\x92\x03\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -6535,10 +6890,17 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x03uid\x18\x01 \x01(\tR\x03uid\"\\\n" +
 	"\fGiveFeedback\x120\n" +
 	"\bfeedback\x18\x01 \x01(\v2\x14.granary.v1.FeedbackR\bfeedback\x12\x1a\n" +
-	"\barchived\x18\x02 \x01(\bR\barchived\"\x06\n" +
-	"\x04Done\"\xc1\x1d\n" +
+	"\barchived\x18\x02 \x01(\bR\barchived\"f\n" +
+	"\x10SetTestQuestions\x126\n" +
+	"\tquestions\x18\x01 \x03(\v2\x18.granary.v1.TestQuestionR\tquestions\x12\x1a\n" +
+	"\barchived\x18\x02 \x01(\bR\barchived\"r\n" +
+	"\rRecordTestRun\x12:\n" +
+	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
+	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
+	"\x04Done\"\x95$\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
-	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12@\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
+	"\x05trial\x18w \x01(\bR\x05trial\x12@\n" +
 	"\x06create\x18\x02 \x01(\v2&.granary.v1.CreateKnowledgeBaseRequestH\x00R\x06create\x127\n" +
 	"\x03get\x18\x03 \x01(\v2#.granary.v1.GetKnowledgeBaseRequestH\x00R\x03get\x12@\n" +
 	"\x06update\x18\x04 \x01(\v2&.granary.v1.UpdateKnowledgeBaseRequestH\x00R\x06update\x12@\n" +
@@ -6588,7 +6950,18 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\troll_back\x18+ \x01(\v2(.granary.v1.RollBackKnowledgeBaseRequestH\x00R\brollBack\x12=\n" +
 	"\x05check\x182 \x01(\v2%.granary.v1.CheckKnowledgeBaseRequestH\x00R\x05check\x12D\n" +
 	"\rgive_feedback\x18< \x01(\v2\x1d.granary.node.v1.GiveFeedbackH\x00R\fgiveFeedback\x12F\n" +
-	"\rlist_feedback\x18= \x01(\v2\x1f.granary.v1.ListFeedbackRequestH\x00R\flistFeedback\x128\n" +
+	"\rlist_feedback\x18= \x01(\v2\x1f.granary.v1.ListFeedbackRequestH\x00R\flistFeedback\x12F\n" +
+	"\rget_analytics\x18x \x01(\v2\x1f.granary.v1.GetAnalyticsRequestH\x00R\fgetAnalytics\x12U\n" +
+	"\x0flist_unanswered\x18y \x01(\v2*.granary.v1.ListUnansweredQuestionsRequestH\x00R\x0elistUnanswered\x12[\n" +
+	"\x11delete_unanswered\x18z \x01(\v2,.granary.v1.DeleteUnansweredQuestionsRequestH\x00R\x10deleteUnanswered\x12V\n" +
+	"\x13list_test_questions\x18{ \x01(\v2$.granary.v1.ListTestQuestionsRequestH\x00R\x11listTestQuestions\x12_\n" +
+	"\x16suggest_test_questions\x18| \x01(\v2'.granary.v1.SuggestTestQuestionsRequestH\x00R\x14suggestTestQuestions\x12Q\n" +
+	"\x12set_test_questions\x18} \x01(\v2!.granary.node.v1.SetTestQuestionsH\x00R\x10setTestQuestions\x12\\\n" +
+	"\x15delete_test_questions\x18~ \x01(\v2&.granary.v1.DeleteTestQuestionsRequestH\x00R\x13deleteTestQuestions\x12H\n" +
+	"\x0frecord_test_run\x18\x7f \x01(\v2\x1e.granary.node.v1.RecordTestRunH\x00R\rrecordTestRun\x12H\n" +
+	"\x0elist_test_runs\x18\x80\x01 \x01(\v2\x1f.granary.v1.ListTestRunsRequestH\x00R\flistTestRuns\x12B\n" +
+	"\fget_test_run\x18\x81\x01 \x01(\v2\x1d.granary.v1.GetTestRunRequestH\x00R\n" +
+	"getTestRun\x128\n" +
 	"\astorage\x18\x15 \x01(\v2\x1c.granary.node.v1.StorageCallH\x00R\astorage\x122\n" +
 	"\aget_use\x18\x16 \x01(\v2\x17.granary.node.v1.GetUseH\x00R\x06getUse\x12C\n" +
 	"\fcreate_draft\x18G \x01(\v2\x1e.granary.v1.CreateDraftRequestH\x00R\vcreateDraft\x12:\n" +
@@ -6630,7 +7003,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x11documents_counted\x18\x06 \x01(\x03R\x10documentsCounted\x120\n" +
 	"\x14source_bytes_counted\x18\a \x01(\x03R\x12sourceBytesCounted\x12#\n" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
-	"\bdeleting\x18\t \x01(\bR\bdeleting\"\xf7\x0f\n" +
+	"\bdeleting\x18\t \x01(\bR\bdeleting\"\xcb\x12\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12B\n" +
@@ -6654,7 +7027,14 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\fsite_preview\x18\x11 \x01(\v2\x1f.granary.v1.PreviewSiteResponseH\x00R\vsitePreview\x12B\n" +
 	"\achecked\x182 \x01(\v2&.granary.v1.CheckKnowledgeBaseResponseH\x00R\achecked\x122\n" +
 	"\bfeedback\x18< \x01(\v2\x14.granary.v1.FeedbackH\x00R\bfeedback\x12G\n" +
-	"\rfeedback_list\x18= \x01(\v2 .granary.v1.ListFeedbackResponseH\x00R\ffeedbackList\x12>\n" +
+	"\rfeedback_list\x18= \x01(\v2 .granary.v1.ListFeedbackResponseH\x00R\ffeedbackList\x12@\n" +
+	"\tanalytics\x18x \x01(\v2 .granary.v1.GetAnalyticsResponseH\x00R\tanalytics\x12M\n" +
+	"\n" +
+	"unanswered\x18y \x01(\v2+.granary.v1.ListUnansweredQuestionsResponseH\x00R\n" +
+	"unanswered\x12N\n" +
+	"\x0etest_questions\x18z \x01(\v2%.granary.v1.ListTestQuestionsResponseH\x00R\rtestQuestions\x120\n" +
+	"\btest_run\x18{ \x01(\v2\x13.granary.v1.TestRunH\x00R\atestRun\x12?\n" +
+	"\ttest_runs\x18| \x01(\v2 .granary.v1.ListTestRunsResponseH\x00R\btestRuns\x12>\n" +
 	"\vexport_page\x18\x17 \x01(\v2\x1b.granary.node.v1.ExportPageH\x00R\n" +
 	"exportPage\x12A\n" +
 	"\fstorage_held\x18\x15 \x01(\v2\x1c.granary.node.v1.StorageHeldH\x00R\vstorageHeld\x12(\n" +
@@ -6911,401 +7291,436 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_node_proto_rawDescData
 }
 
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_granary_node_v1_node_proto_goTypes = []any{
-	(*Header)(nil),                            // 0: granary.node.v1.Header
-	(*Grant)(nil),                             // 1: granary.node.v1.Grant
-	(*Error)(nil),                             // 2: granary.node.v1.Error
-	(*FieldViolation)(nil),                    // 3: granary.node.v1.FieldViolation
-	(*SourceRef)(nil),                         // 4: granary.node.v1.SourceRef
-	(*AddDocument)(nil),                       // 5: granary.node.v1.AddDocument
-	(*AddDocuments)(nil),                      // 6: granary.node.v1.AddDocuments
-	(*DropFile)(nil),                          // 7: granary.node.v1.DropFile
-	(*MoveDocument)(nil),                      // 8: granary.node.v1.MoveDocument
-	(*AddDocumentResult)(nil),                 // 9: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                    // 10: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                        // 11: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                  // 12: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                       // 13: granary.node.v1.CheckErased
-	(*Wake)(nil),                              // 14: granary.node.v1.Wake
-	(*ReadExport)(nil),                        // 15: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                        // 16: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                    // 17: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                       // 18: granary.node.v1.BeginImport
-	(*EndImport)(nil),                         // 19: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                      // 20: granary.node.v1.GiveFeedback
-	(*Done)(nil),                              // 21: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                 // 22: granary.node.v1.KnowledgeBaseCall
-	(*FoundSource)(nil),                       // 23: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                       // 24: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                       // 25: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                            // 26: granary.node.v1.GetUse
-	(*Use)(nil),                               // 27: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                // 28: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                    // 29: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                       // 30: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                      // 31: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                     // 32: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),               // 33: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                     // 34: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                         // 35: granary.node.v1.GetAccess
-	(*Access)(nil),                            // 36: granary.node.v1.Access
-	(*KeyRecord)(nil),                         // 37: granary.node.v1.KeyRecord
-	(*CreateKey)(nil),                         // 38: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                      // 39: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                            // 40: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                       // 41: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),             // 42: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),           // 43: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                       // 44: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                        // 45: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                        // 46: granary.node.v1.TenantCall
-	(*AddFile)(nil),                           // 47: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                    // 48: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                      // 49: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                      // 50: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                         // 51: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                        // 52: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                      // 53: granary.node.v1.CheckStorage
-	(*LeasePlaces)(nil),                       // 54: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                        // 55: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                       // 56: granary.node.v1.TenantReply
-	nil,                                       // 57: granary.node.v1.Error.MetadataEntry
-	nil,                                       // 58: granary.node.v1.ReadEventsResult.DocumentsEntry
-	(*durationpb.Duration)(nil),               // 59: google.protobuf.Duration
-	(*v1.DocumentSpec)(nil),                   // 60: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                       // 61: granary.v1.Document
-	(*timestamppb.Timestamp)(nil),             // 62: google.protobuf.Timestamp
-	(*v1.Event)(nil),                          // 63: granary.v1.Event
-	(*v1.Progress)(nil),                       // 64: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                  // 65: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),     // 66: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                       // 67: granary.v1.Feedback
-	(*v1.GetKnowledgeBaseRequest)(nil),        // 68: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),     // 69: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),     // 70: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),             // 71: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),           // 72: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),          // 73: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),          // 74: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),       // 75: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),              // 76: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),         // 77: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),        // 78: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),      // 79: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                  // 80: granary.v1.SearchRequest
-	(*v1.UpdateDocumentRequest)(nil),          // 81: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),    // 82: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),              // 83: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                 // 84: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),               // 85: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),              // 86: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),              // 87: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                 // 88: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),            // 89: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),             // 90: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),    // 91: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),          // 92: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),          // 93: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),   // 94: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),      // 95: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),            // 96: granary.v1.ListFeedbackRequest
-	(*v1.CreateDraftRequest)(nil),             // 97: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                // 98: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),              // 99: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),       // 100: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),            // 101: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),           // 102: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),             // 103: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),             // 104: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),    // 105: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListDocumentsResponse)(nil),          // 106: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),             // 107: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),        // 108: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),     // 109: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                 // 110: granary.v1.SearchResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),   // 111: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.Site)(nil),                           // 112: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),              // 113: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                        // 114: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),           // 115: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),            // 116: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),     // 117: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),           // 118: granary.v1.ListFeedbackResponse
-	(*v1.Draft)(nil),                          // 119: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),             // 120: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),         // 121: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),           // 122: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),          // 123: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),            // 124: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),   // 125: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),   // 126: granary.v1.BatchCancelDocumentsResponse
-	(*v1.Config)(nil),                         // 127: granary.v1.Config
-	(*v1.TenantLimits)(nil),                   // 128: granary.v1.TenantLimits
-	(v1.TenantState)(0),                       // 129: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),           // 130: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),     // 131: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                        // 132: granary.v1.Webhook
-	(*v1.CreateApiKeyRequest)(nil),            // 133: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),               // 134: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),      // 135: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),      // 136: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),               // 137: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),             // 138: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),            // 139: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                    // 140: granary.v1.RoleBinding
-	(*v1.RemoveRoleBindingRequest)(nil),       // 141: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),        // 142: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),         // 143: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),          // 144: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                      // 145: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),         // 146: granary.v1.DeleteWorkspaceRequest
-	(*v1.CreateTenantRequest)(nil),            // 147: granary.v1.CreateTenantRequest
-	(*v1.UpdateTenantRequest)(nil),            // 148: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),           // 149: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),            // 150: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),            // 151: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),          // 152: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),          // 153: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),            // 154: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                // 155: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),            // 156: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),              // 157: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),              // 158: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),            // 159: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),           // 160: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),           // 161: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),             // 162: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),   // 163: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil), // 164: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                       // 165: granary.v1.FileSpec
-	(*v1.File)(nil),                           // 166: granary.v1.File
-	(*v1.Tenant)(nil),                         // 167: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),     // 168: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                         // 169: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),            // 170: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),       // 171: granary.v1.ListRoleBindingsResponse
-	(*v1.ListWorkspacesResponse)(nil),         // 172: granary.v1.ListWorkspacesResponse
-	(*v1.Usage)(nil),                          // 173: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),           // 174: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),           // 175: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                // 176: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),  // 177: granary.v1.ListWebhookDeliveriesResponse
+	(*Header)(nil),                              // 0: granary.node.v1.Header
+	(*Grant)(nil),                               // 1: granary.node.v1.Grant
+	(*Error)(nil),                               // 2: granary.node.v1.Error
+	(*FieldViolation)(nil),                      // 3: granary.node.v1.FieldViolation
+	(*SourceRef)(nil),                           // 4: granary.node.v1.SourceRef
+	(*AddDocument)(nil),                         // 5: granary.node.v1.AddDocument
+	(*AddDocuments)(nil),                        // 6: granary.node.v1.AddDocuments
+	(*DropFile)(nil),                            // 7: granary.node.v1.DropFile
+	(*MoveDocument)(nil),                        // 8: granary.node.v1.MoveDocument
+	(*AddDocumentResult)(nil),                   // 9: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 10: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 11: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 12: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 13: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 14: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 15: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 16: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 17: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 18: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 19: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 20: granary.node.v1.GiveFeedback
+	(*SetTestQuestions)(nil),                    // 21: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 22: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 23: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 24: granary.node.v1.KnowledgeBaseCall
+	(*FoundSource)(nil),                         // 25: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 26: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 27: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 28: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 29: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 30: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 31: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 32: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 33: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 34: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 35: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 36: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 37: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 38: granary.node.v1.Access
+	(*KeyRecord)(nil),                           // 39: granary.node.v1.KeyRecord
+	(*CreateKey)(nil),                           // 40: granary.node.v1.CreateKey
+	(*ReportKeyUse)(nil),                        // 41: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 42: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 43: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 44: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 45: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 46: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 47: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 48: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 49: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 50: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 51: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 52: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 53: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 54: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 55: granary.node.v1.CheckStorage
+	(*LeasePlaces)(nil),                         // 56: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 57: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 58: granary.node.v1.TenantReply
+	nil,                                         // 59: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 60: granary.node.v1.ReadEventsResult.DocumentsEntry
+	(*durationpb.Duration)(nil),                 // 61: google.protobuf.Duration
+	(*v1.DocumentSpec)(nil),                     // 62: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 63: granary.v1.Document
+	(*timestamppb.Timestamp)(nil),               // 64: google.protobuf.Timestamp
+	(*v1.Event)(nil),                            // 65: granary.v1.Event
+	(*v1.Progress)(nil),                         // 66: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 67: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 68: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 69: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 70: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 71: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 72: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 73: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 74: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 75: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 76: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 77: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 78: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 79: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 80: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 81: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 82: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 83: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 84: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 85: granary.v1.SearchRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 86: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 87: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 88: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 89: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 90: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 91: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 92: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 93: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 94: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 95: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 96: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 97: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 98: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 99: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 100: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 101: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 102: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 103: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 104: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 105: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 106: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 107: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 108: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 109: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 110: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 111: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 112: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 113: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 114: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 115: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 116: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 117: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 118: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 119: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 120: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 121: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 122: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 123: granary.v1.SearchResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 124: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.Site)(nil),                             // 125: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 126: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 127: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 128: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 129: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 130: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 131: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 132: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 133: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 134: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 135: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 136: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 137: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 138: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 139: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 140: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 141: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 142: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 143: granary.v1.BatchCancelDocumentsResponse
+	(*v1.Config)(nil),                           // 144: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 145: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 146: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 147: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 148: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 149: granary.v1.Webhook
+	(*v1.CreateApiKeyRequest)(nil),              // 150: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 151: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 152: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 153: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 154: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 155: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 156: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 157: granary.v1.RoleBinding
+	(*v1.RemoveRoleBindingRequest)(nil),         // 158: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 159: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 160: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 161: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 162: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 163: granary.v1.DeleteWorkspaceRequest
+	(*v1.CreateTenantRequest)(nil),              // 164: granary.v1.CreateTenantRequest
+	(*v1.UpdateTenantRequest)(nil),              // 165: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 166: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 167: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 168: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 169: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 170: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 171: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 172: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 173: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 174: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 175: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 176: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 177: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 178: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 179: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 180: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 181: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 182: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 183: granary.v1.File
+	(*v1.Tenant)(nil),                           // 184: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 185: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 186: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 187: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 188: granary.v1.ListRoleBindingsResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 189: granary.v1.ListWorkspacesResponse
+	(*v1.Usage)(nil),                            // 190: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 191: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 192: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 193: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 194: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	59,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	61,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	1,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
-	57,  // 2: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	59,  // 2: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	3,   // 3: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	59,  // 4: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	60,  // 5: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	61,  // 4: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	62,  // 5: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	4,   // 6: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	5,   // 7: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	61,  // 8: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	60,  // 9: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	63,  // 8: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	62,  // 9: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	4,   // 10: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	59,  // 11: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	62,  // 12: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	63,  // 13: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	64,  // 14: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	58,  // 15: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	65,  // 16: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	61,  // 11: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	64,  // 12: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	65,  // 13: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	66,  // 14: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	60,  // 15: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	67,  // 16: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	17,  // 17: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	60,  // 18: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	62,  // 18: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	4,   // 19: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	61,  // 20: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	66,  // 21: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	67,  // 22: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	0,   // 23: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	66,  // 24: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	68,  // 25: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	69,  // 26: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	70,  // 27: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	5,   // 28: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	71,  // 29: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	72,  // 30: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	73,  // 31: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	74,  // 32: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	75,  // 33: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	76,  // 34: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	77,  // 35: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	78,  // 36: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	79,  // 37: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	80,  // 38: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	11,  // 39: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	14,  // 40: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	29,  // 41: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	15,  // 42: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	18,  // 43: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	19,  // 44: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	13,  // 45: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	81,  // 46: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	82,  // 47: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	83,  // 48: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	84,  // 49: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	85,  // 50: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	86,  // 51: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	87,  // 52: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	88,  // 53: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	89,  // 54: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	90,  // 55: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	8,   // 56: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	91,  // 57: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	92,  // 58: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	93,  // 59: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	94,  // 60: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	95,  // 61: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	20,  // 62: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	96,  // 63: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	24,  // 64: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	26,  // 65: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	97,  // 66: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	98,  // 67: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	99,  // 68: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	10,  // 69: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	100, // 70: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	101, // 71: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	102, // 72: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	103, // 73: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	104, // 74: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	6,   // 75: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	105, // 76: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	7,   // 77: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	2,   // 78: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	65,  // 79: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	9,   // 80: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	61,  // 81: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	106, // 82: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	107, // 83: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	108, // 84: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	23,  // 85: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	109, // 86: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	110, // 87: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	12,  // 88: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	21,  // 89: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	111, // 90: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	112, // 91: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	113, // 92: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	114, // 93: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	115, // 94: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	116, // 95: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	117, // 96: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	67,  // 97: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	118, // 98: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	16,  // 99: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	25,  // 100: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	27,  // 101: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	119, // 102: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	120, // 103: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	121, // 104: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	122, // 105: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	123, // 106: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	124, // 107: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	125, // 108: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	126, // 109: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	127, // 110: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	128, // 111: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	129, // 112: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	30,  // 113: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	130, // 114: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	131, // 115: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	132, // 116: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	129, // 117: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	1,   // 118: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	62,  // 119: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	37,  // 120: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	62,  // 121: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	133, // 122: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	40,  // 123: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	62,  // 124: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	62,  // 125: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	59,  // 126: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	59,  // 127: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 128: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	134, // 129: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	135, // 130: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	41,  // 131: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	42,  // 132: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	43,  // 133: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	136, // 134: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	14,  // 135: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	35,  // 136: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	39,  // 137: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	38,  // 138: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	137, // 139: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	138, // 140: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	139, // 141: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	140, // 142: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	141, // 143: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	142, // 144: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	143, // 145: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	144, // 146: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	145, // 147: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	146, // 148: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	147, // 149: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	148, // 150: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	149, // 151: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	150, // 152: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	151, // 153: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	152, // 154: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	153, // 155: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	154, // 156: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	44,  // 157: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	155, // 158: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	49,  // 159: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	54,  // 160: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	156, // 161: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	53,  // 162: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	48,  // 163: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	51,  // 164: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	47,  // 165: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	157, // 166: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	32,  // 167: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	158, // 168: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	159, // 169: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	160, // 170: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	161, // 171: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	33,  // 172: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	162, // 173: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	163, // 174: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	164, // 175: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	31,  // 176: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	165, // 177: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	4,   // 178: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	166, // 179: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	127, // 180: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	145, // 181: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	140, // 182: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	2,   // 183: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	62,  // 184: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	59,  // 185: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	2,   // 186: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	167, // 187: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	29,  // 188: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	168, // 189: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	21,  // 190: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	36,  // 191: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	169, // 192: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	170, // 193: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	171, // 194: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	145, // 195: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	172, // 196: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	45,  // 197: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	173, // 198: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	50,  // 199: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	55,  // 200: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	174, // 201: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	52,  // 202: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	34,  // 203: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	175, // 204: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	176, // 205: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	177, // 206: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	61,  // 207: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	208, // [208:208] is the sub-list for method output_type
-	208, // [208:208] is the sub-list for method input_type
-	208, // [208:208] is the sub-list for extension type_name
-	208, // [208:208] is the sub-list for extension extendee
-	0,   // [0:208] is the sub-list for field type_name
+	63,  // 20: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	68,  // 21: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	69,  // 22: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	70,  // 23: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	71,  // 24: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	72,  // 25: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	0,   // 26: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	68,  // 27: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	73,  // 28: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	74,  // 29: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	75,  // 30: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	5,   // 31: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	76,  // 32: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	77,  // 33: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	78,  // 34: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	79,  // 35: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	80,  // 36: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	81,  // 37: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	82,  // 38: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	83,  // 39: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	84,  // 40: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	85,  // 41: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	11,  // 42: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	14,  // 43: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	31,  // 44: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	15,  // 45: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	18,  // 46: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	19,  // 47: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	13,  // 48: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	86,  // 49: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	87,  // 50: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	88,  // 51: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	89,  // 52: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	90,  // 53: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	91,  // 54: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	92,  // 55: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	93,  // 56: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	94,  // 57: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	95,  // 58: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	8,   // 59: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	96,  // 60: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	97,  // 61: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	98,  // 62: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	99,  // 63: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	100, // 64: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	20,  // 65: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	101, // 66: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	102, // 67: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	103, // 68: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	104, // 69: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	105, // 70: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	106, // 71: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	21,  // 72: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	107, // 73: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	22,  // 74: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	108, // 75: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	109, // 76: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	26,  // 77: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	28,  // 78: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	110, // 79: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	111, // 80: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	112, // 81: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	10,  // 82: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	113, // 83: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	114, // 84: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	115, // 85: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	116, // 86: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	117, // 87: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	6,   // 88: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	118, // 89: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	7,   // 90: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	2,   // 91: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	67,  // 92: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	9,   // 93: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	63,  // 94: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	119, // 95: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	120, // 96: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	121, // 97: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	25,  // 98: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	122, // 99: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	123, // 100: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	12,  // 101: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	23,  // 102: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	124, // 103: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	125, // 104: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	126, // 105: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	127, // 106: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	128, // 107: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	129, // 108: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	130, // 109: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	69,  // 110: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	131, // 111: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	132, // 112: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	133, // 113: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	134, // 114: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	72,  // 115: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	135, // 116: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	16,  // 117: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	27,  // 118: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	29,  // 119: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	136, // 120: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	137, // 121: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	138, // 122: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	139, // 123: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	140, // 124: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	141, // 125: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	142, // 126: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	143, // 127: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	144, // 128: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	145, // 129: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	146, // 130: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	32,  // 131: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	147, // 132: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	148, // 133: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	149, // 134: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	146, // 135: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	1,   // 136: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	64,  // 137: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	39,  // 138: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	64,  // 139: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	150, // 140: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	42,  // 141: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	64,  // 142: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	64,  // 143: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	61,  // 144: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	61,  // 145: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	0,   // 146: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	151, // 147: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	152, // 148: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	43,  // 149: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	44,  // 150: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	45,  // 151: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	153, // 152: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	14,  // 153: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	37,  // 154: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	41,  // 155: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	40,  // 156: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	154, // 157: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	155, // 158: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	156, // 159: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	157, // 160: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	158, // 161: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	159, // 162: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	160, // 163: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	161, // 164: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	162, // 165: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	163, // 166: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	164, // 167: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	165, // 168: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	166, // 169: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	167, // 170: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	168, // 171: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	169, // 172: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	170, // 173: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	171, // 174: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	46,  // 175: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	172, // 176: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	51,  // 177: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	56,  // 178: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	173, // 179: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	55,  // 180: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	50,  // 181: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	53,  // 182: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	49,  // 183: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	174, // 184: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	34,  // 185: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	175, // 186: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	176, // 187: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	177, // 188: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	178, // 189: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	35,  // 190: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	179, // 191: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	180, // 192: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	181, // 193: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	33,  // 194: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	182, // 195: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	4,   // 196: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	183, // 197: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	144, // 198: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	162, // 199: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	157, // 200: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	2,   // 201: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	64,  // 202: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	61,  // 203: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	2,   // 204: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	184, // 205: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	31,  // 206: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	185, // 207: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	23,  // 208: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	38,  // 209: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	186, // 210: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	187, // 211: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	188, // 212: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	162, // 213: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	189, // 214: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	47,  // 215: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	190, // 216: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	52,  // 217: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	57,  // 218: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	191, // 219: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	54,  // 220: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	36,  // 221: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	192, // 222: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	193, // 223: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	194, // 224: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	63,  // 225: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	226, // [226:226] is the sub-list for method output_type
+	226, // [226:226] is the sub-list for method input_type
+	226, // [226:226] is the sub-list for extension type_name
+	226, // [226:226] is the sub-list for extension extendee
+	0,   // [0:226] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -7313,7 +7728,7 @@ func file_granary_node_v1_node_proto_init() {
 	if File_granary_node_v1_node_proto != nil {
 		return
 	}
-	file_granary_node_v1_node_proto_msgTypes[22].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[24].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -7354,6 +7769,16 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_Check)(nil),
 		(*KnowledgeBaseCall_GiveFeedback)(nil),
 		(*KnowledgeBaseCall_ListFeedback)(nil),
+		(*KnowledgeBaseCall_GetAnalytics)(nil),
+		(*KnowledgeBaseCall_ListUnanswered)(nil),
+		(*KnowledgeBaseCall_DeleteUnanswered)(nil),
+		(*KnowledgeBaseCall_ListTestQuestions)(nil),
+		(*KnowledgeBaseCall_SuggestTestQuestions)(nil),
+		(*KnowledgeBaseCall_SetTestQuestions)(nil),
+		(*KnowledgeBaseCall_DeleteTestQuestions)(nil),
+		(*KnowledgeBaseCall_RecordTestRun)(nil),
+		(*KnowledgeBaseCall_ListTestRuns)(nil),
+		(*KnowledgeBaseCall_GetTestRun)(nil),
 		(*KnowledgeBaseCall_Storage)(nil),
 		(*KnowledgeBaseCall_GetUse)(nil),
 		(*KnowledgeBaseCall_CreateDraft)(nil),
@@ -7369,7 +7794,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_BatchCancel)(nil),
 		(*KnowledgeBaseCall_DropFile)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[28].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[30].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -7391,6 +7816,11 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Checked)(nil),
 		(*KnowledgeBaseReply_Feedback)(nil),
 		(*KnowledgeBaseReply_FeedbackList)(nil),
+		(*KnowledgeBaseReply_Analytics)(nil),
+		(*KnowledgeBaseReply_Unanswered)(nil),
+		(*KnowledgeBaseReply_TestQuestions)(nil),
+		(*KnowledgeBaseReply_TestRun)(nil),
+		(*KnowledgeBaseReply_TestRuns)(nil),
 		(*KnowledgeBaseReply_ExportPage)(nil),
 		(*KnowledgeBaseReply_StorageHeld)(nil),
 		(*KnowledgeBaseReply_Use)(nil),
@@ -7403,7 +7833,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Added)(nil),
 		(*KnowledgeBaseReply_Cancelled)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[46].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[48].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -7453,7 +7883,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[56].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[58].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -7483,7 +7913,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   59,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

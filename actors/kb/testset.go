@@ -1,0 +1,229 @@
+package kb
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// What a knowledge base keeps of tests.
+const (
+	MaxTestQuestions     = 200
+	MaxTestQueryBytes    = 1024
+	MaxExpectedDocuments = 10
+	MaxTestRuns          = 100 // the newest
+)
+
+// TestQuestion is a question whose answer is known: a hit of one of the documents that has the
+// phrase. It names no chunk, so that it outlasts new versions and other ways to cut them.
+type TestQuestion struct {
+	ID        string   `json:"id"`
+	Query     string   `json:"query"`
+	Documents []string `json:"documents,omitempty"` // ids; none: any
+	Phrase    string   `json:"phrase,omitempty"`
+}
+
+// TestScore sums up the ranks of a run, see granary.v1.TestRun.
+type TestScore struct {
+	Questions          int     `json:"questions"`
+	HitRate            float64 `json:"hit_rate"`
+	FirstHitRate       float64 `json:"first_hit_rate"`
+	MeanRank           float64 `json:"mean_rank"`
+	MeanReciprocalRank float64 `json:"mean_reciprocal_rank"`
+}
+
+// TestRun is how the test questions were answered at one revision, with one setting.
+type TestRun struct {
+	Number        int             `json:"number"`
+	Label         string          `json:"label,omitempty"`
+	Revision      int64           `json:"revision"` // see [KB.ContentRevision]
+	Retrieval     RetrievalConfig `json:"retrieval"`
+	Model         string          `json:"model,omitempty"`
+	QuestionsHash string          `json:"questions_hash"`
+	Score         TestScore       `json:"score"`
+	Fallbacks     int             `json:"fallbacks,omitempty"`
+	Unsettled     bool            `json:"unsettled,omitempty"`
+}
+
+// TestResult is the rank of a question's answer, from 1; 0 when it was not found.
+type TestResult struct {
+	Question string `json:"question"`
+	Rank     int    `json:"rank,omitempty"`
+}
+
+// TestRunMark is a run, and where in the journal its results are.
+type TestRunMark struct {
+	TestRun
+	Seq int64     `json:"seq"`
+	At  time.Time `json:"at"`
+}
+
+// TestQuestionsChanged adds, replaces and removes test questions.
+type TestQuestionsChanged struct {
+	Set     []TestQuestion `json:"set,omitempty"`
+	Removed []string       `json:"removed,omitempty"`
+}
+
+// Type implements Event.
+func (*TestQuestionsChanged) Type() string { return "test.questions_changed" }
+
+// TestRunRecorded keeps a run.
+type TestRunRecorded struct {
+	TestRun
+	Results []TestResult `json:"results"`
+}
+
+// Type implements Event.
+func (*TestRunRecorded) Type() string { return "test.run_recorded" }
+
+// testSet is the state of tests. It is replaced, never changed: a snapshot may be reading it.
+type testSet struct {
+	Questions []TestQuestion `json:"questions,omitempty"`
+	Added     int            `json:"added,omitempty"` // questions ever, so that no id is given twice
+	Runs      []TestRunMark  `json:"runs,omitempty"`
+}
+
+func (k *KB) testSet() testSet {
+	if k.tests == nil {
+		return testSet{}
+	}
+	return *k.tests
+}
+
+// TestQuestions lists them, the oldest first. It is read only.
+func (k *KB) TestQuestions() []TestQuestion { return k.testSet().Questions }
+
+// TestRuns lists the last runs, the oldest first. It is read only.
+func (k *KB) TestRuns() []TestRunMark { return k.testSet().Runs }
+
+// ContentRevision is the revision of the last event that is neither feedback nor of tests.
+func (k *KB) ContentRevision() int64 { return k.revision - k.remarks }
+
+// countRemarks follows how many events in a row only say something about answers.
+func (k *KB) countRemarks(e Event) {
+	switch e.(type) {
+	case *FeedbackGiven, *TestQuestionsChanged, *TestRunRecorded:
+		k.remarks++
+	default:
+		k.remarks = 0
+	}
+}
+
+// FoldText gives a text in lower case, with single spaces.
+func FoldText(text string) string { return strings.Join(strings.Fields(strings.ToLower(text)), " ") }
+
+// QuestionKey is the same for queries that differ only in case, spaces or the marks at their end.
+func QuestionKey(query string) string { return strings.TrimRight(FoldText(query), " ?!.？！。") }
+
+// SetTestQuestions decides to add the questions without an id, and to replace the others.
+// Archived ones may expect documents that are gone.
+func (k *KB) SetTestQuestions(questions []TestQuestion, archived bool) (*TestQuestionsChanged, error) {
+	if err := k.Exists(); err != nil {
+		return nil, err
+	}
+	set, e := k.testSet(), &TestQuestionsChanged{}
+	added := set.Added
+	for i, q := range questions {
+		var known []string // documents that need not be there
+		switch at := set.find(q.ID); {
+		case q.ID == "":
+			added++
+			q.ID = "q" + strconv.Itoa(added)
+		case at < 0:
+			return nil, Errorf(CodeNotFound, ReasonTestQuestionNotFound, "There is no test question %q.", q.ID)
+		default:
+			known = set.Questions[at].Documents
+		}
+		if archived {
+			known = q.Documents
+		}
+		q.Query, q.Phrase = strings.TrimSpace(q.Query), strings.TrimSpace(q.Phrase)
+		q.Documents = slices.Compact(slices.Sorted(slices.Values(q.Documents)))
+		if err := k.checkTestQuestion(fmt.Sprintf("questions[%d]", i), q, known); err != nil {
+			return nil, err
+		}
+		e.Set = append(e.Set, q)
+	}
+	return e, set.changed(e).check()
+}
+
+func (k *KB) checkTestQuestion(field string, q TestQuestion, known []string) error {
+	switch {
+	case QuestionKey(q.Query) == "":
+		return feedbackError(field+".query", "A test question needs words.")
+	case len(q.Documents) == 0 && q.Phrase == "":
+		return feedbackError(field+".documents", "A test question needs a document that answers it, or a phrase of the answer.")
+	}
+	for _, id := range q.Documents {
+		if _, err := k.Find(id); err != nil && !slices.Contains(known, id) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s testSet) check() error {
+	if len(s.Questions) > MaxTestQuestions {
+		return Errorf(CodeFailedPrecondition, ReasonTestSetFull, "A knowledge base has up to %d test questions; these would make %d.", MaxTestQuestions, len(s.Questions))
+	}
+	seen := make(map[string]bool, len(s.Questions))
+	for _, q := range s.Questions {
+		key := QuestionKey(q.Query)
+		if seen[key] {
+			return Errorf(CodeAlreadyExists, ReasonTestQuestionExists, "Another test question asks the same.")
+		}
+		seen[key] = true
+	}
+	return nil
+}
+
+// DeleteTestQuestions decides to remove those of the questions that are there.
+func (k *KB) DeleteTestQuestions(ids []string) ([]Event, error) {
+	if err := k.Exists(); err != nil {
+		return nil, err
+	}
+	there := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return k.testSet().find(id) < 0 })
+	if len(there) == 0 {
+		return nil, nil
+	}
+	return []Event{&TestQuestionsChanged{Removed: there}}, nil
+}
+
+// RecordTestRun decides to keep a run under the next number.
+func (k *KB) RecordTestRun(run TestRun, results []TestResult) ([]Event, error) {
+	if err := k.Exists(); err != nil {
+		return nil, err
+	}
+	if run.Revision < k.firstSeq {
+		return nil, k.NoKnowledgeBase() // it began in an earlier one of this name
+	}
+	run.Number = 1
+	if runs := k.TestRuns(); len(runs) > 0 {
+		run.Number = runs[len(runs)-1].Number + 1
+	}
+	run.Unsettled = run.Unsettled || run.Revision != k.ContentRevision()
+	return []Event{&TestRunRecorded{TestRun: run, Results: results}}, nil
+}
+
+func (s testSet) find(id string) int {
+	return slices.IndexFunc(s.Questions, func(q TestQuestion) bool { return q.ID == id })
+}
+
+func (s testSet) changed(e *TestQuestionsChanged) *testSet {
+	s.Questions = slices.DeleteFunc(slices.Clone(s.Questions), func(q TestQuestion) bool { return slices.Contains(e.Removed, q.ID) })
+	for _, q := range e.Set {
+		if at := s.find(q.ID); at >= 0 {
+			s.Questions[at] = q
+		} else {
+			s.Questions, s.Added = append(s.Questions, q), s.Added+1
+		}
+	}
+	return &s
+}
+
+func (s testSet) withRun(run TestRunMark) *testSet {
+	s.Runs = append(slices.Clone(s.Runs[max(0, len(s.Runs)+1-MaxTestRuns):]), run)
+	return &s
+}

@@ -1,0 +1,64 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/gateway/archive"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// testQuestions writes them, if there are any. Their runs stay behind: they are of revisions
+// that an imported knowledge base never had.
+func (e *exporter) testQuestions(w *archive.Writer) error {
+	ctx, cancel := context.WithTimeout(e.ctx, defaultUnaryTime)
+	defer cancel()
+	reply, err := e.askKnowledgeBase(ctx, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestQuestions{
+		ListTestQuestions: &v1.ListTestQuestionsRequest{}}}, "")
+	if kb.Is(err, kb.ReasonUnknownOperation) {
+		return nil // its node is of a release that has none
+	}
+	questions := reply.GetTestQuestions().GetQuestions()
+	if err != nil || len(questions) == 0 {
+		return err
+	}
+	for _, q := range questions {
+		q.Id = ""
+		for _, d := range q.GetDocuments() {
+			d.DisplayName, d.Deleted = "", false
+		}
+	}
+	text, err := protojson.Marshal(&v1.SetTestQuestionsRequest{Questions: questions})
+	if err != nil {
+		return err
+	}
+	return w.TestQuestions(text)
+}
+
+// TestQuestions implements archive.Sink: checks them as a request is, and plans them.
+func (im *importer) TestQuestions(text archive.TestQuestions) error {
+	set := &v1.SetTestQuestionsRequest{}
+	if protojson.Unmarshal(text, set) != nil {
+		return invalid(kb.ReasonArchiveInvalid, "data", "The test questions in the archive cannot be read.")
+	}
+	set.KnowledgeBase = "any" // a request has one, the archive does not
+	if err := im.valid(set); err != nil || im.checked {
+		return err
+	}
+	return json.NewEncoder(im.plan).Encode(planLine{TestQuestions: text})
+}
+
+// setTestQuestions adds those that were planned.
+func (im *importer) setTestQuestions(uid string, text json.RawMessage) error {
+	set := &v1.SetTestQuestionsRequest{}
+	if err := protojson.Unmarshal(text, set); err != nil {
+		return err
+	}
+	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetTestQuestions{
+		SetTestQuestions: &nodev1.SetTestQuestions{Questions: set.GetQuestions(), Archived: true}}}, "import/"+uid+"/tests/questions")
+	return err
+}
