@@ -70,6 +70,7 @@ const fullAgain = 2 * time.Second
 
 // startDue starts runs while there is room for children.
 func (g *kbGrain) startDue(ctx actor.Context) {
+	defer g.showBuild()
 	g.runSites()
 	w := g.work
 	if w == nil || w.sweeping || !g.deciding() || g.kb.Phase() != kb.PhaseActive {

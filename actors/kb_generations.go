@@ -328,14 +328,7 @@ func (g *kbGrain) generationsProto() []*granaryv1.Generation {
 	serving.Model = g.servingModel()
 	out := []*granaryv1.Generation{generationProto(g.id.ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-words, all)}
 	if next := g.kb.Building(); next != nil {
-		state := granaryv1.GenerationState_GENERATION_STATE_BUILDING
-		switch {
-		case next.Paused:
-			state = granaryv1.GenerationState_GENERATION_STATE_PAUSED
-		case next.Hold && built == all:
-			state = granaryv1.GenerationState_GENERATION_STATE_READY
-		}
-		p := generationProto(g.id.ID, next, state, built, all)
+		p := generationProto(g.id.ID, next, buildState(next, built == all), built, all)
 		if g.work != nil && g.work.builds != nil {
 			p.WaitReason = g.work.builds.waits
 		}
@@ -345,6 +338,17 @@ func (g *kbGrain) generationsProto() []*granaryv1.Generation {
 		out = append(out, generationProto(g.id.ID, former, granaryv1.GenerationState_GENERATION_STATE_FORMER, 0, 0))
 	}
 	return out
+}
+
+// buildState is the state of a generation that does not serve yet.
+func buildState(next *kb.Generation, whole bool) granaryv1.GenerationState {
+	switch {
+	case next.Paused:
+		return granaryv1.GenerationState_GENERATION_STATE_PAUSED
+	case next.Hold && whole:
+		return granaryv1.GenerationState_GENERATION_STATE_READY
+	}
+	return granaryv1.GenerationState_GENERATION_STATE_BUILDING
 }
 
 func generationProto(kbID string, gen *kb.Generation, state granaryv1.GenerationState, built, all int) *granaryv1.Generation {

@@ -82,6 +82,7 @@ type kbWork struct {
 	beside     *beside // the index of a generation that is about to serve; nil: none is made
 	former     *beside // of the one that served before, or was rolled back; nil: it is read again
 	collecting string  // model whose vectors are being removed
+	buildShown bool    // operators see that a generation is built
 
 	droppedFiles map[string]bool // files of the tenant that were deleted since this part is there
 	desk         *desk           // nil when nobody works at a draft

@@ -56,6 +56,7 @@ func (g *kbGrain) dropWork() {
 	g.retireFormer()
 	w.end()
 	g.deps.counts.queue.move(w.queue, kb.Queue{})
+	g.deps.counts.builds.set(w, nil)
 	g.work = nil
 }
 

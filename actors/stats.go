@@ -62,6 +62,7 @@ type counts struct {
 	ready, retried, failed                               atomic.Int64
 	delivered, undelivered, givenUp                      atomic.Int64
 	rerankings                                           rerankings
+	builds                                               shownBuilds
 	queue                                                queue
 }
 

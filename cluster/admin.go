@@ -147,15 +147,21 @@ func (n *Node) listActivations(r *nodev1.ListNodeActivations) *nodev1.NodeActiva
 		limit = maxActivations
 	}
 	var all []entry
+	byKey := func(a, b entry) int { return strings.Compare(a.key, b.key) }
+	beyond := "" // what sorts behind this is on a later page: a node may have a million grains
 	n.eachActivation(func(i ActivationInfo) {
 		if r.GetTenant() != "" && i.Identity.Tenant != r.GetTenant() {
 			return
 		}
-		if key := i.Identity.String(); key > r.GetAfter() {
+		if key := i.Identity.String(); key > r.GetAfter() && (beyond == "" || key < beyond) {
 			all = append(all, entry{key, i})
 		}
+		if len(all) > 2*limit {
+			slices.SortFunc(all, byKey)
+			all, beyond = all[:limit+1], all[limit].key
+		}
 	})
-	slices.SortFunc(all, func(a, b entry) int { return strings.Compare(a.key, b.key) })
+	slices.SortFunc(all, byKey)
 	out := &nodev1.NodeActivations{More: len(all) > limit}
 	for _, e := range all[:min(limit, len(all))] {
 		out.Activations = append(out.Activations, &nodev1.NodeActivation{Kind: e.Identity.Kind, Tenant: e.Identity.Tenant, Grain: e.Identity.ID,

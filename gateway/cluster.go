@@ -3,19 +3,21 @@ package gateway
 import (
 	"context"
 	"time"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Cluster is what operators see and steer. Errors are *kb.Error, a context's or
 // journal.ErrUnavailable; the reasons of each method are those of
 // granary/v1/cluster.proto. Names of nodes are without their boot.
 type Cluster interface {
+	Overview
 	// Nodes lists the view's nodes and those only gossip knows, in any order.
 	Nodes(ctx context.Context) ([]ClusterNode, error)
 	View(ctx context.Context) (ClusterView, error)
 	// Placement of a knowledge base; kb "" asks for the tenant itself.
 	Placement(ctx context.Context, tenant, kb string) (ClusterPlacement, error)
 	Activations(ctx context.Context, q ActivationQuery) (ClusterActivations, error)
-	Health(ctx context.Context) (ClusterHealth, error)
 	// Advice tells what is worth a change, and which nodes could not be asked.
 	Advice(ctx context.Context) (advice []ClusterAdvice, unreachable []string, err error)
 	// ScalingPlan tells how many instances each group should have, by what is known of them.
@@ -29,6 +31,13 @@ type Cluster interface {
 	FinishUpgrade(ctx context.Context, dryRun bool) (ClusterUpgrade, error)
 	// Rebalance gives the moves it made, or with dryRun would make.
 	Rebalance(ctx context.Context, dryRun bool) ([]ClusterMove, error)
+}
+
+// Overview is the part of [Cluster] that a server has also when it is no member of one.
+type Overview interface {
+	Health(ctx context.Context) (ClusterHealth, error)
+	// Map tells how all nodes are, with the first grains of a tenant on each, "" for any tenant.
+	Map(ctx context.Context, tenant string) (ClusterMap, error)
 	// DeadLetters lists up to limit after a position, "" from the start. next is
 	// opaque and "" at the end. A position not of this list is PAGE_TOKEN_INVALID.
 	DeadLetters(ctx context.Context, after string, limit int) (items []ClusterDeadLetter, next string, err error)
@@ -80,6 +89,8 @@ type ClusterNode struct {
 	Started         time.Time
 	Self            bool
 	Breakers        []ClusterBreaker // that are not closed
+	Queue           int64            // documents that wait to be processed
+	Builds          []*v1.GenerationBuild
 }
 
 // ClusterUpgrade is how far an upgrade of the nodes is.

@@ -51,8 +51,8 @@ type Config struct {
 	// Cluster is what that API shows and steers; nil: this server is no member of
 	// one, and most of its methods answer CLUSTER_SINGLE_NODE.
 	Cluster Cluster
-	// LoneHealth tells how a node is that is no member of a cluster. Needed without Cluster.
-	LoneHealth func(context.Context) ClusterHealth
+	// Lone tells how a node is that is no member of a cluster. Needed without Cluster.
+	Lone Overview
 	// Caches drops what nodes have cached; nil: they cache nothing.
 	Caches Caches
 	// Reads counts what HTTP caches ask for again; nil: nobody does.

@@ -34,6 +34,14 @@ func (s operations) cluster() (Cluster, error) {
 	return s.cfg.Cluster, nil
 }
 
+// overview gives the part of the port that needs no cluster.
+func (s operations) overview() (Overview, error) {
+	if s.cfg.Cluster == nil && s.cfg.Lone != nil {
+		return s.cfg.Lone, nil
+	}
+	return s.cluster()
+}
+
 // record writes who changed what into the log, before it is tried.
 func (s operations) record(ctx context.Context, attrs ...slog.Attr) {
 	c := callOf(ctx)
@@ -139,10 +147,7 @@ func (s operations) ListActivations(ctx context.Context, req *v1.ListActivations
 
 // GetClusterHealth implements the service.
 func (s operations) GetClusterHealth(ctx context.Context, _ *v1.GetClusterHealthRequest) (*v1.GetClusterHealthResponse, error) {
-	if s.cfg.Cluster == nil && s.cfg.LoneHealth != nil {
-		return &v1.GetClusterHealthResponse{Health: encodeHealth(s.cfg.LoneHealth(ctx))}, nil
-	}
-	c, err := s.cluster()
+	c, err := s.overview()
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +250,7 @@ func (s operations) ListDeadLetters(ctx context.Context, req *v1.ListDeadLetters
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.cluster()
+	c, err := s.overview()
 	if err != nil {
 		return nil, err
 	}
@@ -262,7 +267,7 @@ func (s operations) ListDeadLetters(ctx context.Context, req *v1.ListDeadLetters
 
 // RetryDeadLetter implements the service.
 func (s operations) RetryDeadLetter(ctx context.Context, req *v1.RetryDeadLetterRequest) (*v1.RetryDeadLetterResponse, error) {
-	c, err := s.cluster()
+	c, err := s.overview()
 	if err != nil {
 		return nil, err
 	}

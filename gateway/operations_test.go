@@ -91,6 +91,10 @@ func (s *scripted) Health(context.Context) (gateway.ClusterHealth, error) {
 	return s.health, s.note("health")
 }
 
+func (s *scripted) Map(context.Context, string) (gateway.ClusterMap, error) {
+	return gateway.ClusterMap{Health: s.health}, s.note("map")
+}
+
 func (s *scripted) Advice(context.Context) ([]gateway.ClusterAdvice, []string, error) {
 	return s.advice, []string{"n2"}, s.note("advice")
 }

@@ -34,6 +34,7 @@ var permissions = map[string]permission{
 	"/granary.v1.ClusterService/FinishUpgrade":               {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/GetAdvice":                   {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/GetClusterHealth":            {RoleOperator, scopeCluster},
+	"/granary.v1.ClusterService/GetClusterMap":               {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/GetPlacement":                {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/GetScalingPlan":              {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/GetUsageReport":              {RoleOperator, scopeCluster},

@@ -61,7 +61,7 @@ func unaryMethods(t *testing.T) map[string]string {
 
 		"ListNodes": `{}`, "GetView": `{}`, "GetPlacement": `{"tenant":"acme"}`, "ListActivations": `{}`,
 		"GetClusterHealth": `{}`, "GetAdvice": `{}`, "GetUsageReport": `{}`, "GetScalingPlan": `{}`, "DrainNode": `{"name":"n1"}`, "RelocateTenant": `{"tenant":"acme","node":"n1"}`,
-		"Rebalance": `{}`, "ListDeadLetters": `{}`,
+		"Rebalance": `{}`, "GetClusterMap": `{}`, "ListDeadLetters": `{}`,
 		"RetryDeadLetter": `{"tenant":"acme","document":"knowledgeBases/handbook/documents/d1"}`, "InvalidateCache": `{}`, "FinishUpgrade": `{}`,
 
 		"WhoAmI": `{}`, "CreateApiKey": `{"grants":[{"role":"viewer"}]}`, "GetApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`, "ListApiKeys": `{}`,

@@ -98,9 +98,9 @@ tags:
       The cluster as its operators see it. It takes operators' credentials only,
       which no tenant's API takes. Any node answers for the whole cluster.
 
-      Errors of all methods but GetClusterHealth and InvalidateCache:
-      FAILED_PRECONDITION (CLUSTER_SINGLE_NODE) on a server that is no member of a
-      cluster.
+      Errors of all methods but GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache and
+      those of dead letters: FAILED_PRECONDITION (CLUSTER_SINGLE_NODE) on a server that is no member
+      of a cluster.
 
       For operators.
 paths:
@@ -4132,6 +4132,37 @@ paths:
                 $ref: "#/components/schemas/GetClusterHealthResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.ClusterService/GetClusterMap:
+    post:
+      tags:
+        - ClusterService
+      operationId: getClusterMap
+      summary: "Tells in one answer how the cluster is: its health, its view, and for each node what it has in memory and which generations it builds"
+      description: |-
+        Tells in one answer how the cluster is: its health, its view, and for each node what it has
+        in memory and which generations it builds. A node that does not answer in a second has a
+        problem that says so, and nothing in its lists.
+
+        Needs the role operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetClusterMapRequest"
+            example: {}
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetClusterMapResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.ClusterService/GetAdvice:
     post:
       tags:
@@ -7180,6 +7211,42 @@ components:
         vectors:
           description: "Where its vectors are: embedded or qdrant."
           type: string
+    GenerationBuild:
+      description: A generation of a knowledge base that lacks documents, or does not serve yet.
+      type: object
+      properties:
+        tenant:
+          description: tenants/{tenant}
+          type: string
+        knowledgeBase:
+          description: knowledgeBases/{id}
+          type: string
+        number:
+          description: Of the generation.
+          type: string
+          format: int64
+        state:
+          $ref: "#/components/schemas/GenerationState"
+          description: "SERVING: the model before it is gone, and what remains is found by its words only."
+        model:
+          description: Embedding model.
+          type: string
+        documentCount:
+          description: All documents of the knowledge base.
+          type: string
+          format: int64
+        remainingCount:
+          description: Those that are still to be built.
+          type: string
+          format: int64
+        beginTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        waitReason:
+          description: Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+          type: string
     GenerationState:
       description: |-
         Where a generation stands.
@@ -7301,6 +7368,27 @@ components:
     GetClusterHealthResponse:
       type: object
       properties:
+        health:
+          $ref: "#/components/schemas/ClusterHealth"
+    GetClusterMapRequest:
+      type: object
+      properties:
+        tenant:
+          description: "Lists the grains of this tenant only: tenants/{tenant} or {tenant}; empty for all."
+          type: string
+          pattern: ^((tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
+          maxLength: 71
+    GetClusterMapResponse:
+      type: object
+      properties:
+        nodes:
+          description: By name.
+          type: array
+          items:
+            $ref: "#/components/schemas/MappedNode"
+        view:
+          $ref: "#/components/schemas/ClusterView"
+          description: Unset on a server that is no member of a cluster.
         health:
           $ref: "#/components/schemas/ClusterHealth"
     GetDocumentRequest:
@@ -8821,6 +8909,29 @@ components:
         nextPageToken:
           description: Empty at the end.
           type: string
+    MappedNode:
+      description: A node with what it works on.
+      type: object
+      properties:
+        node:
+          $ref: "#/components/schemas/Node"
+        activations:
+          description: The first 50, by kind, tenant and id.
+          type: array
+          items:
+            $ref: "#/components/schemas/Activation"
+        moreActivations:
+          description: It has more than those.
+          type: boolean
+        builds:
+          description: The 100 that began first. One that is paused or ready is listed until its knowledge base is idle.
+          type: array
+          items:
+            $ref: "#/components/schemas/GenerationBuild"
+        queueLength:
+          description: Documents that wait to be processed.
+          type: string
+          format: int64
     MetadataValue:
       description: |-
         A metadata value with its type, which filters go by: numbers compare as numbers, times

@@ -265,6 +265,7 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"ReencryptTenant":   one(func(m *matrix) proto.Message { return &granaryv1.ReencryptTenantRequest{Tenant: "acme"} }),
 	"RotateMasterKey":   one(func(*matrix) proto.Message { return &granaryv1.RotateMasterKeyRequest{} }),
 	"FinishUpgrade":     one(func(*matrix) proto.Message { return &granaryv1.FinishUpgradeRequest{DryRun: true} }),
+	"GetClusterMap":     one(func(*matrix) proto.Message { return &granaryv1.GetClusterMapRequest{} }),
 	"GetAdvice":         one(func(*matrix) proto.Message { return &granaryv1.GetAdviceRequest{} }),
 	"GetScalingPlan":    one(func(*matrix) proto.Message { return &granaryv1.GetScalingPlanRequest{} }),
 	"GetUsageReport":    one(func(*matrix) proto.Message { return &granaryv1.GetUsageReportRequest{Tenant: "acme"} }),

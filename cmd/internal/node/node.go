@@ -315,7 +315,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.gateway, err = gateway.New(gateway.Config{Answers: answers, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.asker, Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), LoneHealth: n.loneHealth, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
+	n.gateway, err = gateway.New(gateway.Config{Answers: answers, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.asker, Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
 		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.courier, UploadKey: n.uploads, Logger: n.log,
 		Audit: n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
 		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: n.startConsole(),

@@ -35,6 +35,9 @@ const describeTime = time.Second
 
 // Nodes implements gateway.Cluster.
 func (o *operators) Nodes(ctx context.Context) ([]gateway.ClusterNode, error) {
+	if !o.n.cfg.shared() {
+		return []gateway.ClusterNode{o.lone(ctx)}, nil
+	}
 	nodes := o.known()
 	var all sync.WaitGroup
 	for i := range nodes {
@@ -102,7 +105,7 @@ func (o *operators) describe(ctx context.Context, node *gateway.ClusterNode) {
 	}
 	node.Load, node.Problems, node.Activations, node.PendingHandover = d.GetLoad(), d.GetProblems(), d.GetActivations(), d.GetPending()
 	node.LeaseAge, node.Started = time.Duration(d.GetLeaseAgeMillis())*time.Millisecond, d.GetStarted().AsTime()
-	node.Breakers = clusterBreakers(node.Name, d.GetBreakers())
+	node.Breakers, node.Queue, node.Builds = clusterBreakers(node.Name, d.GetBreakers()), d.GetWork().GetQueue(), d.GetBuilds()
 	if d.GetVersion() != "" {
 		node.Version = d.GetVersion()
 	}

@@ -26,14 +26,6 @@ func (o *operators) Health(ctx context.Context) (gateway.ClusterHealth, error) {
 	return o.judge(ctx, nodes), nil
 }
 
-// loneHealth tells how a node is that is no member of a cluster.
-func (n *Node) loneHealth(ctx context.Context) gateway.ClusterHealth {
-	o, self := &operators{n}, gateway.ClusterNode{Name: n.cfg.Node, State: gateway.NodeLive, Self: true}
-	o.describe(ctx, &self)
-	self.Breakers = clusterBreakers(self.Name, n.openBreakers()) // it describes itself to nobody
-	return o.judge(ctx, []gateway.ClusterNode{self})
-}
-
 // judge says what is wrong with nodes and what they share.
 func (o *operators) judge(ctx context.Context, nodes []gateway.ClusterNode) gateway.ClusterHealth {
 	v := o.n.cluster.View()

@@ -1811,6 +1811,311 @@ func (x *GetClusterHealthResponse) GetHealth() *ClusterHealth {
 	return nil
 }
 
+type GetClusterMapRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Lists the grains of this tenant only: tenants/{tenant} or {tenant}; empty for all.
+	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetClusterMapRequest) Reset() {
+	*x = GetClusterMapRequest{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetClusterMapRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetClusterMapRequest) ProtoMessage() {}
+
+func (x *GetClusterMapRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetClusterMapRequest.ProtoReflect.Descriptor instead.
+func (*GetClusterMapRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *GetClusterMapRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+type GetClusterMapResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By name.
+	Nodes []*MappedNode `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// Unset on a server that is no member of a cluster.
+	View          *ClusterView   `protobuf:"bytes,2,opt,name=view,proto3" json:"view,omitempty"`
+	Health        *ClusterHealth `protobuf:"bytes,3,opt,name=health,proto3" json:"health,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetClusterMapResponse) Reset() {
+	*x = GetClusterMapResponse{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetClusterMapResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetClusterMapResponse) ProtoMessage() {}
+
+func (x *GetClusterMapResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetClusterMapResponse.ProtoReflect.Descriptor instead.
+func (*GetClusterMapResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *GetClusterMapResponse) GetNodes() []*MappedNode {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *GetClusterMapResponse) GetView() *ClusterView {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
+func (x *GetClusterMapResponse) GetHealth() *ClusterHealth {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+// A node with what it works on.
+type MappedNode struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The first 50, by kind, tenant and id.
+	Activations []*Activation `protobuf:"bytes,2,rep,name=activations,proto3" json:"activations,omitempty"`
+	// It has more than those.
+	MoreActivations bool `protobuf:"varint,3,opt,name=more_activations,json=moreActivations,proto3" json:"more_activations,omitempty"`
+	// The 100 that began first. One that is paused or ready is listed until its knowledge base is idle.
+	Builds []*GenerationBuild `protobuf:"bytes,4,rep,name=builds,proto3" json:"builds,omitempty"`
+	// Documents that wait to be processed.
+	QueueLength   int64 `protobuf:"varint,5,opt,name=queue_length,json=queueLength,proto3" json:"queue_length,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MappedNode) Reset() {
+	*x = MappedNode{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MappedNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MappedNode) ProtoMessage() {}
+
+func (x *MappedNode) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MappedNode.ProtoReflect.Descriptor instead.
+func (*MappedNode) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *MappedNode) GetNode() *Node {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
+func (x *MappedNode) GetActivations() []*Activation {
+	if x != nil {
+		return x.Activations
+	}
+	return nil
+}
+
+func (x *MappedNode) GetMoreActivations() bool {
+	if x != nil {
+		return x.MoreActivations
+	}
+	return false
+}
+
+func (x *MappedNode) GetBuilds() []*GenerationBuild {
+	if x != nil {
+		return x.Builds
+	}
+	return nil
+}
+
+func (x *MappedNode) GetQueueLength() int64 {
+	if x != nil {
+		return x.QueueLength
+	}
+	return 0
+}
+
+// A generation of a knowledge base that lacks documents, or does not serve yet.
+type GenerationBuild struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// tenants/{tenant}
+	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// knowledgeBases/{id}
+	KnowledgeBase string `protobuf:"bytes,2,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Of the generation.
+	Number int64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	// SERVING: the model before it is gone, and what remains is found by its words only.
+	State GenerationState `protobuf:"varint,4,opt,name=state,proto3,enum=granary.v1.GenerationState" json:"state,omitempty"`
+	// Embedding model.
+	Model string `protobuf:"bytes,5,opt,name=model,proto3" json:"model,omitempty"`
+	// All documents of the knowledge base.
+	DocumentCount int64 `protobuf:"varint,6,opt,name=document_count,json=documentCount,proto3" json:"document_count,omitempty"`
+	// Those that are still to be built.
+	RemainingCount int64                  `protobuf:"varint,7,opt,name=remaining_count,json=remainingCount,proto3" json:"remaining_count,omitempty"`
+	BeginTime      *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=begin_time,json=beginTime,proto3" json:"begin_time,omitempty"`
+	// Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+	WaitReason    string `protobuf:"bytes,9,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GenerationBuild) Reset() {
+	*x = GenerationBuild{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GenerationBuild) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GenerationBuild) ProtoMessage() {}
+
+func (x *GenerationBuild) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GenerationBuild.ProtoReflect.Descriptor instead.
+func (*GenerationBuild) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *GenerationBuild) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *GenerationBuild) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *GenerationBuild) GetNumber() int64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *GenerationBuild) GetState() GenerationState {
+	if x != nil {
+		return x.State
+	}
+	return GenerationState_GENERATION_STATE_UNSPECIFIED
+}
+
+func (x *GenerationBuild) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *GenerationBuild) GetDocumentCount() int64 {
+	if x != nil {
+		return x.DocumentCount
+	}
+	return 0
+}
+
+func (x *GenerationBuild) GetRemainingCount() int64 {
+	if x != nil {
+		return x.RemainingCount
+	}
+	return 0
+}
+
+func (x *GenerationBuild) GetBeginTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.BeginTime
+	}
+	return nil
+}
+
+func (x *GenerationBuild) GetWaitReason() string {
+	if x != nil {
+		return x.WaitReason
+	}
+	return ""
+}
+
 // Something that an operator can do.
 type Advice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1832,7 +2137,7 @@ type Advice struct {
 
 func (x *Advice) Reset() {
 	*x = Advice{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[19]
+	mi := &file_granary_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +2149,7 @@ func (x *Advice) String() string {
 func (*Advice) ProtoMessage() {}
 
 func (x *Advice) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[19]
+	mi := &file_granary_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +2162,7 @@ func (x *Advice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Advice.ProtoReflect.Descriptor instead.
 func (*Advice) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Advice) GetReason() string {
@@ -1903,7 +2208,7 @@ type GetAdviceRequest struct {
 
 func (x *GetAdviceRequest) Reset() {
 	*x = GetAdviceRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[20]
+	mi := &file_granary_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +2220,7 @@ func (x *GetAdviceRequest) String() string {
 func (*GetAdviceRequest) ProtoMessage() {}
 
 func (x *GetAdviceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[20]
+	mi := &file_granary_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +2233,7 @@ func (x *GetAdviceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAdviceRequest.ProtoReflect.Descriptor instead.
 func (*GetAdviceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 type GetAdviceResponse struct {
@@ -1943,7 +2248,7 @@ type GetAdviceResponse struct {
 
 func (x *GetAdviceResponse) Reset() {
 	*x = GetAdviceResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[21]
+	mi := &file_granary_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2260,7 @@ func (x *GetAdviceResponse) String() string {
 func (*GetAdviceResponse) ProtoMessage() {}
 
 func (x *GetAdviceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[21]
+	mi := &file_granary_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2273,7 @@ func (x *GetAdviceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAdviceResponse.ProtoReflect.Descriptor instead.
 func (*GetAdviceResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetAdviceResponse) GetAdvice() []*Advice {
@@ -1997,7 +2302,7 @@ type GetUsageReportRequest struct {
 
 func (x *GetUsageReportRequest) Reset() {
 	*x = GetUsageReportRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[22]
+	mi := &file_granary_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2314,7 @@ func (x *GetUsageReportRequest) String() string {
 func (*GetUsageReportRequest) ProtoMessage() {}
 
 func (x *GetUsageReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[22]
+	mi := &file_granary_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2327,7 @@ func (x *GetUsageReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageReportRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageReportRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetUsageReportRequest) GetDays() int32 {
@@ -2051,7 +2356,7 @@ type GetUsageReportResponse struct {
 
 func (x *GetUsageReportResponse) Reset() {
 	*x = GetUsageReportResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[23]
+	mi := &file_granary_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2368,7 @@ func (x *GetUsageReportResponse) String() string {
 func (*GetUsageReportResponse) ProtoMessage() {}
 
 func (x *GetUsageReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[23]
+	mi := &file_granary_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2381,7 @@ func (x *GetUsageReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageReportResponse.ProtoReflect.Descriptor instead.
 func (*GetUsageReportResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetUsageReportResponse) GetDays() []*UsageFigures {
@@ -2132,7 +2437,7 @@ type UsageFigures struct {
 
 func (x *UsageFigures) Reset() {
 	*x = UsageFigures{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[24]
+	mi := &file_granary_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2449,7 @@ func (x *UsageFigures) String() string {
 func (*UsageFigures) ProtoMessage() {}
 
 func (x *UsageFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[24]
+	mi := &file_granary_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2462,7 @@ func (x *UsageFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageFigures.ProtoReflect.Descriptor instead.
 func (*UsageFigures) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UsageFigures) GetDate() string {
@@ -2275,7 +2580,7 @@ type DrainNodeRequest struct {
 
 func (x *DrainNodeRequest) Reset() {
 	*x = DrainNodeRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[25]
+	mi := &file_granary_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2592,7 @@ func (x *DrainNodeRequest) String() string {
 func (*DrainNodeRequest) ProtoMessage() {}
 
 func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[25]
+	mi := &file_granary_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2605,7 @@ func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeRequest.ProtoReflect.Descriptor instead.
 func (*DrainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DrainNodeRequest) GetName() string {
@@ -2318,7 +2623,7 @@ type DrainNodeResponse struct {
 
 func (x *DrainNodeResponse) Reset() {
 	*x = DrainNodeResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[26]
+	mi := &file_granary_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2330,7 +2635,7 @@ func (x *DrainNodeResponse) String() string {
 func (*DrainNodeResponse) ProtoMessage() {}
 
 func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[26]
+	mi := &file_granary_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2343,7 +2648,7 @@ func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeResponse.ProtoReflect.Descriptor instead.
 func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 type RelocateTenantRequest struct {
@@ -2358,7 +2663,7 @@ type RelocateTenantRequest struct {
 
 func (x *RelocateTenantRequest) Reset() {
 	*x = RelocateTenantRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[27]
+	mi := &file_granary_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2675,7 @@ func (x *RelocateTenantRequest) String() string {
 func (*RelocateTenantRequest) ProtoMessage() {}
 
 func (x *RelocateTenantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[27]
+	mi := &file_granary_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2688,7 @@ func (x *RelocateTenantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateTenantRequest.ProtoReflect.Descriptor instead.
 func (*RelocateTenantRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RelocateTenantRequest) GetTenant() string {
@@ -2408,7 +2713,7 @@ type RelocateTenantResponse struct {
 
 func (x *RelocateTenantResponse) Reset() {
 	*x = RelocateTenantResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[28]
+	mi := &file_granary_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2420,7 +2725,7 @@ func (x *RelocateTenantResponse) String() string {
 func (*RelocateTenantResponse) ProtoMessage() {}
 
 func (x *RelocateTenantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[28]
+	mi := &file_granary_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2433,7 +2738,7 @@ func (x *RelocateTenantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateTenantResponse.ProtoReflect.Descriptor instead.
 func (*RelocateTenantResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 // How good a node is for a tenant. All are between 0 (worst) and 1.
@@ -2453,7 +2758,7 @@ type PlacementScore struct {
 
 func (x *PlacementScore) Reset() {
 	*x = PlacementScore{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[29]
+	mi := &file_granary_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2770,7 @@ func (x *PlacementScore) String() string {
 func (*PlacementScore) ProtoMessage() {}
 
 func (x *PlacementScore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[29]
+	mi := &file_granary_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2783,7 @@ func (x *PlacementScore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementScore.ProtoReflect.Descriptor instead.
 func (*PlacementScore) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PlacementScore) GetTotal() float64 {
@@ -2531,7 +2836,7 @@ type TenantMove struct {
 
 func (x *TenantMove) Reset() {
 	*x = TenantMove{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[30]
+	mi := &file_granary_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2543,7 +2848,7 @@ func (x *TenantMove) String() string {
 func (*TenantMove) ProtoMessage() {}
 
 func (x *TenantMove) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[30]
+	mi := &file_granary_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2556,7 +2861,7 @@ func (x *TenantMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantMove.ProtoReflect.Descriptor instead.
 func (*TenantMove) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TenantMove) GetTenant() string {
@@ -2611,7 +2916,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[31]
+	mi := &file_granary_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2928,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[31]
+	mi := &file_granary_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2941,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -2656,7 +2961,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[32]
+	mi := &file_granary_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2973,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[32]
+	mi := &file_granary_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2986,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RebalanceResponse) GetMoves() []*TenantMove {
@@ -2709,7 +3014,7 @@ type DeadLetter struct {
 
 func (x *DeadLetter) Reset() {
 	*x = DeadLetter{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[33]
+	mi := &file_granary_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +3026,7 @@ func (x *DeadLetter) String() string {
 func (*DeadLetter) ProtoMessage() {}
 
 func (x *DeadLetter) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[33]
+	mi := &file_granary_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +3039,7 @@ func (x *DeadLetter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetter.ProtoReflect.Descriptor instead.
 func (*DeadLetter) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DeadLetter) GetTenant() string {
@@ -2784,7 +3089,7 @@ type ListDeadLettersRequest struct {
 
 func (x *ListDeadLettersRequest) Reset() {
 	*x = ListDeadLettersRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[34]
+	mi := &file_granary_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +3101,7 @@ func (x *ListDeadLettersRequest) String() string {
 func (*ListDeadLettersRequest) ProtoMessage() {}
 
 func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[34]
+	mi := &file_granary_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +3114,7 @@ func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListDeadLettersRequest) GetPageSize() int32 {
@@ -2837,7 +3142,7 @@ type ListDeadLettersResponse struct {
 
 func (x *ListDeadLettersResponse) Reset() {
 	*x = ListDeadLettersResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[35]
+	mi := &file_granary_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +3154,7 @@ func (x *ListDeadLettersResponse) String() string {
 func (*ListDeadLettersResponse) ProtoMessage() {}
 
 func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[35]
+	mi := &file_granary_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +3167,7 @@ func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetter {
@@ -2891,7 +3196,7 @@ type RetryDeadLetterRequest struct {
 
 func (x *RetryDeadLetterRequest) Reset() {
 	*x = RetryDeadLetterRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[36]
+	mi := &file_granary_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +3208,7 @@ func (x *RetryDeadLetterRequest) String() string {
 func (*RetryDeadLetterRequest) ProtoMessage() {}
 
 func (x *RetryDeadLetterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[36]
+	mi := &file_granary_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +3221,7 @@ func (x *RetryDeadLetterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryDeadLetterRequest.ProtoReflect.Descriptor instead.
 func (*RetryDeadLetterRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RetryDeadLetterRequest) GetTenant() string {
@@ -2941,7 +3246,7 @@ type RetryDeadLetterResponse struct {
 
 func (x *RetryDeadLetterResponse) Reset() {
 	*x = RetryDeadLetterResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[37]
+	mi := &file_granary_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2953,7 +3258,7 @@ func (x *RetryDeadLetterResponse) String() string {
 func (*RetryDeadLetterResponse) ProtoMessage() {}
 
 func (x *RetryDeadLetterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[37]
+	mi := &file_granary_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2966,7 +3271,7 @@ func (x *RetryDeadLetterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryDeadLetterResponse.ProtoReflect.Descriptor instead.
 func (*RetryDeadLetterResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 type InvalidateCacheRequest struct {
@@ -2983,7 +3288,7 @@ type InvalidateCacheRequest struct {
 
 func (x *InvalidateCacheRequest) Reset() {
 	*x = InvalidateCacheRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[38]
+	mi := &file_granary_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2995,7 +3300,7 @@ func (x *InvalidateCacheRequest) String() string {
 func (*InvalidateCacheRequest) ProtoMessage() {}
 
 func (x *InvalidateCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[38]
+	mi := &file_granary_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3008,7 +3313,7 @@ func (x *InvalidateCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvalidateCacheRequest.ProtoReflect.Descriptor instead.
 func (*InvalidateCacheRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *InvalidateCacheRequest) GetPattern() string {
@@ -3040,7 +3345,7 @@ type InvalidateCacheResponse struct {
 
 func (x *InvalidateCacheResponse) Reset() {
 	*x = InvalidateCacheResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[39]
+	mi := &file_granary_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3052,7 +3357,7 @@ func (x *InvalidateCacheResponse) String() string {
 func (*InvalidateCacheResponse) ProtoMessage() {}
 
 func (x *InvalidateCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[39]
+	mi := &file_granary_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3065,7 +3370,7 @@ func (x *InvalidateCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvalidateCacheResponse.ProtoReflect.Descriptor instead.
 func (*InvalidateCacheResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InvalidateCacheResponse) GetNodes() []string {
@@ -3106,7 +3411,7 @@ type FinishUpgradeRequest struct {
 
 func (x *FinishUpgradeRequest) Reset() {
 	*x = FinishUpgradeRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[40]
+	mi := &file_granary_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3118,7 +3423,7 @@ func (x *FinishUpgradeRequest) String() string {
 func (*FinishUpgradeRequest) ProtoMessage() {}
 
 func (x *FinishUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[40]
+	mi := &file_granary_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3131,7 +3436,7 @@ func (x *FinishUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*FinishUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FinishUpgradeRequest) GetDryRun() bool {
@@ -3155,7 +3460,7 @@ type FinishUpgradeResponse struct {
 
 func (x *FinishUpgradeResponse) Reset() {
 	*x = FinishUpgradeResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[41]
+	mi := &file_granary_v1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3472,7 @@ func (x *FinishUpgradeResponse) String() string {
 func (*FinishUpgradeResponse) ProtoMessage() {}
 
 func (x *FinishUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[41]
+	mi := &file_granary_v1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3485,7 @@ func (x *FinishUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*FinishUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *FinishUpgradeResponse) GetFinished() bool {
@@ -3209,7 +3514,7 @@ var File_granary_v1_cluster_proto protoreflect.FileDescriptor
 const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x18granary/v1/cluster.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\x1a\x18granary/v1/scaling.proto\"\xfb\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x1bgranary/v1/permission.proto\x1a\x18granary/v1/scaling.proto\"\xfb\x04\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1f\n" +
@@ -3341,7 +3646,32 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\bbreakers\x18\x05 \x03(\v2\x13.granary.v1.BreakerR\bbreakers\"\x19\n" +
 	"\x17GetClusterHealthRequest\"M\n" +
 	"\x18GetClusterHealthResponse\x121\n" +
-	"\x06health\x18\x01 \x01(\v2\x19.granary.v1.ClusterHealthR\x06health\"\x86\x01\n" +
+	"\x06health\x18\x01 \x01(\v2\x19.granary.v1.ClusterHealthR\x06health\"f\n" +
+	"\x14GetClusterMapRequest\x12N\n" +
+	"\x06tenant\x18\x01 \x01(\tB6\xbaH3r1\x18G2-^((tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\x06tenant\"\xa5\x01\n" +
+	"\x15GetClusterMapResponse\x12,\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x16.granary.v1.MappedNodeR\x05nodes\x12+\n" +
+	"\x04view\x18\x02 \x01(\v2\x17.granary.v1.ClusterViewR\x04view\x121\n" +
+	"\x06health\x18\x03 \x01(\v2\x19.granary.v1.ClusterHealthR\x06health\"\xef\x01\n" +
+	"\n" +
+	"MappedNode\x12$\n" +
+	"\x04node\x18\x01 \x01(\v2\x10.granary.v1.NodeR\x04node\x128\n" +
+	"\vactivations\x18\x02 \x03(\v2\x16.granary.v1.ActivationR\vactivations\x12)\n" +
+	"\x10more_activations\x18\x03 \x01(\bR\x0fmoreActivations\x123\n" +
+	"\x06builds\x18\x04 \x03(\v2\x1b.granary.v1.GenerationBuildR\x06builds\x12!\n" +
+	"\fqueue_length\x18\x05 \x01(\x03R\vqueueLength\"\xdd\x02\n" +
+	"\x0fGenerationBuild\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12%\n" +
+	"\x0eknowledge_base\x18\x02 \x01(\tR\rknowledgeBase\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x03R\x06number\x121\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x1b.granary.v1.GenerationStateR\x05state\x12\x14\n" +
+	"\x05model\x18\x05 \x01(\tR\x05model\x12%\n" +
+	"\x0edocument_count\x18\x06 \x01(\x03R\rdocumentCount\x12'\n" +
+	"\x0fremaining_count\x18\a \x01(\x03R\x0eremainingCount\x129\n" +
+	"\n" +
+	"begin_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\tbeginTime\x12\x1f\n" +
+	"\vwait_reason\x18\t \x01(\tR\n" +
+	"waitReason\"\x86\x01\n" +
 	"\x06Advice\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
@@ -3468,13 +3798,14 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x10SharedCacheState\x12\"\n" +
 	"\x1eSHARED_CACHE_STATE_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aSHARED_CACHE_STATE_DROPPED\x10\x01\x12\"\n" +
-	"\x1eSHARED_CACHE_STATE_UNREACHABLE\x10\x022\xc2\v\n" +
+	"\x1eSHARED_CACHE_STATE_UNREACHABLE\x10\x022\xa5\f\n" +
 	"\x0eClusterService\x12U\n" +
 	"\tListNodes\x12\x1c.granary.v1.ListNodesRequest\x1a\x1d.granary.v1.ListNodesResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12O\n" +
 	"\aGetView\x12\x1a.granary.v1.GetViewRequest\x1a\x1b.granary.v1.GetViewResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12^\n" +
 	"\fGetPlacement\x12\x1f.granary.v1.GetPlacementRequest\x1a .granary.v1.GetPlacementResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12g\n" +
 	"\x0fListActivations\x12\".granary.v1.ListActivationsRequest\x1a#.granary.v1.ListActivationsResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12j\n" +
-	"\x10GetClusterHealth\x12#.granary.v1.GetClusterHealthRequest\x1a$.granary.v1.GetClusterHealthResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12U\n" +
+	"\x10GetClusterHealth\x12#.granary.v1.GetClusterHealthRequest\x1a$.granary.v1.GetClusterHealthResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12a\n" +
+	"\rGetClusterMap\x12 .granary.v1.GetClusterMapRequest\x1a!.granary.v1.GetClusterMapResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12U\n" +
 	"\tGetAdvice\x12\x1c.granary.v1.GetAdviceRequest\x1a\x1d.granary.v1.GetAdviceResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12d\n" +
 	"\x0eGetScalingPlan\x12!.granary.v1.GetScalingPlanRequest\x1a\".granary.v1.GetScalingPlanResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12d\n" +
 	"\x0eGetUsageReport\x12!.granary.v1.GetUsageReportRequest\x1a\".granary.v1.GetUsageReportResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12U\n" +
@@ -3499,7 +3830,7 @@ func file_granary_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_granary_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_granary_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_granary_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                   // 0: granary.v1.NodeState
 	(GossipState)(0),                 // 1: granary.v1.GossipState
@@ -3525,104 +3856,119 @@ var file_granary_v1_cluster_proto_goTypes = []any{
 	(*ClusterHealth)(nil),            // 21: granary.v1.ClusterHealth
 	(*GetClusterHealthRequest)(nil),  // 22: granary.v1.GetClusterHealthRequest
 	(*GetClusterHealthResponse)(nil), // 23: granary.v1.GetClusterHealthResponse
-	(*Advice)(nil),                   // 24: granary.v1.Advice
-	(*GetAdviceRequest)(nil),         // 25: granary.v1.GetAdviceRequest
-	(*GetAdviceResponse)(nil),        // 26: granary.v1.GetAdviceResponse
-	(*GetUsageReportRequest)(nil),    // 27: granary.v1.GetUsageReportRequest
-	(*GetUsageReportResponse)(nil),   // 28: granary.v1.GetUsageReportResponse
-	(*UsageFigures)(nil),             // 29: granary.v1.UsageFigures
-	(*DrainNodeRequest)(nil),         // 30: granary.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),        // 31: granary.v1.DrainNodeResponse
-	(*RelocateTenantRequest)(nil),    // 32: granary.v1.RelocateTenantRequest
-	(*RelocateTenantResponse)(nil),   // 33: granary.v1.RelocateTenantResponse
-	(*PlacementScore)(nil),           // 34: granary.v1.PlacementScore
-	(*TenantMove)(nil),               // 35: granary.v1.TenantMove
-	(*RebalanceRequest)(nil),         // 36: granary.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),        // 37: granary.v1.RebalanceResponse
-	(*DeadLetter)(nil),               // 38: granary.v1.DeadLetter
-	(*ListDeadLettersRequest)(nil),   // 39: granary.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),  // 40: granary.v1.ListDeadLettersResponse
-	(*RetryDeadLetterRequest)(nil),   // 41: granary.v1.RetryDeadLetterRequest
-	(*RetryDeadLetterResponse)(nil),  // 42: granary.v1.RetryDeadLetterResponse
-	(*InvalidateCacheRequest)(nil),   // 43: granary.v1.InvalidateCacheRequest
-	(*InvalidateCacheResponse)(nil),  // 44: granary.v1.InvalidateCacheResponse
-	(*FinishUpgradeRequest)(nil),     // 45: granary.v1.FinishUpgradeRequest
-	(*FinishUpgradeResponse)(nil),    // 46: granary.v1.FinishUpgradeResponse
-	(*durationpb.Duration)(nil),      // 47: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 48: google.protobuf.Timestamp
-	(*GetScalingPlanRequest)(nil),    // 49: granary.v1.GetScalingPlanRequest
-	(*GetScalingPlanResponse)(nil),   // 50: granary.v1.GetScalingPlanResponse
+	(*GetClusterMapRequest)(nil),     // 24: granary.v1.GetClusterMapRequest
+	(*GetClusterMapResponse)(nil),    // 25: granary.v1.GetClusterMapResponse
+	(*MappedNode)(nil),               // 26: granary.v1.MappedNode
+	(*GenerationBuild)(nil),          // 27: granary.v1.GenerationBuild
+	(*Advice)(nil),                   // 28: granary.v1.Advice
+	(*GetAdviceRequest)(nil),         // 29: granary.v1.GetAdviceRequest
+	(*GetAdviceResponse)(nil),        // 30: granary.v1.GetAdviceResponse
+	(*GetUsageReportRequest)(nil),    // 31: granary.v1.GetUsageReportRequest
+	(*GetUsageReportResponse)(nil),   // 32: granary.v1.GetUsageReportResponse
+	(*UsageFigures)(nil),             // 33: granary.v1.UsageFigures
+	(*DrainNodeRequest)(nil),         // 34: granary.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),        // 35: granary.v1.DrainNodeResponse
+	(*RelocateTenantRequest)(nil),    // 36: granary.v1.RelocateTenantRequest
+	(*RelocateTenantResponse)(nil),   // 37: granary.v1.RelocateTenantResponse
+	(*PlacementScore)(nil),           // 38: granary.v1.PlacementScore
+	(*TenantMove)(nil),               // 39: granary.v1.TenantMove
+	(*RebalanceRequest)(nil),         // 40: granary.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),        // 41: granary.v1.RebalanceResponse
+	(*DeadLetter)(nil),               // 42: granary.v1.DeadLetter
+	(*ListDeadLettersRequest)(nil),   // 43: granary.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),  // 44: granary.v1.ListDeadLettersResponse
+	(*RetryDeadLetterRequest)(nil),   // 45: granary.v1.RetryDeadLetterRequest
+	(*RetryDeadLetterResponse)(nil),  // 46: granary.v1.RetryDeadLetterResponse
+	(*InvalidateCacheRequest)(nil),   // 47: granary.v1.InvalidateCacheRequest
+	(*InvalidateCacheResponse)(nil),  // 48: granary.v1.InvalidateCacheResponse
+	(*FinishUpgradeRequest)(nil),     // 49: granary.v1.FinishUpgradeRequest
+	(*FinishUpgradeResponse)(nil),    // 50: granary.v1.FinishUpgradeResponse
+	(*durationpb.Duration)(nil),      // 51: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 52: google.protobuf.Timestamp
+	(GenerationState)(0),             // 53: granary.v1.GenerationState
+	(*GetScalingPlanRequest)(nil),    // 54: granary.v1.GetScalingPlanRequest
+	(*GetScalingPlanResponse)(nil),   // 55: granary.v1.GetScalingPlanResponse
 }
 var file_granary_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Node.state:type_name -> granary.v1.NodeState
 	1,  // 1: granary.v1.Node.gossip:type_name -> granary.v1.GossipState
-	47, // 2: granary.v1.Node.lease_age:type_name -> google.protobuf.Duration
-	48, // 3: granary.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	51, // 2: granary.v1.Node.lease_age:type_name -> google.protobuf.Duration
+	52, // 3: granary.v1.Node.start_time:type_name -> google.protobuf.Timestamp
 	5,  // 4: granary.v1.ListNodesResponse.nodes:type_name -> granary.v1.Node
 	0,  // 5: granary.v1.ViewMember.state:type_name -> granary.v1.NodeState
 	8,  // 6: granary.v1.ClusterView.members:type_name -> granary.v1.ViewMember
 	9,  // 7: granary.v1.ClusterView.overrides:type_name -> granary.v1.ViewOverride
-	48, // 8: granary.v1.ClusterView.commit_time:type_name -> google.protobuf.Timestamp
+	52, // 8: granary.v1.ClusterView.commit_time:type_name -> google.protobuf.Timestamp
 	10, // 9: granary.v1.GetViewResponse.view:type_name -> granary.v1.ClusterView
-	48, // 10: granary.v1.Placement.since_time:type_name -> google.protobuf.Timestamp
+	52, // 10: granary.v1.Placement.since_time:type_name -> google.protobuf.Timestamp
 	13, // 11: granary.v1.GetPlacementResponse.placement:type_name -> granary.v1.Placement
-	48, // 12: granary.v1.Activation.start_time:type_name -> google.protobuf.Timestamp
-	47, // 13: granary.v1.Activation.idle:type_name -> google.protobuf.Duration
+	52, // 12: granary.v1.Activation.start_time:type_name -> google.protobuf.Timestamp
+	51, // 13: granary.v1.Activation.idle:type_name -> google.protobuf.Duration
 	16, // 14: granary.v1.ListActivationsResponse.activations:type_name -> granary.v1.Activation
 	2,  // 15: granary.v1.HealthProblem.state:type_name -> granary.v1.HealthState
 	3,  // 16: granary.v1.Breaker.state:type_name -> granary.v1.BreakerState
-	48, // 17: granary.v1.Breaker.since_time:type_name -> google.protobuf.Timestamp
-	48, // 18: granary.v1.Breaker.next_try_time:type_name -> google.protobuf.Timestamp
-	48, // 19: granary.v1.Breaker.last_failure_time:type_name -> google.protobuf.Timestamp
+	52, // 17: granary.v1.Breaker.since_time:type_name -> google.protobuf.Timestamp
+	52, // 18: granary.v1.Breaker.next_try_time:type_name -> google.protobuf.Timestamp
+	52, // 19: granary.v1.Breaker.last_failure_time:type_name -> google.protobuf.Timestamp
 	2,  // 20: granary.v1.ClusterHealth.state:type_name -> granary.v1.HealthState
 	19, // 21: granary.v1.ClusterHealth.problems:type_name -> granary.v1.HealthProblem
 	20, // 22: granary.v1.ClusterHealth.breakers:type_name -> granary.v1.Breaker
 	21, // 23: granary.v1.GetClusterHealthResponse.health:type_name -> granary.v1.ClusterHealth
-	24, // 24: granary.v1.GetAdviceResponse.advice:type_name -> granary.v1.Advice
-	29, // 25: granary.v1.GetUsageReportResponse.days:type_name -> granary.v1.UsageFigures
-	29, // 26: granary.v1.GetUsageReportResponse.total:type_name -> granary.v1.UsageFigures
-	34, // 27: granary.v1.TenantMove.from_score:type_name -> granary.v1.PlacementScore
-	34, // 28: granary.v1.TenantMove.to_score:type_name -> granary.v1.PlacementScore
-	35, // 29: granary.v1.RebalanceResponse.moves:type_name -> granary.v1.TenantMove
-	48, // 30: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
-	38, // 31: granary.v1.ListDeadLettersResponse.dead_letters:type_name -> granary.v1.DeadLetter
-	4,  // 32: granary.v1.InvalidateCacheResponse.shared_cache:type_name -> granary.v1.SharedCacheState
-	48, // 33: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
-	6,  // 34: granary.v1.ClusterService.ListNodes:input_type -> granary.v1.ListNodesRequest
-	11, // 35: granary.v1.ClusterService.GetView:input_type -> granary.v1.GetViewRequest
-	14, // 36: granary.v1.ClusterService.GetPlacement:input_type -> granary.v1.GetPlacementRequest
-	17, // 37: granary.v1.ClusterService.ListActivations:input_type -> granary.v1.ListActivationsRequest
-	22, // 38: granary.v1.ClusterService.GetClusterHealth:input_type -> granary.v1.GetClusterHealthRequest
-	25, // 39: granary.v1.ClusterService.GetAdvice:input_type -> granary.v1.GetAdviceRequest
-	49, // 40: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
-	27, // 41: granary.v1.ClusterService.GetUsageReport:input_type -> granary.v1.GetUsageReportRequest
-	30, // 42: granary.v1.ClusterService.DrainNode:input_type -> granary.v1.DrainNodeRequest
-	32, // 43: granary.v1.ClusterService.RelocateTenant:input_type -> granary.v1.RelocateTenantRequest
-	36, // 44: granary.v1.ClusterService.Rebalance:input_type -> granary.v1.RebalanceRequest
-	39, // 45: granary.v1.ClusterService.ListDeadLetters:input_type -> granary.v1.ListDeadLettersRequest
-	41, // 46: granary.v1.ClusterService.RetryDeadLetter:input_type -> granary.v1.RetryDeadLetterRequest
-	43, // 47: granary.v1.ClusterService.InvalidateCache:input_type -> granary.v1.InvalidateCacheRequest
-	45, // 48: granary.v1.ClusterService.FinishUpgrade:input_type -> granary.v1.FinishUpgradeRequest
-	7,  // 49: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
-	12, // 50: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
-	15, // 51: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
-	18, // 52: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
-	23, // 53: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
-	26, // 54: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
-	50, // 55: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
-	28, // 56: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
-	31, // 57: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
-	33, // 58: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
-	37, // 59: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
-	40, // 60: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
-	42, // 61: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
-	44, // 62: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
-	46, // 63: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
-	49, // [49:64] is the sub-list for method output_type
-	34, // [34:49] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	26, // 24: granary.v1.GetClusterMapResponse.nodes:type_name -> granary.v1.MappedNode
+	10, // 25: granary.v1.GetClusterMapResponse.view:type_name -> granary.v1.ClusterView
+	21, // 26: granary.v1.GetClusterMapResponse.health:type_name -> granary.v1.ClusterHealth
+	5,  // 27: granary.v1.MappedNode.node:type_name -> granary.v1.Node
+	16, // 28: granary.v1.MappedNode.activations:type_name -> granary.v1.Activation
+	27, // 29: granary.v1.MappedNode.builds:type_name -> granary.v1.GenerationBuild
+	53, // 30: granary.v1.GenerationBuild.state:type_name -> granary.v1.GenerationState
+	52, // 31: granary.v1.GenerationBuild.begin_time:type_name -> google.protobuf.Timestamp
+	28, // 32: granary.v1.GetAdviceResponse.advice:type_name -> granary.v1.Advice
+	33, // 33: granary.v1.GetUsageReportResponse.days:type_name -> granary.v1.UsageFigures
+	33, // 34: granary.v1.GetUsageReportResponse.total:type_name -> granary.v1.UsageFigures
+	38, // 35: granary.v1.TenantMove.from_score:type_name -> granary.v1.PlacementScore
+	38, // 36: granary.v1.TenantMove.to_score:type_name -> granary.v1.PlacementScore
+	39, // 37: granary.v1.RebalanceResponse.moves:type_name -> granary.v1.TenantMove
+	52, // 38: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
+	42, // 39: granary.v1.ListDeadLettersResponse.dead_letters:type_name -> granary.v1.DeadLetter
+	4,  // 40: granary.v1.InvalidateCacheResponse.shared_cache:type_name -> granary.v1.SharedCacheState
+	52, // 41: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
+	6,  // 42: granary.v1.ClusterService.ListNodes:input_type -> granary.v1.ListNodesRequest
+	11, // 43: granary.v1.ClusterService.GetView:input_type -> granary.v1.GetViewRequest
+	14, // 44: granary.v1.ClusterService.GetPlacement:input_type -> granary.v1.GetPlacementRequest
+	17, // 45: granary.v1.ClusterService.ListActivations:input_type -> granary.v1.ListActivationsRequest
+	22, // 46: granary.v1.ClusterService.GetClusterHealth:input_type -> granary.v1.GetClusterHealthRequest
+	24, // 47: granary.v1.ClusterService.GetClusterMap:input_type -> granary.v1.GetClusterMapRequest
+	29, // 48: granary.v1.ClusterService.GetAdvice:input_type -> granary.v1.GetAdviceRequest
+	54, // 49: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
+	31, // 50: granary.v1.ClusterService.GetUsageReport:input_type -> granary.v1.GetUsageReportRequest
+	34, // 51: granary.v1.ClusterService.DrainNode:input_type -> granary.v1.DrainNodeRequest
+	36, // 52: granary.v1.ClusterService.RelocateTenant:input_type -> granary.v1.RelocateTenantRequest
+	40, // 53: granary.v1.ClusterService.Rebalance:input_type -> granary.v1.RebalanceRequest
+	43, // 54: granary.v1.ClusterService.ListDeadLetters:input_type -> granary.v1.ListDeadLettersRequest
+	45, // 55: granary.v1.ClusterService.RetryDeadLetter:input_type -> granary.v1.RetryDeadLetterRequest
+	47, // 56: granary.v1.ClusterService.InvalidateCache:input_type -> granary.v1.InvalidateCacheRequest
+	49, // 57: granary.v1.ClusterService.FinishUpgrade:input_type -> granary.v1.FinishUpgradeRequest
+	7,  // 58: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
+	12, // 59: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
+	15, // 60: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
+	18, // 61: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
+	23, // 62: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
+	25, // 63: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
+	30, // 64: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
+	55, // 65: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
+	32, // 66: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
+	35, // 67: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
+	37, // 68: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
+	41, // 69: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
+	44, // 70: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
+	46, // 71: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
+	48, // 72: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
+	50, // 73: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
+	58, // [58:74] is the sub-list for method output_type
+	42, // [42:58] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_cluster_proto_init() }
@@ -3630,17 +3976,18 @@ func file_granary_v1_cluster_proto_init() {
 	if File_granary_v1_cluster_proto != nil {
 		return
 	}
+	file_granary_v1_knowledge_base_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_scaling_proto_init()
 	file_granary_v1_cluster_proto_msgTypes[8].OneofWrappers = []any{}
-	file_granary_v1_cluster_proto_msgTypes[24].OneofWrappers = []any{}
+	file_granary_v1_cluster_proto_msgTypes[28].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_cluster_proto_rawDesc), len(file_granary_v1_cluster_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   42,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

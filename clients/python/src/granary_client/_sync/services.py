@@ -667,6 +667,118 @@ class WebhookService:
         self._connection.call("granary.v1.WebhookService/ResendWebhookDeliveries", request, Message, timeout)
 
 
+class ClusterService:
+    """The cluster as its operators see it. It takes operators' credentials only,
+    which no tenant's API takes. Any node answers for the whole cluster.
+
+    Errors of all methods but GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache and
+    those of dead letters: FAILED_PRECONDITION (CLUSTER_SINGLE_NODE) on a server that is no member
+    of a cluster.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def list_nodes(self, request: v1.ListNodesRequest, *, timeout: float | None = None) -> v1.ListNodesResponse:
+        """Lists the nodes of the view and those only gossip knows, by name."""
+        return self._connection.call("granary.v1.ClusterService/ListNodes", request, v1.ListNodesResponse, timeout)
+
+    def get_view(self, request: v1.GetViewRequest | None = None, *, timeout: float | None = None) -> v1.GetViewResponse:
+        """Reads the view: who takes part, and what decides where grains live."""
+        return self._connection.call("granary.v1.ClusterService/GetView", request or v1.GetViewRequest(), v1.GetViewResponse, timeout)
+
+    def get_placement(self, request: v1.GetPlacementRequest, *, timeout: float | None = None) -> v1.GetPlacementResponse:
+        """Tells where a knowledge base, or a tenant, belongs and where it is. It
+        answers for names nobody uses too. Errors: UNAVAILABLE (NODE_UNREACHABLE)
+        while the cluster has no member to place anything on.
+        """
+        return self._connection.call("granary.v1.ClusterService/GetPlacement", request, v1.GetPlacementResponse, timeout)
+
+    def list_activations(self, request: v1.ListActivationsRequest, *, timeout: float | None = None) -> v1.ListActivationsResponse:
+        """Lists the active grains by node, kind, tenant and id. Nodes change while they
+        are read: an entry may be missing or outdated, never invented. Errors:
+        NOT_FOUND (NODE_NOT_FOUND), UNAVAILABLE (NODE_UNREACHABLE) for the one node asked for.
+        """
+        return self._connection.call("granary.v1.ClusterService/ListActivations", request, v1.ListActivationsResponse, timeout)
+
+    def get_cluster_health(self, request: v1.GetClusterHealthRequest | None = None, *, timeout: float | None = None) -> v1.GetClusterHealthResponse:
+        """Tells whether something is wrong with the cluster, and what."""
+        return self._connection.call("granary.v1.ClusterService/GetClusterHealth", request or v1.GetClusterHealthRequest(), v1.GetClusterHealthResponse, timeout)
+
+    def get_cluster_map(self, request: v1.GetClusterMapRequest, *, timeout: float | None = None) -> v1.GetClusterMapResponse:
+        """Tells in one answer how the cluster is: its health, its view, and for each node what it has
+        in memory and which generations it builds. A node that does not answer in a second has a
+        problem that says so, and nothing in its lists.
+        """
+        return self._connection.call("granary.v1.ClusterService/GetClusterMap", request, v1.GetClusterMapResponse, timeout)
+
+    def get_advice(self, request: v1.GetAdviceRequest | None = None, *, timeout: float | None = None) -> v1.GetAdviceResponse:
+        """Tells what would make the cluster faster or cheaper, by what the database and the nodes have
+        counted. Errors: UNAVAILABLE while the database does not answer.
+        """
+        return self._connection.call("granary.v1.ClusterService/GetAdvice", request or v1.GetAdviceRequest(), v1.GetAdviceResponse, timeout)
+
+    def get_scaling_plan(self, request: v1.GetScalingPlanRequest, *, timeout: float | None = None) -> v1.GetScalingPlanResponse:
+        """Tells how many instances each part of the cluster should have, by its load and by what is
+        expected in a quarter of an hour. It changes nothing.
+        """
+        return self._connection.call("granary.v1.ClusterService/GetScalingPlan", request, v1.GetScalingPlanResponse, timeout)
+
+    def get_usage_report(self, request: v1.GetUsageReportRequest, *, timeout: float | None = None) -> v1.GetUsageReportResponse:
+        """Tells what the service was used for, day by day (UTC): sums that nothing is lost from or
+        counted twice in, whatever happens to nodes. On a lone server, too. Errors: UNAVAILABLE while
+        the store does not answer.
+        """
+        return self._connection.call("granary.v1.ClusterService/GetUsageReport", request, v1.GetUsageReportResponse, timeout)
+
+    def drain_node(self, request: v1.DrainNodeRequest, *, timeout: float | None = None) -> v1.DrainNodeResponse:
+        """Makes a node give its share away and leave. Answers when it has begun; a node
+        that drains or has left already is no error. Errors: NOT_FOUND (NODE_NOT_FOUND),
+        FAILED_PRECONDITION (NODE_STATE) for a node that joins or is dead and for the last
+        one, ABORTED (CLUSTER_MOVING) while partitions move, UNAVAILABLE (NODE_UNREACHABLE).
+        """
+        return self._connection.call("granary.v1.ClusterService/DrainNode", request, v1.DrainNodeResponse, timeout)
+
+    def relocate_tenant(self, request: v1.RelocateTenantRequest, *, timeout: float | None = None) -> v1.RelocateTenantResponse:
+        """Places all grains of a tenant on one node, or where the partition table has
+        them. Answers when the view says so. Errors: NOT_FOUND (NODE_NOT_FOUND),
+        FAILED_PRECONDITION (NODE_STATE) for a node that is not live, ABORTED (CLUSTER_MOVING).
+        """
+        return self._connection.call("granary.v1.ClusterService/RelocateTenant", request, v1.RelocateTenantResponse, timeout)
+
+    def rebalance(self, request: v1.RebalanceRequest, *, timeout: float | None = None) -> v1.RebalanceResponse:
+        """Looks at once for tenants on overloaded or sick nodes that another node serves
+        better, and for those that can go back, and moves them. Errors: ABORTED (CLUSTER_MOVING).
+        """
+        return self._connection.call("granary.v1.ClusterService/Rebalance", request, v1.RebalanceResponse, timeout)
+
+    def list_dead_letters(self, request: v1.ListDeadLettersRequest, *, timeout: float | None = None) -> v1.ListDeadLettersResponse:
+        """Lists documents whose processing was given up because it took the node down
+        too often, by tenant and name.
+        """
+        return self._connection.call("granary.v1.ClusterService/ListDeadLetters", request, v1.ListDeadLettersResponse, timeout)
+
+    def retry_dead_letter(self, request: v1.RetryDeadLetterRequest, *, timeout: float | None = None) -> v1.RetryDeadLetterResponse:
+        """Processes a document again that was given up. Answers when it is durably
+        queued. Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.ClusterService/RetryDeadLetter", request, v1.RetryDeadLetterResponse, timeout)
+
+    def invalidate_cache(self, request: v1.InvalidateCacheRequest, *, timeout: float | None = None) -> v1.InvalidateCacheResponse:
+        """Drops what is cached, in the memory of all nodes and in Redis. Answers when it
+        is gone; what was being made meanwhile is not cached either.
+        """
+        return self._connection.call("granary.v1.ClusterService/InvalidateCache", request, v1.InvalidateCacheResponse, timeout)
+
+    def finish_upgrade(self, request: v1.FinishUpgradeRequest, *, timeout: float | None = None) -> v1.FinishUpgradeResponse:
+        """Ends an upgrade, which takes some seconds: all that the new release can do works then, and
+        nodes of the one before cannot start any more. It happens by itself a day after all nodes
+        were replaced (`cluster.way_back`). Errors: FAILED_PRECONDITION (NODE_STATE) while a node of
+        the release before runs.
+        """
+        return self._connection.call("granary.v1.ClusterService/FinishUpgrade", request, v1.FinishUpgradeResponse, timeout)
+
+
 class ArchiveService:
     """Takes data out and brings it in, as archives whose format is open:
     docs/archive-format.md.
@@ -790,111 +902,6 @@ class AuditAdminService:
         return self._connection.receive("granary.v1.AuditAdminService/VerifyTenantAudit", request, v1.VerifyAuditResponse, silence)
 
 
-class ClusterService:
-    """The cluster as its operators see it. It takes operators' credentials only,
-    which no tenant's API takes. Any node answers for the whole cluster.
-
-    Errors of all methods but GetClusterHealth and InvalidateCache:
-    FAILED_PRECONDITION (CLUSTER_SINGLE_NODE) on a server that is no member of a
-    cluster.
-    """
-
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
-
-    def list_nodes(self, request: v1.ListNodesRequest, *, timeout: float | None = None) -> v1.ListNodesResponse:
-        """Lists the nodes of the view and those only gossip knows, by name."""
-        return self._connection.call("granary.v1.ClusterService/ListNodes", request, v1.ListNodesResponse, timeout)
-
-    def get_view(self, request: v1.GetViewRequest | None = None, *, timeout: float | None = None) -> v1.GetViewResponse:
-        """Reads the view: who takes part, and what decides where grains live."""
-        return self._connection.call("granary.v1.ClusterService/GetView", request or v1.GetViewRequest(), v1.GetViewResponse, timeout)
-
-    def get_placement(self, request: v1.GetPlacementRequest, *, timeout: float | None = None) -> v1.GetPlacementResponse:
-        """Tells where a knowledge base, or a tenant, belongs and where it is. It
-        answers for names nobody uses too. Errors: UNAVAILABLE (NODE_UNREACHABLE)
-        while the cluster has no member to place anything on.
-        """
-        return self._connection.call("granary.v1.ClusterService/GetPlacement", request, v1.GetPlacementResponse, timeout)
-
-    def list_activations(self, request: v1.ListActivationsRequest, *, timeout: float | None = None) -> v1.ListActivationsResponse:
-        """Lists the active grains by node, kind, tenant and id. Nodes change while they
-        are read: an entry may be missing or outdated, never invented. Errors:
-        NOT_FOUND (NODE_NOT_FOUND), UNAVAILABLE (NODE_UNREACHABLE) for the one node asked for.
-        """
-        return self._connection.call("granary.v1.ClusterService/ListActivations", request, v1.ListActivationsResponse, timeout)
-
-    def get_cluster_health(self, request: v1.GetClusterHealthRequest | None = None, *, timeout: float | None = None) -> v1.GetClusterHealthResponse:
-        """Tells whether something is wrong with the cluster, and what."""
-        return self._connection.call("granary.v1.ClusterService/GetClusterHealth", request or v1.GetClusterHealthRequest(), v1.GetClusterHealthResponse, timeout)
-
-    def get_advice(self, request: v1.GetAdviceRequest | None = None, *, timeout: float | None = None) -> v1.GetAdviceResponse:
-        """Tells what would make the cluster faster or cheaper, by what the database and the nodes have
-        counted. Errors: UNAVAILABLE while the database does not answer.
-        """
-        return self._connection.call("granary.v1.ClusterService/GetAdvice", request or v1.GetAdviceRequest(), v1.GetAdviceResponse, timeout)
-
-    def get_scaling_plan(self, request: v1.GetScalingPlanRequest, *, timeout: float | None = None) -> v1.GetScalingPlanResponse:
-        """Tells how many instances each part of the cluster should have, by its load and by what is
-        expected in a quarter of an hour. It changes nothing.
-        """
-        return self._connection.call("granary.v1.ClusterService/GetScalingPlan", request, v1.GetScalingPlanResponse, timeout)
-
-    def get_usage_report(self, request: v1.GetUsageReportRequest, *, timeout: float | None = None) -> v1.GetUsageReportResponse:
-        """Tells what the service was used for, day by day (UTC): sums that nothing is lost from or
-        counted twice in, whatever happens to nodes. On a lone server, too. Errors: UNAVAILABLE while
-        the store does not answer.
-        """
-        return self._connection.call("granary.v1.ClusterService/GetUsageReport", request, v1.GetUsageReportResponse, timeout)
-
-    def drain_node(self, request: v1.DrainNodeRequest, *, timeout: float | None = None) -> v1.DrainNodeResponse:
-        """Makes a node give its share away and leave. Answers when it has begun; a node
-        that drains or has left already is no error. Errors: NOT_FOUND (NODE_NOT_FOUND),
-        FAILED_PRECONDITION (NODE_STATE) for a node that joins or is dead and for the last
-        one, ABORTED (CLUSTER_MOVING) while partitions move, UNAVAILABLE (NODE_UNREACHABLE).
-        """
-        return self._connection.call("granary.v1.ClusterService/DrainNode", request, v1.DrainNodeResponse, timeout)
-
-    def relocate_tenant(self, request: v1.RelocateTenantRequest, *, timeout: float | None = None) -> v1.RelocateTenantResponse:
-        """Places all grains of a tenant on one node, or where the partition table has
-        them. Answers when the view says so. Errors: NOT_FOUND (NODE_NOT_FOUND),
-        FAILED_PRECONDITION (NODE_STATE) for a node that is not live, ABORTED (CLUSTER_MOVING).
-        """
-        return self._connection.call("granary.v1.ClusterService/RelocateTenant", request, v1.RelocateTenantResponse, timeout)
-
-    def rebalance(self, request: v1.RebalanceRequest, *, timeout: float | None = None) -> v1.RebalanceResponse:
-        """Looks at once for tenants on overloaded or sick nodes that another node serves
-        better, and for those that can go back, and moves them. Errors: ABORTED (CLUSTER_MOVING).
-        """
-        return self._connection.call("granary.v1.ClusterService/Rebalance", request, v1.RebalanceResponse, timeout)
-
-    def list_dead_letters(self, request: v1.ListDeadLettersRequest, *, timeout: float | None = None) -> v1.ListDeadLettersResponse:
-        """Lists documents whose processing was given up because it took the node down
-        too often, by tenant and name.
-        """
-        return self._connection.call("granary.v1.ClusterService/ListDeadLetters", request, v1.ListDeadLettersResponse, timeout)
-
-    def retry_dead_letter(self, request: v1.RetryDeadLetterRequest, *, timeout: float | None = None) -> v1.RetryDeadLetterResponse:
-        """Processes a document again that was given up. Answers when it is durably
-        queued. Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
-        """
-        return self._connection.call("granary.v1.ClusterService/RetryDeadLetter", request, v1.RetryDeadLetterResponse, timeout)
-
-    def invalidate_cache(self, request: v1.InvalidateCacheRequest, *, timeout: float | None = None) -> v1.InvalidateCacheResponse:
-        """Drops what is cached, in the memory of all nodes and in Redis. Answers when it
-        is gone; what was being made meanwhile is not cached either.
-        """
-        return self._connection.call("granary.v1.ClusterService/InvalidateCache", request, v1.InvalidateCacheResponse, timeout)
-
-    def finish_upgrade(self, request: v1.FinishUpgradeRequest, *, timeout: float | None = None) -> v1.FinishUpgradeResponse:
-        """Ends an upgrade, which takes some seconds: all that the new release can do works then, and
-        nodes of the one before cannot start any more. It happens by itself a day after all nodes
-        were replaced (`cluster.way_back`). Errors: FAILED_PRECONDITION (NODE_STATE) while a node of
-        the release before runs.
-        """
-        return self._connection.call("granary.v1.ClusterService/FinishUpgrade", request, v1.FinishUpgradeResponse, timeout)
-
-
 class EncryptionService:
     """The keys under which everything is stored, as operators see them: never a key
     itself. It takes operators' credentials only; any node answers, one that is alone too.
@@ -984,11 +991,11 @@ class Services:
         self.tenant = TenantService(connection)
         self.tenant_admin = TenantAdminService(connection)
         self.webhook = WebhookService(connection)
+        self.cluster = ClusterService(connection)
         self.archive = ArchiveService(connection)
         self.ask = AskService(connection)
         self.audit = AuditService(connection)
         self.audit_admin = AuditAdminService(connection)
-        self.cluster = ClusterService(connection)
         self.encryption = EncryptionService(connection)
         self.erasure = ErasureService(connection)
         self.erasure_admin = ErasureAdminService(connection)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import Enum, Message
+from .knowledge_base import GenerationState
 
 
 class NodeState(Enum):
@@ -333,6 +334,59 @@ class GetClusterHealthResponse(Message):
     """What the method of this name answers."""
 
     health: ClusterHealth | None = None
+
+
+class GetClusterMapRequest(Message):
+    """What the method of this name takes."""
+
+    # Lists the grains of this tenant only: tenants/{tenant} or {tenant}; empty for all.
+    tenant: str = ""
+
+
+class GetClusterMapResponse(Message):
+    """What the method of this name answers."""
+
+    # By name.
+    nodes: list[MappedNode] = []
+    # Unset on a server that is no member of a cluster.
+    view: ClusterView | None = None
+    health: ClusterHealth | None = None
+
+
+class MappedNode(Message):
+    """A node with what it works on."""
+
+    node: Node | None = None
+    # The first 50, by kind, tenant and id.
+    activations: list[Activation] = []
+    # It has more than those.
+    more_activations: bool = False
+    # The 100 that began first. One that is paused or ready is listed until its knowledge base is idle.
+    builds: list[GenerationBuild] = []
+    # Documents that wait to be processed.
+    queue_length: int = 0
+
+
+class GenerationBuild(Message):
+    """A generation of a knowledge base that lacks documents, or does not serve yet."""
+
+    # tenants/{tenant}
+    tenant: str = ""
+    # knowledgeBases/{id}
+    knowledge_base: str = ""
+    # Of the generation.
+    number: int = 0
+    # SERVING: the model before it is gone, and what remains is found by its words only.
+    state: GenerationState = GenerationState.UNSPECIFIED
+    # Embedding model.
+    model: str = ""
+    # All documents of the knowledge base.
+    document_count: int = 0
+    # Those that are still to be built.
+    remaining_count: int = 0
+    begin_time: datetime.datetime | None = None
+    # Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+    wait_reason: str = ""
 
 
 class Advice(Message):

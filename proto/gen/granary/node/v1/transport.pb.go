@@ -14,6 +14,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -1667,8 +1668,10 @@ type NodeDescription struct {
 	// Of connections to the database.
 	Pools []*NodePool `protobuf:"bytes,18,rep,name=pools,proto3" json:"pools,omitempty"`
 	// Knowledge bases whose hits a service reranks, with the most searches first.
-	Rerankings    []*NodeReranking `protobuf:"bytes,19,rep,name=rerankings,proto3" json:"rerankings,omitempty"`
-	Work          *NodeWork        `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`
+	Rerankings []*NodeReranking `protobuf:"bytes,19,rep,name=rerankings,proto3" json:"rerankings,omitempty"`
+	Work       *NodeWork        `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`
+	// Generations that it builds, those that began first.
+	Builds        []*v1.GenerationBuild `protobuf:"bytes,21,rep,name=builds,proto3" json:"builds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1839,6 +1842,13 @@ func (x *NodeDescription) GetRerankings() []*NodeReranking {
 func (x *NodeDescription) GetWork() *NodeWork {
 	if x != nil {
 		return x.Work
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetBuilds() []*v1.GenerationBuild {
+	if x != nil {
+		return x.Builds
 	}
 	return nil
 }
@@ -2196,7 +2206,7 @@ var File_granary_node_v1_transport_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\n" +
-	"\x1fgranary/node/v1/transport.proto\x12\x0fgranary.node.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/node.proto\"\x83\x01\n" +
+	"\x1fgranary/node/v1/transport.proto\x12\x0fgranary.node.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/node.proto\x1a\x18granary/v1/cluster.proto\"\x83\x01\n" +
 	"\tCallBatch\x12+\n" +
 	"\x05calls\x18\x01 \x03(\v2\x15.granary.node.v1.CallR\x05calls\x12\x1c\n" +
 	"\tcancelled\x18\x02 \x03(\x04R\tcancelled\x12+\n" +
@@ -2301,7 +2311,7 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x05total\x18\x01 \x01(\x01R\x05total\x12\x1a\n" +
 	"\blocality\x18\x02 \x01(\x01R\blocality\x12\x1a\n" +
 	"\bheadroom\x18\x03 \x01(\x01R\bheadroom\x12\x1a\n" +
-	"\bnearness\x18\x04 \x01(\x01R\bnearness\"\xbf\x05\n" +
+	"\bnearness\x18\x04 \x01(\x01R\bnearness\"\xf4\x05\n" +
 	"\x0fNodeDescription\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -2329,7 +2339,8 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\n" +
 	"rerankings\x18\x13 \x03(\v2\x1e.granary.node.v1.NodeRerankingR\n" +
 	"rerankings\x12-\n" +
-	"\x04work\x18\x14 \x01(\v2\x19.granary.node.v1.NodeWorkR\x04work\"\xc8\x01\n" +
+	"\x04work\x18\x14 \x01(\v2\x19.granary.node.v1.NodeWorkR\x04work\x123\n" +
+	"\x06builds\x18\x15 \x03(\v2\x1b.granary.v1.GenerationBuildR\x06builds\"\xc8\x01\n" +
 	"\bNodeWork\x12\x12\n" +
 	"\x04used\x18\x01 \x03(\x02R\x04used\x12\x14\n" +
 	"\x05calls\x18\x02 \x01(\x03R\x05calls\x12!\n" +
@@ -2417,6 +2428,7 @@ var file_granary_node_v1_transport_proto_goTypes = []any{
 	(*Error)(nil),                 // 27: granary.node.v1.Error
 	(*Done)(nil),                  // 28: granary.node.v1.Done
 	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
+	(*v1.GenerationBuild)(nil),    // 30: granary.v1.GenerationBuild
 }
 var file_granary_node_v1_transport_proto_depIdxs = []int32{
 	3,  // 0: granary.node.v1.CallBatch.calls:type_name -> granary.node.v1.Call
@@ -2447,14 +2459,15 @@ var file_granary_node_v1_transport_proto_depIdxs = []int32{
 	24, // 25: granary.node.v1.NodeDescription.pools:type_name -> granary.node.v1.NodePool
 	25, // 26: granary.node.v1.NodeDescription.rerankings:type_name -> granary.node.v1.NodeReranking
 	23, // 27: granary.node.v1.NodeDescription.work:type_name -> granary.node.v1.NodeWork
-	29, // 28: granary.node.v1.NodeBreaker.since:type_name -> google.protobuf.Timestamp
-	29, // 29: granary.node.v1.NodeBreaker.again:type_name -> google.protobuf.Timestamp
-	29, // 30: granary.node.v1.NodeBreaker.failed:type_name -> google.protobuf.Timestamp
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	30, // 28: granary.node.v1.NodeDescription.builds:type_name -> granary.v1.GenerationBuild
+	29, // 29: granary.node.v1.NodeBreaker.since:type_name -> google.protobuf.Timestamp
+	29, // 30: granary.node.v1.NodeBreaker.again:type_name -> google.protobuf.Timestamp
+	29, // 31: granary.node.v1.NodeBreaker.failed:type_name -> google.protobuf.Timestamp
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_transport_proto_init() }

@@ -37,6 +37,9 @@ const (
 	// ClusterServiceGetClusterHealthProcedure is the procedure name of the ClusterService's
 	// GetClusterHealth RPC.
 	ClusterServiceGetClusterHealthProcedure = "/granary.v1.ClusterService/GetClusterHealth"
+	// ClusterServiceGetClusterMapProcedure is the procedure name of the ClusterService's GetClusterMap
+	// RPC.
+	ClusterServiceGetClusterMapProcedure = "/granary.v1.ClusterService/GetClusterMap"
 	// ClusterServiceGetAdviceProcedure is the procedure name of the ClusterService's GetAdvice RPC.
 	ClusterServiceGetAdviceProcedure = "/granary.v1.ClusterService/GetAdvice"
 	// ClusterServiceGetScalingPlanProcedure is the procedure name of the ClusterService's
@@ -104,6 +107,14 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("GetClusterHealth"),
 			Procedure:        ClusterServiceGetClusterHealthProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	clusterServiceGetClusterMapSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("GetClusterMap"),
+			Procedure:        ClusterServiceGetClusterMapProcedure,
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
 		}
 	})
@@ -205,6 +216,10 @@ type ClusterServiceClient interface {
 	ListActivations(context.Context, *v1.ListActivationsRequest) (*v1.ListActivationsResponse, error)
 	// Tells whether something is wrong with the cluster, and what.
 	GetClusterHealth(context.Context, *v1.GetClusterHealthRequest) (*v1.GetClusterHealthResponse, error)
+	// Tells in one answer how the cluster is: its health, its view, and for each node what it has
+	// in memory and which generations it builds. A node that does not answer in a second has a
+	// problem that says so, and nothing in its lists.
+	GetClusterMap(context.Context, *v1.GetClusterMapRequest) (*v1.GetClusterMapResponse, error)
 	// Tells what would make the cluster faster or cheaper, by what the database and the nodes have
 	// counted. Errors: UNAVAILABLE while the database does not answer.
 	GetAdvice(context.Context, *v1.GetAdviceRequest) (*v1.GetAdviceResponse, error)
@@ -265,6 +280,10 @@ type ClusterServiceHandler interface {
 	ListActivations(context.Context, *v1.ListActivationsRequest) (*v1.ListActivationsResponse, error)
 	// Tells whether something is wrong with the cluster, and what.
 	GetClusterHealth(context.Context, *v1.GetClusterHealthRequest) (*v1.GetClusterHealthResponse, error)
+	// Tells in one answer how the cluster is: its health, its view, and for each node what it has
+	// in memory and which generations it builds. A node that does not answer in a second has a
+	// problem that says so, and nothing in its lists.
+	GetClusterMap(context.Context, *v1.GetClusterMapRequest) (*v1.GetClusterMapResponse, error)
 	// Tells what would make the cluster faster or cheaper, by what the database and the nodes have
 	// counted. Errors: UNAVAILABLE while the database does not answer.
 	GetAdvice(context.Context, *v1.GetAdviceRequest) (*v1.GetAdviceResponse, error)
@@ -313,6 +332,7 @@ func RegisterClusterServiceHandler(server *connect.Server, svc ClusterServiceHan
 		connect.Method{Spec: clusterServiceGetPlacementSpec(), Handler: adapter.getPlacement},
 		connect.Method{Spec: clusterServiceListActivationsSpec(), Handler: adapter.listActivations},
 		connect.Method{Spec: clusterServiceGetClusterHealthSpec(), Handler: adapter.getClusterHealth},
+		connect.Method{Spec: clusterServiceGetClusterMapSpec(), Handler: adapter.getClusterMap},
 		connect.Method{Spec: clusterServiceGetAdviceSpec(), Handler: adapter.getAdvice},
 		connect.Method{Spec: clusterServiceGetScalingPlanSpec(), Handler: adapter.getScalingPlan},
 		connect.Method{Spec: clusterServiceGetUsageReportSpec(), Handler: adapter.getUsageReport},
@@ -347,6 +367,10 @@ func (UnimplementedClusterServiceHandler) ListActivations(context.Context, *v1.L
 
 func (UnimplementedClusterServiceHandler) GetClusterHealth(context.Context, *v1.GetClusterHealthRequest) (*v1.GetClusterHealthResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ClusterService.GetClusterHealth is not implemented")
+}
+
+func (UnimplementedClusterServiceHandler) GetClusterMap(context.Context, *v1.GetClusterMapRequest) (*v1.GetClusterMapResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ClusterService.GetClusterMap is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) GetAdvice(context.Context, *v1.GetAdviceRequest) (*v1.GetAdviceResponse, error) {
@@ -428,6 +452,14 @@ func (c *clusterServiceClient) ListActivations(ctx context.Context, req *v1.List
 func (c *clusterServiceClient) GetClusterHealth(ctx context.Context, req *v1.GetClusterHealthRequest) (*v1.GetClusterHealthResponse, error) {
 	var res v1.GetClusterHealthResponse
 	if err := c.client.CallUnary(ctx, clusterServiceGetClusterHealthSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) GetClusterMap(ctx context.Context, req *v1.GetClusterMapRequest) (*v1.GetClusterMapResponse, error) {
+	var res v1.GetClusterMapResponse
+	if err := c.client.CallUnary(ctx, clusterServiceGetClusterMapSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -569,6 +601,18 @@ func (h clusterServiceHandler) getClusterHealth(ctx context.Context, _ connect.S
 		return err
 	}
 	res, err := h.svc.GetClusterHealth(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) getClusterMap(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetClusterMapRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetClusterMap(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,8 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { GenerationState } from "./knowledge_base_pb.js";
+import { file_granary_v1_knowledge_base } from "./knowledge_base_pb.js";
 import type { GetScalingPlanRequestSchema, GetScalingPlanResponseSchema } from "./scaling_pb.js";
 import { file_granary_v1_scaling } from "./scaling_pb.js";
 import type { Message } from "@bufbuild/protobuf";
@@ -14,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/cluster.proto.
  */
 export const file_granary_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("ChhncmFuYXJ5L3YxL2NsdXN0ZXIucHJvdG8SCmdyYW5hcnkudjEiwwMKBE5vZGUSDAoEbmFtZRgBIAEoCRIKCgJpZBgCIAEoCRITCgthcGlfYWRkcmVzcxgDIAEoCRIWCg5hY3RvcnNfYWRkcmVzcxgEIAEoCRIWCg5nb3NzaXBfYWRkcmVzcxgFIAEoCRIMCgR6b25lGAYgASgJEg0KBXJvbGVzGAcgAygJEiQKBXN0YXRlGAggASgOMhUuZ3JhbmFyeS52MS5Ob2RlU3RhdGUSJwoGZ29zc2lwGAkgASgOMhcuZ3JhbmFyeS52MS5Hb3NzaXBTdGF0ZRIPCgd2ZXJzaW9uGAogASgJEgwKBGxvYWQYCyABKAESDwoHaGVhbHRoeRgMIAEoCBIQCghwcm9ibGVtcxgNIAMoCRISCgpwYXJ0aXRpb25zGA4gASgFEhMKC2FjdGl2YXRpb25zGA8gASgDEhkKEXBlbmRpbmdfaGFuZG92ZXJzGBAgASgDEiwKCWxlYXNlX2FnZRgRIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgpzdGFydF90aW1lGBIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRzZWxmGBMgASgIIjkKEExpc3ROb2Rlc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkiTQoRTGlzdE5vZGVzUmVzcG9uc2USHwoFbm9kZXMYASADKAsyEC5ncmFuYXJ5LnYxLk5vZGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJImsKClZpZXdNZW1iZXISDAoEbm9kZRgBIAEoCRIKCgJpZBgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEgwKBHpvbmUYBCABKAkSJAoFc3RhdGUYBSABKA4yFS5ncmFuYXJ5LnYxLk5vZGVTdGF0ZSI/CgxWaWV3T3ZlcnJpZGUSDgoGdGVuYW50GAEgASgJEgwKBG5vZGUYAiABKAkSEQoJYXV0b21hdGljGAMgASgIIt4BCgtDbHVzdGVyVmlldxIPCgd2ZXJzaW9uGAEgASgDEicKB21lbWJlcnMYAiADKAsyFi5ncmFuYXJ5LnYxLlZpZXdNZW1iZXISKwoJb3ZlcnJpZGVzGAMgAygLMhguZ3JhbmFyeS52MS5WaWV3T3ZlcnJpZGUSDQoFcm91bmQYBCABKAUSEwoLcm91bmRfY291bnQYBSABKAUSEwoLZmluZ2VycHJpbnQYBiABKAkSLwoLY29tbWl0X3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhAKDkdldFZpZXdSZXF1ZXN0IjgKD0dldFZpZXdSZXNwb25zZRIlCgR2aWV3GAEgASgLMhcuZ3JhbmFyeS52MS5DbHVzdGVyVmlldyKxAgoJUGxhY2VtZW50Eg4KBnRlbmFudBgBIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgCIAEoCRIRCglwYXJ0aXRpb24YAyABKAUSFwoPcGFydGl0aW9uX2NvdW50GAQgASgFEgwKBG5vZGUYBSABKAkSEgoKb3ZlcnJpZGRlbhgGIAEoCBISCgp0YWJsZV9ub2RlGAcgASgJEhMKBmFjdGl2ZRgIIAEoCEgAiAEBEhQKDHZpZXdfdmVyc2lvbhgJIAEoAxIVCg1zaW5jZV92ZXJzaW9uGAogASgDEi4KCnNpbmNlX3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBmhvbGRlchgMIAEoCRINCgVlcG9jaBgNIAEoA0IJCgdfYWN0aXZlIj0KE0dldFBsYWNlbWVudFJlcXVlc3QSDgoGdGVuYW50GAEgASgJEhYKDmtub3dsZWRnZV9iYXNlGAIgASgJIkAKFEdldFBsYWNlbWVudFJlc3BvbnNlEigKCXBsYWNlbWVudBgBIAEoCzIVLmdyYW5hcnkudjEuUGxhY2VtZW50IuABCgpBY3RpdmF0aW9uEgwKBG5vZGUYASABKAkSDAoEa2luZBgCIAEoCRIOCgZ0ZW5hbnQYAyABKAkSCgoCaWQYBCABKAkSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoEaWRsZRgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZxdWV1ZWQYByABKAUSDwoHcGVuZGluZxgIIAEoBRIOCgZzZXJ2ZWQYCSABKAMSEAoIc3RvcHBpbmcYCiABKAgiXQoWTGlzdEFjdGl2YXRpb25zUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBnRlbmFudBgCIAEoCRIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCSJ6ChdMaXN0QWN0aXZhdGlvbnNSZXNwb25zZRIrCgthY3RpdmF0aW9ucxgBIAMoCzIWLmdyYW5hcnkudjEuQWN0aXZhdGlvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSGQoRdW5yZWFjaGFibGVfbm9kZXMYAyADKAkidQoNSGVhbHRoUHJvYmxlbRIOCgZyZWFzb24YASABKAkSDwoHbWVzc2FnZRgCIAEoCRImCgVzdGF0ZRgDIAEoDjIXLmdyYW5hcnkudjEuSGVhbHRoU3RhdGUSDAoEbm9kZRgEIAEoCRINCgVjb3VudBgFIAEoAyKUAgoHQnJlYWtlchIMCgRub2RlGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSEQoJb3BlcmF0aW9uGAMgASgJEicKBXN0YXRlGAQgASgOMhguZ3JhbmFyeS52MS5CcmVha2VyU3RhdGUSLgoKc2luY2VfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMQoNbmV4dF90cnlfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFAoMbGFzdF9mYWlsdXJlGAcgASgJEjUKEWxhc3RfZmFpbHVyZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCK5AQoNQ2x1c3RlckhlYWx0aBImCgVzdGF0ZRgBIAEoDjIXLmdyYW5hcnkudjEuSGVhbHRoU3RhdGUSKwoIcHJvYmxlbXMYAiADKAsyGS5ncmFuYXJ5LnYxLkhlYWx0aFByb2JsZW0SFAoMdmlld192ZXJzaW9uGAMgASgDEhYKDmFjdGl2ZV9tZW1iZXJzGAQgASgFEiUKCGJyZWFrZXJzGAUgAygLMhMuZ3JhbmFyeS52MS5CcmVha2VyIhkKF0dldENsdXN0ZXJIZWFsdGhSZXF1ZXN0IkUKGEdldENsdXN0ZXJIZWFsdGhSZXNwb25zZRIpCgZoZWFsdGgYASABKAsyGS5ncmFuYXJ5LnYxLkNsdXN0ZXJIZWFsdGgiWwoGQWR2aWNlEg4KBnJlYXNvbhgBIAEoCRIPCgdzdWJqZWN0GAIgASgJEg4KBmZpZ3VyZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEg8KB2NvbW1hbmQYBSABKAkiEgoQR2V0QWR2aWNlUmVxdWVzdCJSChFHZXRBZHZpY2VSZXNwb25zZRIiCgZhZHZpY2UYASADKAsyEi5ncmFuYXJ5LnYxLkFkdmljZRIZChF1bnJlYWNoYWJsZV9ub2RlcxgCIAMoCSI1ChVHZXRVc2FnZVJlcG9ydFJlcXVlc3QSDAoEZGF5cxgBIAEoBRIOCgZ0ZW5hbnQYAiABKAkiaQoWR2V0VXNhZ2VSZXBvcnRSZXNwb25zZRImCgRkYXlzGAEgAygLMhguZ3JhbmFyeS52MS5Vc2FnZUZpZ3VyZXMSJwoFdG90YWwYAiABKAsyGC5ncmFuYXJ5LnYxLlVzYWdlRmlndXJlcyLSBAoMVXNhZ2VGaWd1cmVzEgwKBGRhdGUYASABKAkSFAoMYWN0aXZlX3VzZXJzGAIgASgDEhoKEmFjdGl2ZV91c2Vyc19tb250aBgDIAEoAxINCgVjYWxscxgEIAEoAxIUCgxmYWlsZWRfY2FsbHMYBSABKAMSEAoIc2VhcmNoZXMYBiABKAMSHQoQc2VhcmNoX3JlbGV2YW5jZRgHIAEoAUgAiAEBEh8KF2tub3dsZWRnZV9iYXNlc19jcmVhdGVkGAggASgDEiYKGWtub3dsZWRnZV9iYXNlX2NvbXBsZXRpb24YCSABKAFIAYgBARIsCh9rbm93bGVkZ2VfYmFzZV9jcmVhdGlvbl9taW51dGVzGAogASgBSAKIAQESGwoTZG9jdW1lbnRzX3Byb2Nlc3NlZBgLIAEoAxIoChtkb2N1bWVudF9wcm9jZXNzaW5nX3NlY29uZHMYDCABKAFIA4gBARIPCgdyYXRpbmdzGA0gASgDEhkKDHNhdGlzZmFjdGlvbhgOIAEoAUgEiAEBEiEKFGF2YWlsYWJpbGl0eV9wZXJjZW50GA8gASgBSAWIAQFCEwoRX3NlYXJjaF9yZWxldmFuY2VCHAoaX2tub3dsZWRnZV9iYXNlX2NvbXBsZXRpb25CIgogX2tub3dsZWRnZV9iYXNlX2NyZWF0aW9uX21pbnV0ZXNCHgocX2RvY3VtZW50X3Byb2Nlc3Npbmdfc2Vjb25kc0IPCg1fc2F0aXNmYWN0aW9uQhcKFV9hdmFpbGFiaWxpdHlfcGVyY2VudCIgChBEcmFpbk5vZGVSZXF1ZXN0EgwKBG5hbWUYASABKAkiEwoRRHJhaW5Ob2RlUmVzcG9uc2UiNQoVUmVsb2NhdGVUZW5hbnRSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRIMCgRub2RlGAIgASgJIhgKFlJlbG9jYXRlVGVuYW50UmVzcG9uc2UiVQoOUGxhY2VtZW50U2NvcmUSDQoFdG90YWwYASABKAESEAoIbG9jYWxpdHkYAiABKAESEAoIaGVhZHJvb20YAyABKAESEAoIbmVhcm5lc3MYBCABKAEipAEKClRlbmFudE1vdmUSDgoGdGVuYW50GAEgASgJEgwKBGZyb20YAiABKAkSCgoCdG8YAyABKAkSDgoGcmVhc29uGAQgASgJEi4KCmZyb21fc2NvcmUYBSABKAsyGi5ncmFuYXJ5LnYxLlBsYWNlbWVudFNjb3JlEiwKCHRvX3Njb3JlGAYgASgLMhouZ3JhbmFyeS52MS5QbGFjZW1lbnRTY29yZSIjChBSZWJhbGFuY2VSZXF1ZXN0Eg8KB2RyeV9ydW4YASABKAgiOgoRUmViYWxhbmNlUmVzcG9uc2USJQoFbW92ZXMYASADKAsyFi5ncmFuYXJ5LnYxLlRlbmFudE1vdmUifgoKRGVhZExldHRlchIOCgZ0ZW5hbnQYASABKAkSEAoIZG9jdW1lbnQYAiABKAkSFAoMZGlzcGxheV9uYW1lGAMgASgJEg4KBnJlYXNvbhgEIAEoCRIoCgR0aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCI/ChZMaXN0RGVhZExldHRlcnNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJImAKF0xpc3REZWFkTGV0dGVyc1Jlc3BvbnNlEiwKDGRlYWRfbGV0dGVycxgBIAMoCzIWLmdyYW5hcnkudjEuRGVhZExldHRlchIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiOgoWUmV0cnlEZWFkTGV0dGVyUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSEAoIZG9jdW1lbnQYAiABKAkiGQoXUmV0cnlEZWFkTGV0dGVyUmVzcG9uc2UiOQoWSW52YWxpZGF0ZUNhY2hlUmVxdWVzdBIPCgdwYXR0ZXJuGAEgASgJEg4KBnRlbmFudBgCIAEoCSKMAQoXSW52YWxpZGF0ZUNhY2hlUmVzcG9uc2USDQoFbm9kZXMYASADKAkSGQoRdW5yZWFjaGFibGVfbm9kZXMYAiADKAkSEwoLdmFsdWVfY291bnQYAyABKAMSMgoMc2hhcmVkX2NhY2hlGAQgASgOMhwuZ3JhbmFyeS52MS5TaGFyZWRDYWNoZVN0YXRlIicKFEZpbmlzaFVwZ3JhZGVSZXF1ZXN0Eg8KB2RyeV9ydW4YASABKAgibwoVRmluaXNoVXBncmFkZVJlc3BvbnNlEhAKCGZpbmlzaGVkGAEgASgIEhMKC29sZGVyX25vZGVzGAIgAygJEi8KC2ZpbmlzaF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCquAQoJTm9kZVN0YXRlEhoKFk5PREVfU1RBVEVfVU5TUEVDSUZJRUQQABIWChJOT0RFX1NUQVRFX0pPSU5JTkcQARITCg9OT0RFX1NUQVRFX0xJVkUQAhIXChNOT0RFX1NUQVRFX0RSQUlOSU5HEAMSEwoPTk9ERV9TVEFURV9MRUZUEAQSEwoPTk9ERV9TVEFURV9ERUFEEAUSFQoRTk9ERV9TVEFURV9BQlNFTlQQBip0CgtHb3NzaXBTdGF0ZRIcChhHT1NTSVBfU1RBVEVfVU5TUEVDSUZJRUQQABIWChJHT1NTSVBfU1RBVEVfQUxJVkUQARIYChRHT1NTSVBfU1RBVEVfU1VTUEVDVBACEhUKEUdPU1NJUF9TVEFURV9HT05FEAMqeQoLSGVhbHRoU3RhdGUSHAoYSEVBTFRIX1NUQVRFX1VOU1BFQ0lGSUVEEAASEwoPSEVBTFRIX1NUQVRFX09LEAESGQoVSEVBTFRIX1NUQVRFX0RFR1JBREVEEAISHAoYSEVBTFRIX1NUQVRFX1VOQVZBSUxBQkxFEAMqYgoMQnJlYWtlclN0YXRlEh0KGUJSRUFLRVJfU1RBVEVfVU5TUEVDSUZJRUQQABIWChJCUkVBS0VSX1NUQVRFX09QRU4QARIbChdCUkVBS0VSX1NUQVRFX0hBTEZfT1BFThACKnoKEFNoYXJlZENhY2hlU3RhdGUSIgoeU0hBUkVEX0NBQ0hFX1NUQVRFX1VOU1BFQ0lGSUVEEAASHgoaU0hBUkVEX0NBQ0hFX1NUQVRFX0RST1BQRUQQARIiCh5TSEFSRURfQ0FDSEVfU1RBVEVfVU5SRUFDSEFCTEUQAjLKCgoOQ2x1c3RlclNlcnZpY2USTQoJTGlzdE5vZGVzEhwuZ3JhbmFyeS52MS5MaXN0Tm9kZXNSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5MaXN0Tm9kZXNSZXNwb25zZSIDkAIBEkcKB0dldFZpZXcSGi5ncmFuYXJ5LnYxLkdldFZpZXdSZXF1ZXN0GhsuZ3JhbmFyeS52MS5HZXRWaWV3UmVzcG9uc2UiA5ACARJWCgxHZXRQbGFjZW1lbnQSHy5ncmFuYXJ5LnYxLkdldFBsYWNlbWVudFJlcXVlc3QaIC5ncmFuYXJ5LnYxLkdldFBsYWNlbWVudFJlc3BvbnNlIgOQAgESXwoPTGlzdEFjdGl2YXRpb25zEiIuZ3JhbmFyeS52MS5MaXN0QWN0aXZhdGlvbnNSZXF1ZXN0GiMuZ3JhbmFyeS52MS5MaXN0QWN0aXZhdGlvbnNSZXNwb25zZSIDkAIBEmIKEEdldENsdXN0ZXJIZWFsdGgSIy5ncmFuYXJ5LnYxLkdldENsdXN0ZXJIZWFsdGhSZXF1ZXN0GiQuZ3JhbmFyeS52MS5HZXRDbHVzdGVySGVhbHRoUmVzcG9uc2UiA5ACARJNCglHZXRBZHZpY2USHC5ncmFuYXJ5LnYxLkdldEFkdmljZVJlcXVlc3QaHS5ncmFuYXJ5LnYxLkdldEFkdmljZVJlc3BvbnNlIgOQAgESXAoOR2V0U2NhbGluZ1BsYW4SIS5ncmFuYXJ5LnYxLkdldFNjYWxpbmdQbGFuUmVxdWVzdBoiLmdyYW5hcnkudjEuR2V0U2NhbGluZ1BsYW5SZXNwb25zZSIDkAIBElwKDkdldFVzYWdlUmVwb3J0EiEuZ3JhbmFyeS52MS5HZXRVc2FnZVJlcG9ydFJlcXVlc3QaIi5ncmFuYXJ5LnYxLkdldFVzYWdlUmVwb3J0UmVzcG9uc2UiA5ACARJNCglEcmFpbk5vZGUSHC5ncmFuYXJ5LnYxLkRyYWluTm9kZVJlcXVlc3QaHS5ncmFuYXJ5LnYxLkRyYWluTm9kZVJlc3BvbnNlIgOQAgISXAoOUmVsb2NhdGVUZW5hbnQSIS5ncmFuYXJ5LnYxLlJlbG9jYXRlVGVuYW50UmVxdWVzdBoiLmdyYW5hcnkudjEuUmVsb2NhdGVUZW5hbnRSZXNwb25zZSIDkAICEk0KCVJlYmFsYW5jZRIcLmdyYW5hcnkudjEuUmViYWxhbmNlUmVxdWVzdBodLmdyYW5hcnkudjEuUmViYWxhbmNlUmVzcG9uc2UiA5ACAhJfCg9MaXN0RGVhZExldHRlcnMSIi5ncmFuYXJ5LnYxLkxpc3REZWFkTGV0dGVyc1JlcXVlc3QaIy5ncmFuYXJ5LnYxLkxpc3REZWFkTGV0dGVyc1Jlc3BvbnNlIgOQAgESXwoPUmV0cnlEZWFkTGV0dGVyEiIuZ3JhbmFyeS52MS5SZXRyeURlYWRMZXR0ZXJSZXF1ZXN0GiMuZ3JhbmFyeS52MS5SZXRyeURlYWRMZXR0ZXJSZXNwb25zZSIDkAICEl8KD0ludmFsaWRhdGVDYWNoZRIiLmdyYW5hcnkudjEuSW52YWxpZGF0ZUNhY2hlUmVxdWVzdBojLmdyYW5hcnkudjEuSW52YWxpZGF0ZUNhY2hlUmVzcG9uc2UiA5ACAhJZCg1GaW5pc2hVcGdyYWRlEiAuZ3JhbmFyeS52MS5GaW5pc2hVcGdyYWRlUmVxdWVzdBohLmdyYW5hcnkudjEuRmluaXNoVXBncmFkZVJlc3BvbnNlIgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_scaling]);
+  fileDesc("ChhncmFuYXJ5L3YxL2NsdXN0ZXIucHJvdG8SCmdyYW5hcnkudjEiwwMKBE5vZGUSDAoEbmFtZRgBIAEoCRIKCgJpZBgCIAEoCRITCgthcGlfYWRkcmVzcxgDIAEoCRIWCg5hY3RvcnNfYWRkcmVzcxgEIAEoCRIWCg5nb3NzaXBfYWRkcmVzcxgFIAEoCRIMCgR6b25lGAYgASgJEg0KBXJvbGVzGAcgAygJEiQKBXN0YXRlGAggASgOMhUuZ3JhbmFyeS52MS5Ob2RlU3RhdGUSJwoGZ29zc2lwGAkgASgOMhcuZ3JhbmFyeS52MS5Hb3NzaXBTdGF0ZRIPCgd2ZXJzaW9uGAogASgJEgwKBGxvYWQYCyABKAESDwoHaGVhbHRoeRgMIAEoCBIQCghwcm9ibGVtcxgNIAMoCRISCgpwYXJ0aXRpb25zGA4gASgFEhMKC2FjdGl2YXRpb25zGA8gASgDEhkKEXBlbmRpbmdfaGFuZG92ZXJzGBAgASgDEiwKCWxlYXNlX2FnZRgRIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgpzdGFydF90aW1lGBIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRzZWxmGBMgASgIIjkKEExpc3ROb2Rlc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkiTQoRTGlzdE5vZGVzUmVzcG9uc2USHwoFbm9kZXMYASADKAsyEC5ncmFuYXJ5LnYxLk5vZGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJImsKClZpZXdNZW1iZXISDAoEbm9kZRgBIAEoCRIKCgJpZBgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEgwKBHpvbmUYBCABKAkSJAoFc3RhdGUYBSABKA4yFS5ncmFuYXJ5LnYxLk5vZGVTdGF0ZSI/CgxWaWV3T3ZlcnJpZGUSDgoGdGVuYW50GAEgASgJEgwKBG5vZGUYAiABKAkSEQoJYXV0b21hdGljGAMgASgIIt4BCgtDbHVzdGVyVmlldxIPCgd2ZXJzaW9uGAEgASgDEicKB21lbWJlcnMYAiADKAsyFi5ncmFuYXJ5LnYxLlZpZXdNZW1iZXISKwoJb3ZlcnJpZGVzGAMgAygLMhguZ3JhbmFyeS52MS5WaWV3T3ZlcnJpZGUSDQoFcm91bmQYBCABKAUSEwoLcm91bmRfY291bnQYBSABKAUSEwoLZmluZ2VycHJpbnQYBiABKAkSLwoLY29tbWl0X3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhAKDkdldFZpZXdSZXF1ZXN0IjgKD0dldFZpZXdSZXNwb25zZRIlCgR2aWV3GAEgASgLMhcuZ3JhbmFyeS52MS5DbHVzdGVyVmlldyKxAgoJUGxhY2VtZW50Eg4KBnRlbmFudBgBIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgCIAEoCRIRCglwYXJ0aXRpb24YAyABKAUSFwoPcGFydGl0aW9uX2NvdW50GAQgASgFEgwKBG5vZGUYBSABKAkSEgoKb3ZlcnJpZGRlbhgGIAEoCBISCgp0YWJsZV9ub2RlGAcgASgJEhMKBmFjdGl2ZRgIIAEoCEgAiAEBEhQKDHZpZXdfdmVyc2lvbhgJIAEoAxIVCg1zaW5jZV92ZXJzaW9uGAogASgDEi4KCnNpbmNlX3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBmhvbGRlchgMIAEoCRINCgVlcG9jaBgNIAEoA0IJCgdfYWN0aXZlIj0KE0dldFBsYWNlbWVudFJlcXVlc3QSDgoGdGVuYW50GAEgASgJEhYKDmtub3dsZWRnZV9iYXNlGAIgASgJIkAKFEdldFBsYWNlbWVudFJlc3BvbnNlEigKCXBsYWNlbWVudBgBIAEoCzIVLmdyYW5hcnkudjEuUGxhY2VtZW50IuABCgpBY3RpdmF0aW9uEgwKBG5vZGUYASABKAkSDAoEa2luZBgCIAEoCRIOCgZ0ZW5hbnQYAyABKAkSCgoCaWQYBCABKAkSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoEaWRsZRgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZxdWV1ZWQYByABKAUSDwoHcGVuZGluZxgIIAEoBRIOCgZzZXJ2ZWQYCSABKAMSEAoIc3RvcHBpbmcYCiABKAgiXQoWTGlzdEFjdGl2YXRpb25zUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBnRlbmFudBgCIAEoCRIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCSJ6ChdMaXN0QWN0aXZhdGlvbnNSZXNwb25zZRIrCgthY3RpdmF0aW9ucxgBIAMoCzIWLmdyYW5hcnkudjEuQWN0aXZhdGlvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSGQoRdW5yZWFjaGFibGVfbm9kZXMYAyADKAkidQoNSGVhbHRoUHJvYmxlbRIOCgZyZWFzb24YASABKAkSDwoHbWVzc2FnZRgCIAEoCRImCgVzdGF0ZRgDIAEoDjIXLmdyYW5hcnkudjEuSGVhbHRoU3RhdGUSDAoEbm9kZRgEIAEoCRINCgVjb3VudBgFIAEoAyKUAgoHQnJlYWtlchIMCgRub2RlGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSEQoJb3BlcmF0aW9uGAMgASgJEicKBXN0YXRlGAQgASgOMhguZ3JhbmFyeS52MS5CcmVha2VyU3RhdGUSLgoKc2luY2VfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMQoNbmV4dF90cnlfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFAoMbGFzdF9mYWlsdXJlGAcgASgJEjUKEWxhc3RfZmFpbHVyZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCK5AQoNQ2x1c3RlckhlYWx0aBImCgVzdGF0ZRgBIAEoDjIXLmdyYW5hcnkudjEuSGVhbHRoU3RhdGUSKwoIcHJvYmxlbXMYAiADKAsyGS5ncmFuYXJ5LnYxLkhlYWx0aFByb2JsZW0SFAoMdmlld192ZXJzaW9uGAMgASgDEhYKDmFjdGl2ZV9tZW1iZXJzGAQgASgFEiUKCGJyZWFrZXJzGAUgAygLMhMuZ3JhbmFyeS52MS5CcmVha2VyIhkKF0dldENsdXN0ZXJIZWFsdGhSZXF1ZXN0IkUKGEdldENsdXN0ZXJIZWFsdGhSZXNwb25zZRIpCgZoZWFsdGgYASABKAsyGS5ncmFuYXJ5LnYxLkNsdXN0ZXJIZWFsdGgiJgoUR2V0Q2x1c3Rlck1hcFJlcXVlc3QSDgoGdGVuYW50GAEgASgJIpABChVHZXRDbHVzdGVyTWFwUmVzcG9uc2USJQoFbm9kZXMYASADKAsyFi5ncmFuYXJ5LnYxLk1hcHBlZE5vZGUSJQoEdmlldxgCIAEoCzIXLmdyYW5hcnkudjEuQ2x1c3RlclZpZXcSKQoGaGVhbHRoGAMgASgLMhkuZ3JhbmFyeS52MS5DbHVzdGVySGVhbHRoIrYBCgpNYXBwZWROb2RlEh4KBG5vZGUYASABKAsyEC5ncmFuYXJ5LnYxLk5vZGUSKwoLYWN0aXZhdGlvbnMYAiADKAsyFi5ncmFuYXJ5LnYxLkFjdGl2YXRpb24SGAoQbW9yZV9hY3RpdmF0aW9ucxgDIAEoCBIrCgZidWlsZHMYBCADKAsyGy5ncmFuYXJ5LnYxLkdlbmVyYXRpb25CdWlsZBIUCgxxdWV1ZV9sZW5ndGgYBSABKAMi+gEKD0dlbmVyYXRpb25CdWlsZBIOCgZ0ZW5hbnQYASABKAkSFgoOa25vd2xlZGdlX2Jhc2UYAiABKAkSDgoGbnVtYmVyGAMgASgDEioKBXN0YXRlGAQgASgOMhsuZ3JhbmFyeS52MS5HZW5lcmF0aW9uU3RhdGUSDQoFbW9kZWwYBSABKAkSFgoOZG9jdW1lbnRfY291bnQYBiABKAMSFwoPcmVtYWluaW5nX2NvdW50GAcgASgDEi4KCmJlZ2luX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC3dhaXRfcmVhc29uGAkgASgJIlsKBkFkdmljZRIOCgZyZWFzb24YASABKAkSDwoHc3ViamVjdBgCIAEoCRIOCgZmaWd1cmUYAyABKAkSDwoHbWVzc2FnZRgEIAEoCRIPCgdjb21tYW5kGAUgASgJIhIKEEdldEFkdmljZVJlcXVlc3QiUgoRR2V0QWR2aWNlUmVzcG9uc2USIgoGYWR2aWNlGAEgAygLMhIuZ3JhbmFyeS52MS5BZHZpY2USGQoRdW5yZWFjaGFibGVfbm9kZXMYAiADKAkiNQoVR2V0VXNhZ2VSZXBvcnRSZXF1ZXN0EgwKBGRheXMYASABKAUSDgoGdGVuYW50GAIgASgJImkKFkdldFVzYWdlUmVwb3J0UmVzcG9uc2USJgoEZGF5cxgBIAMoCzIYLmdyYW5hcnkudjEuVXNhZ2VGaWd1cmVzEicKBXRvdGFsGAIgASgLMhguZ3JhbmFyeS52MS5Vc2FnZUZpZ3VyZXMi0gQKDFVzYWdlRmlndXJlcxIMCgRkYXRlGAEgASgJEhQKDGFjdGl2ZV91c2VycxgCIAEoAxIaChJhY3RpdmVfdXNlcnNfbW9udGgYAyABKAMSDQoFY2FsbHMYBCABKAMSFAoMZmFpbGVkX2NhbGxzGAUgASgDEhAKCHNlYXJjaGVzGAYgASgDEh0KEHNlYXJjaF9yZWxldmFuY2UYByABKAFIAIgBARIfChdrbm93bGVkZ2VfYmFzZXNfY3JlYXRlZBgIIAEoAxImChlrbm93bGVkZ2VfYmFzZV9jb21wbGV0aW9uGAkgASgBSAGIAQESLAofa25vd2xlZGdlX2Jhc2VfY3JlYXRpb25fbWludXRlcxgKIAEoAUgCiAEBEhsKE2RvY3VtZW50c19wcm9jZXNzZWQYCyABKAMSKAobZG9jdW1lbnRfcHJvY2Vzc2luZ19zZWNvbmRzGAwgASgBSAOIAQESDwoHcmF0aW5ncxgNIAEoAxIZCgxzYXRpc2ZhY3Rpb24YDiABKAFIBIgBARIhChRhdmFpbGFiaWxpdHlfcGVyY2VudBgPIAEoAUgFiAEBQhMKEV9zZWFyY2hfcmVsZXZhbmNlQhwKGl9rbm93bGVkZ2VfYmFzZV9jb21wbGV0aW9uQiIKIF9rbm93bGVkZ2VfYmFzZV9jcmVhdGlvbl9taW51dGVzQh4KHF9kb2N1bWVudF9wcm9jZXNzaW5nX3NlY29uZHNCDwoNX3NhdGlzZmFjdGlvbkIXChVfYXZhaWxhYmlsaXR5X3BlcmNlbnQiIAoQRHJhaW5Ob2RlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhMKEURyYWluTm9kZVJlc3BvbnNlIjUKFVJlbG9jYXRlVGVuYW50UmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDAoEbm9kZRgCIAEoCSIYChZSZWxvY2F0ZVRlbmFudFJlc3BvbnNlIlUKDlBsYWNlbWVudFNjb3JlEg0KBXRvdGFsGAEgASgBEhAKCGxvY2FsaXR5GAIgASgBEhAKCGhlYWRyb29tGAMgASgBEhAKCG5lYXJuZXNzGAQgASgBIqQBCgpUZW5hbnRNb3ZlEg4KBnRlbmFudBgBIAEoCRIMCgRmcm9tGAIgASgJEgoKAnRvGAMgASgJEg4KBnJlYXNvbhgEIAEoCRIuCgpmcm9tX3Njb3JlGAUgASgLMhouZ3JhbmFyeS52MS5QbGFjZW1lbnRTY29yZRIsCgh0b19zY29yZRgGIAEoCzIaLmdyYW5hcnkudjEuUGxhY2VtZW50U2NvcmUiIwoQUmViYWxhbmNlUmVxdWVzdBIPCgdkcnlfcnVuGAEgASgIIjoKEVJlYmFsYW5jZVJlc3BvbnNlEiUKBW1vdmVzGAEgAygLMhYuZ3JhbmFyeS52MS5UZW5hbnRNb3ZlIn4KCkRlYWRMZXR0ZXISDgoGdGVuYW50GAEgASgJEhAKCGRvY3VtZW50GAIgASgJEhQKDGRpc3BsYXlfbmFtZRgDIAEoCRIOCgZyZWFzb24YBCABKAkSKAoEdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiPwoWTGlzdERlYWRMZXR0ZXJzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCSJgChdMaXN0RGVhZExldHRlcnNSZXNwb25zZRIsCgxkZWFkX2xldHRlcnMYASADKAsyFi5ncmFuYXJ5LnYxLkRlYWRMZXR0ZXISFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIjoKFlJldHJ5RGVhZExldHRlclJlcXVlc3QSDgoGdGVuYW50GAEgASgJEhAKCGRvY3VtZW50GAIgASgJIhkKF1JldHJ5RGVhZExldHRlclJlc3BvbnNlIjkKFkludmFsaWRhdGVDYWNoZVJlcXVlc3QSDwoHcGF0dGVybhgBIAEoCRIOCgZ0ZW5hbnQYAiABKAkijAEKF0ludmFsaWRhdGVDYWNoZVJlc3BvbnNlEg0KBW5vZGVzGAEgAygJEhkKEXVucmVhY2hhYmxlX25vZGVzGAIgAygJEhMKC3ZhbHVlX2NvdW50GAMgASgDEjIKDHNoYXJlZF9jYWNoZRgEIAEoDjIcLmdyYW5hcnkudjEuU2hhcmVkQ2FjaGVTdGF0ZSInChRGaW5pc2hVcGdyYWRlUmVxdWVzdBIPCgdkcnlfcnVuGAEgASgIIm8KFUZpbmlzaFVwZ3JhZGVSZXNwb25zZRIQCghmaW5pc2hlZBgBIAEoCBITCgtvbGRlcl9ub2RlcxgCIAMoCRIvCgtmaW5pc2hfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAqrgEKCU5vZGVTdGF0ZRIaChZOT0RFX1NUQVRFX1VOU1BFQ0lGSUVEEAASFgoSTk9ERV9TVEFURV9KT0lOSU5HEAESEwoPTk9ERV9TVEFURV9MSVZFEAISFwoTTk9ERV9TVEFURV9EUkFJTklORxADEhMKD05PREVfU1RBVEVfTEVGVBAEEhMKD05PREVfU1RBVEVfREVBRBAFEhUKEU5PREVfU1RBVEVfQUJTRU5UEAYqdAoLR29zc2lwU3RhdGUSHAoYR09TU0lQX1NUQVRFX1VOU1BFQ0lGSUVEEAASFgoSR09TU0lQX1NUQVRFX0FMSVZFEAESGAoUR09TU0lQX1NUQVRFX1NVU1BFQ1QQAhIVChFHT1NTSVBfU1RBVEVfR09ORRADKnkKC0hlYWx0aFN0YXRlEhwKGEhFQUxUSF9TVEFURV9VTlNQRUNJRklFRBAAEhMKD0hFQUxUSF9TVEFURV9PSxABEhkKFUhFQUxUSF9TVEFURV9ERUdSQURFRBACEhwKGEhFQUxUSF9TVEFURV9VTkFWQUlMQUJMRRADKmIKDEJyZWFrZXJTdGF0ZRIdChlCUkVBS0VSX1NUQVRFX1VOU1BFQ0lGSUVEEAASFgoSQlJFQUtFUl9TVEFURV9PUEVOEAESGwoXQlJFQUtFUl9TVEFURV9IQUxGX09QRU4QAip6ChBTaGFyZWRDYWNoZVN0YXRlEiIKHlNIQVJFRF9DQUNIRV9TVEFURV9VTlNQRUNJRklFRBAAEh4KGlNIQVJFRF9DQUNIRV9TVEFURV9EUk9QUEVEEAESIgoeU0hBUkVEX0NBQ0hFX1NUQVRFX1VOUkVBQ0hBQkxFEAIypQsKDkNsdXN0ZXJTZXJ2aWNlEk0KCUxpc3ROb2RlcxIcLmdyYW5hcnkudjEuTGlzdE5vZGVzUmVxdWVzdBodLmdyYW5hcnkudjEuTGlzdE5vZGVzUmVzcG9uc2UiA5ACARJHCgdHZXRWaWV3EhouZ3JhbmFyeS52MS5HZXRWaWV3UmVxdWVzdBobLmdyYW5hcnkudjEuR2V0Vmlld1Jlc3BvbnNlIgOQAgESVgoMR2V0UGxhY2VtZW50Eh8uZ3JhbmFyeS52MS5HZXRQbGFjZW1lbnRSZXF1ZXN0GiAuZ3JhbmFyeS52MS5HZXRQbGFjZW1lbnRSZXNwb25zZSIDkAIBEl8KD0xpc3RBY3RpdmF0aW9ucxIiLmdyYW5hcnkudjEuTGlzdEFjdGl2YXRpb25zUmVxdWVzdBojLmdyYW5hcnkudjEuTGlzdEFjdGl2YXRpb25zUmVzcG9uc2UiA5ACARJiChBHZXRDbHVzdGVySGVhbHRoEiMuZ3JhbmFyeS52MS5HZXRDbHVzdGVySGVhbHRoUmVxdWVzdBokLmdyYW5hcnkudjEuR2V0Q2x1c3RlckhlYWx0aFJlc3BvbnNlIgOQAgESWQoNR2V0Q2x1c3Rlck1hcBIgLmdyYW5hcnkudjEuR2V0Q2x1c3Rlck1hcFJlcXVlc3QaIS5ncmFuYXJ5LnYxLkdldENsdXN0ZXJNYXBSZXNwb25zZSIDkAIBEk0KCUdldEFkdmljZRIcLmdyYW5hcnkudjEuR2V0QWR2aWNlUmVxdWVzdBodLmdyYW5hcnkudjEuR2V0QWR2aWNlUmVzcG9uc2UiA5ACARJcCg5HZXRTY2FsaW5nUGxhbhIhLmdyYW5hcnkudjEuR2V0U2NhbGluZ1BsYW5SZXF1ZXN0GiIuZ3JhbmFyeS52MS5HZXRTY2FsaW5nUGxhblJlc3BvbnNlIgOQAgESXAoOR2V0VXNhZ2VSZXBvcnQSIS5ncmFuYXJ5LnYxLkdldFVzYWdlUmVwb3J0UmVxdWVzdBoiLmdyYW5hcnkudjEuR2V0VXNhZ2VSZXBvcnRSZXNwb25zZSIDkAIBEk0KCURyYWluTm9kZRIcLmdyYW5hcnkudjEuRHJhaW5Ob2RlUmVxdWVzdBodLmdyYW5hcnkudjEuRHJhaW5Ob2RlUmVzcG9uc2UiA5ACAhJcCg5SZWxvY2F0ZVRlbmFudBIhLmdyYW5hcnkudjEuUmVsb2NhdGVUZW5hbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5SZWxvY2F0ZVRlbmFudFJlc3BvbnNlIgOQAgISTQoJUmViYWxhbmNlEhwuZ3JhbmFyeS52MS5SZWJhbGFuY2VSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5SZWJhbGFuY2VSZXNwb25zZSIDkAICEl8KD0xpc3REZWFkTGV0dGVycxIiLmdyYW5hcnkudjEuTGlzdERlYWRMZXR0ZXJzUmVxdWVzdBojLmdyYW5hcnkudjEuTGlzdERlYWRMZXR0ZXJzUmVzcG9uc2UiA5ACARJfCg9SZXRyeURlYWRMZXR0ZXISIi5ncmFuYXJ5LnYxLlJldHJ5RGVhZExldHRlclJlcXVlc3QaIy5ncmFuYXJ5LnYxLlJldHJ5RGVhZExldHRlclJlc3BvbnNlIgOQAgISXwoPSW52YWxpZGF0ZUNhY2hlEiIuZ3JhbmFyeS52MS5JbnZhbGlkYXRlQ2FjaGVSZXF1ZXN0GiMuZ3JhbmFyeS52MS5JbnZhbGlkYXRlQ2FjaGVSZXNwb25zZSIDkAICElkKDUZpbmlzaFVwZ3JhZGUSIC5ncmFuYXJ5LnYxLkZpbmlzaFVwZ3JhZGVSZXF1ZXN0GiEuZ3JhbmFyeS52MS5GaW5pc2hVcGdyYWRlUmVzcG9uc2UiA5ACAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_knowledge_base, file_granary_v1_scaling]);
 
 /**
  * A node.
@@ -879,6 +881,178 @@ export const GetClusterHealthResponseSchema: GenMessage<GetClusterHealthResponse
   messageDesc(file_granary_v1_cluster, 18);
 
 /**
+ * @generated from message granary.v1.GetClusterMapRequest
+ */
+export type GetClusterMapRequest = Message<"granary.v1.GetClusterMapRequest"> & {
+  /**
+   * Lists the grains of this tenant only: tenants/{tenant} or {tenant}; empty for all.
+   *
+   * @generated from field: string tenant = 1;
+   */
+  tenant: string;
+};
+
+/**
+ * Describes the message granary.v1.GetClusterMapRequest.
+ * Use `create(GetClusterMapRequestSchema)` to create a new message.
+ */
+export const GetClusterMapRequestSchema: GenMessage<GetClusterMapRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_cluster, 19);
+
+/**
+ * @generated from message granary.v1.GetClusterMapResponse
+ */
+export type GetClusterMapResponse = Message<"granary.v1.GetClusterMapResponse"> & {
+  /**
+   * By name.
+   *
+   * @generated from field: repeated granary.v1.MappedNode nodes = 1;
+   */
+  nodes: MappedNode[];
+
+  /**
+   * Unset on a server that is no member of a cluster.
+   *
+   * @generated from field: granary.v1.ClusterView view = 2;
+   */
+  view?: ClusterView;
+
+  /**
+   * @generated from field: granary.v1.ClusterHealth health = 3;
+   */
+  health?: ClusterHealth;
+};
+
+/**
+ * Describes the message granary.v1.GetClusterMapResponse.
+ * Use `create(GetClusterMapResponseSchema)` to create a new message.
+ */
+export const GetClusterMapResponseSchema: GenMessage<GetClusterMapResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_cluster, 20);
+
+/**
+ * A node with what it works on.
+ *
+ * @generated from message granary.v1.MappedNode
+ */
+export type MappedNode = Message<"granary.v1.MappedNode"> & {
+  /**
+   * @generated from field: granary.v1.Node node = 1;
+   */
+  node?: Node;
+
+  /**
+   * The first 50, by kind, tenant and id.
+   *
+   * @generated from field: repeated granary.v1.Activation activations = 2;
+   */
+  activations: Activation[];
+
+  /**
+   * It has more than those.
+   *
+   * @generated from field: bool more_activations = 3;
+   */
+  moreActivations: boolean;
+
+  /**
+   * The 100 that began first. One that is paused or ready is listed until its knowledge base is idle.
+   *
+   * @generated from field: repeated granary.v1.GenerationBuild builds = 4;
+   */
+  builds: GenerationBuild[];
+
+  /**
+   * Documents that wait to be processed.
+   *
+   * @generated from field: int64 queue_length = 5;
+   */
+  queueLength: bigint;
+};
+
+/**
+ * Describes the message granary.v1.MappedNode.
+ * Use `create(MappedNodeSchema)` to create a new message.
+ */
+export const MappedNodeSchema: GenMessage<MappedNode> = /*@__PURE__*/
+  messageDesc(file_granary_v1_cluster, 21);
+
+/**
+ * A generation of a knowledge base that lacks documents, or does not serve yet.
+ *
+ * @generated from message granary.v1.GenerationBuild
+ */
+export type GenerationBuild = Message<"granary.v1.GenerationBuild"> & {
+  /**
+   * tenants/{tenant}
+   *
+   * @generated from field: string tenant = 1;
+   */
+  tenant: string;
+
+  /**
+   * knowledgeBases/{id}
+   *
+   * @generated from field: string knowledge_base = 2;
+   */
+  knowledgeBase: string;
+
+  /**
+   * Of the generation.
+   *
+   * @generated from field: int64 number = 3;
+   */
+  number: bigint;
+
+  /**
+   * SERVING: the model before it is gone, and what remains is found by its words only.
+   *
+   * @generated from field: granary.v1.GenerationState state = 4;
+   */
+  state: GenerationState;
+
+  /**
+   * Embedding model.
+   *
+   * @generated from field: string model = 5;
+   */
+  model: string;
+
+  /**
+   * All documents of the knowledge base.
+   *
+   * @generated from field: int64 document_count = 6;
+   */
+  documentCount: bigint;
+
+  /**
+   * Those that are still to be built.
+   *
+   * @generated from field: int64 remaining_count = 7;
+   */
+  remainingCount: bigint;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp begin_time = 8;
+   */
+  beginTime?: Timestamp;
+
+  /**
+   * Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+   *
+   * @generated from field: string wait_reason = 9;
+   */
+  waitReason: string;
+};
+
+/**
+ * Describes the message granary.v1.GenerationBuild.
+ * Use `create(GenerationBuildSchema)` to create a new message.
+ */
+export const GenerationBuildSchema: GenMessage<GenerationBuild> = /*@__PURE__*/
+  messageDesc(file_granary_v1_cluster, 22);
+
+/**
  * Something that an operator can do.
  *
  * @generated from message granary.v1.Advice
@@ -927,7 +1101,7 @@ export type Advice = Message<"granary.v1.Advice"> & {
  * Use `create(AdviceSchema)` to create a new message.
  */
 export const AdviceSchema: GenMessage<Advice> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 19);
+  messageDesc(file_granary_v1_cluster, 23);
 
 /**
  * @generated from message granary.v1.GetAdviceRequest
@@ -940,7 +1114,7 @@ export type GetAdviceRequest = Message<"granary.v1.GetAdviceRequest"> & {
  * Use `create(GetAdviceRequestSchema)` to create a new message.
  */
 export const GetAdviceRequestSchema: GenMessage<GetAdviceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 20);
+  messageDesc(file_granary_v1_cluster, 24);
 
 /**
  * @generated from message granary.v1.GetAdviceResponse
@@ -966,7 +1140,7 @@ export type GetAdviceResponse = Message<"granary.v1.GetAdviceResponse"> & {
  * Use `create(GetAdviceResponseSchema)` to create a new message.
  */
 export const GetAdviceResponseSchema: GenMessage<GetAdviceResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 21);
+  messageDesc(file_granary_v1_cluster, 25);
 
 /**
  * @generated from message granary.v1.GetUsageReportRequest
@@ -992,7 +1166,7 @@ export type GetUsageReportRequest = Message<"granary.v1.GetUsageReportRequest"> 
  * Use `create(GetUsageReportRequestSchema)` to create a new message.
  */
 export const GetUsageReportRequestSchema: GenMessage<GetUsageReportRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 22);
+  messageDesc(file_granary_v1_cluster, 26);
 
 /**
  * @generated from message granary.v1.GetUsageReportResponse
@@ -1018,7 +1192,7 @@ export type GetUsageReportResponse = Message<"granary.v1.GetUsageReportResponse"
  * Use `create(GetUsageReportResponseSchema)` to create a new message.
  */
 export const GetUsageReportResponseSchema: GenMessage<GetUsageReportResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 23);
+  messageDesc(file_granary_v1_cluster, 27);
 
 /**
  * What the service was used for. An average is unset when there is nothing to average.
@@ -1135,7 +1309,7 @@ export type UsageFigures = Message<"granary.v1.UsageFigures"> & {
  * Use `create(UsageFiguresSchema)` to create a new message.
  */
 export const UsageFiguresSchema: GenMessage<UsageFigures> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 24);
+  messageDesc(file_granary_v1_cluster, 28);
 
 /**
  * @generated from message granary.v1.DrainNodeRequest
@@ -1154,7 +1328,7 @@ export type DrainNodeRequest = Message<"granary.v1.DrainNodeRequest"> & {
  * Use `create(DrainNodeRequestSchema)` to create a new message.
  */
 export const DrainNodeRequestSchema: GenMessage<DrainNodeRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 25);
+  messageDesc(file_granary_v1_cluster, 29);
 
 /**
  * @generated from message granary.v1.DrainNodeResponse
@@ -1167,7 +1341,7 @@ export type DrainNodeResponse = Message<"granary.v1.DrainNodeResponse"> & {
  * Use `create(DrainNodeResponseSchema)` to create a new message.
  */
 export const DrainNodeResponseSchema: GenMessage<DrainNodeResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 26);
+  messageDesc(file_granary_v1_cluster, 30);
 
 /**
  * @generated from message granary.v1.RelocateTenantRequest
@@ -1193,7 +1367,7 @@ export type RelocateTenantRequest = Message<"granary.v1.RelocateTenantRequest"> 
  * Use `create(RelocateTenantRequestSchema)` to create a new message.
  */
 export const RelocateTenantRequestSchema: GenMessage<RelocateTenantRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 27);
+  messageDesc(file_granary_v1_cluster, 31);
 
 /**
  * @generated from message granary.v1.RelocateTenantResponse
@@ -1206,7 +1380,7 @@ export type RelocateTenantResponse = Message<"granary.v1.RelocateTenantResponse"
  * Use `create(RelocateTenantResponseSchema)` to create a new message.
  */
 export const RelocateTenantResponseSchema: GenMessage<RelocateTenantResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 28);
+  messageDesc(file_granary_v1_cluster, 32);
 
 /**
  * How good a node is for a tenant. All are between 0 (worst) and 1.
@@ -1248,7 +1422,7 @@ export type PlacementScore = Message<"granary.v1.PlacementScore"> & {
  * Use `create(PlacementScoreSchema)` to create a new message.
  */
 export const PlacementScoreSchema: GenMessage<PlacementScore> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 29);
+  messageDesc(file_granary_v1_cluster, 33);
 
 /**
  * A tenant that moves.
@@ -1305,7 +1479,7 @@ export type TenantMove = Message<"granary.v1.TenantMove"> & {
  * Use `create(TenantMoveSchema)` to create a new message.
  */
 export const TenantMoveSchema: GenMessage<TenantMove> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 30);
+  messageDesc(file_granary_v1_cluster, 34);
 
 /**
  * @generated from message granary.v1.RebalanceRequest
@@ -1324,7 +1498,7 @@ export type RebalanceRequest = Message<"granary.v1.RebalanceRequest"> & {
  * Use `create(RebalanceRequestSchema)` to create a new message.
  */
 export const RebalanceRequestSchema: GenMessage<RebalanceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 31);
+  messageDesc(file_granary_v1_cluster, 35);
 
 /**
  * @generated from message granary.v1.RebalanceResponse
@@ -1343,7 +1517,7 @@ export type RebalanceResponse = Message<"granary.v1.RebalanceResponse"> & {
  * Use `create(RebalanceResponseSchema)` to create a new message.
  */
 export const RebalanceResponseSchema: GenMessage<RebalanceResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 32);
+  messageDesc(file_granary_v1_cluster, 36);
 
 /**
  * A document whose processing was given up.
@@ -1390,7 +1564,7 @@ export type DeadLetter = Message<"granary.v1.DeadLetter"> & {
  * Use `create(DeadLetterSchema)` to create a new message.
  */
 export const DeadLetterSchema: GenMessage<DeadLetter> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 33);
+  messageDesc(file_granary_v1_cluster, 37);
 
 /**
  * @generated from message granary.v1.ListDeadLettersRequest
@@ -1416,7 +1590,7 @@ export type ListDeadLettersRequest = Message<"granary.v1.ListDeadLettersRequest"
  * Use `create(ListDeadLettersRequestSchema)` to create a new message.
  */
 export const ListDeadLettersRequestSchema: GenMessage<ListDeadLettersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 34);
+  messageDesc(file_granary_v1_cluster, 38);
 
 /**
  * @generated from message granary.v1.ListDeadLettersResponse
@@ -1440,7 +1614,7 @@ export type ListDeadLettersResponse = Message<"granary.v1.ListDeadLettersRespons
  * Use `create(ListDeadLettersResponseSchema)` to create a new message.
  */
 export const ListDeadLettersResponseSchema: GenMessage<ListDeadLettersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 35);
+  messageDesc(file_granary_v1_cluster, 39);
 
 /**
  * @generated from message granary.v1.RetryDeadLetterRequest
@@ -1466,7 +1640,7 @@ export type RetryDeadLetterRequest = Message<"granary.v1.RetryDeadLetterRequest"
  * Use `create(RetryDeadLetterRequestSchema)` to create a new message.
  */
 export const RetryDeadLetterRequestSchema: GenMessage<RetryDeadLetterRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 36);
+  messageDesc(file_granary_v1_cluster, 40);
 
 /**
  * @generated from message granary.v1.RetryDeadLetterResponse
@@ -1479,7 +1653,7 @@ export type RetryDeadLetterResponse = Message<"granary.v1.RetryDeadLetterRespons
  * Use `create(RetryDeadLetterResponseSchema)` to create a new message.
  */
 export const RetryDeadLetterResponseSchema: GenMessage<RetryDeadLetterResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 37);
+  messageDesc(file_granary_v1_cluster, 41);
 
 /**
  * @generated from message granary.v1.InvalidateCacheRequest
@@ -1507,7 +1681,7 @@ export type InvalidateCacheRequest = Message<"granary.v1.InvalidateCacheRequest"
  * Use `create(InvalidateCacheRequestSchema)` to create a new message.
  */
 export const InvalidateCacheRequestSchema: GenMessage<InvalidateCacheRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 38);
+  messageDesc(file_granary_v1_cluster, 42);
 
 /**
  * @generated from message granary.v1.InvalidateCacheResponse
@@ -1545,7 +1719,7 @@ export type InvalidateCacheResponse = Message<"granary.v1.InvalidateCacheRespons
  * Use `create(InvalidateCacheResponseSchema)` to create a new message.
  */
 export const InvalidateCacheResponseSchema: GenMessage<InvalidateCacheResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 39);
+  messageDesc(file_granary_v1_cluster, 43);
 
 /**
  * @generated from message granary.v1.FinishUpgradeRequest
@@ -1564,7 +1738,7 @@ export type FinishUpgradeRequest = Message<"granary.v1.FinishUpgradeRequest"> & 
  * Use `create(FinishUpgradeRequestSchema)` to create a new message.
  */
 export const FinishUpgradeRequestSchema: GenMessage<FinishUpgradeRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 40);
+  messageDesc(file_granary_v1_cluster, 44);
 
 /**
  * @generated from message granary.v1.FinishUpgradeResponse
@@ -1597,7 +1771,7 @@ export type FinishUpgradeResponse = Message<"granary.v1.FinishUpgradeResponse"> 
  * Use `create(FinishUpgradeResponseSchema)` to create a new message.
  */
 export const FinishUpgradeResponseSchema: GenMessage<FinishUpgradeResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_cluster, 41);
+  messageDesc(file_granary_v1_cluster, 45);
 
 /**
  * Where a node stands in the view.
@@ -1807,9 +1981,9 @@ export const SharedCacheStateSchema: GenEnum<SharedCacheState> = /*@__PURE__*/
  * The cluster as its operators see it. It takes operators' credentials only,
  * which no tenant's API takes. Any node answers for the whole cluster.
  *
- * Errors of all methods but GetClusterHealth and InvalidateCache:
- * FAILED_PRECONDITION (CLUSTER_SINGLE_NODE) on a server that is no member of a
- * cluster.
+ * Errors of all methods but GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache and
+ * those of dead letters: FAILED_PRECONDITION (CLUSTER_SINGLE_NODE) on a server that is no member
+ * of a cluster.
  *
  * @generated from service granary.v1.ClusterService
  */
@@ -1867,6 +2041,18 @@ export const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof GetClusterHealthRequestSchema;
     output: typeof GetClusterHealthResponseSchema;
+  },
+  /**
+   * Tells in one answer how the cluster is: its health, its view, and for each node what it has
+   * in memory and which generations it builds. A node that does not answer in a second has a
+   * problem that says so, and nothing in its lists.
+   *
+   * @generated from rpc granary.v1.ClusterService.GetClusterMap
+   */
+  getClusterMap: {
+    methodKind: "unary";
+    input: typeof GetClusterMapRequestSchema;
+    output: typeof GetClusterMapResponseSchema;
   },
   /**
    * Tells what would make the cluster faster or cheaper, by what the database and the nodes have

@@ -1,0 +1,60 @@
+package node_test
+
+import (
+	"fmt"
+	"testing"
+
+	"granary.dev/granary/cmd/internal/nodetest"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func loneOnMap(t *testing.T, s *nodetest.Server, tenant string) *granaryv1.MappedNode {
+	t.Helper()
+	m, err := s.Operator.Cluster.GetClusterMap(t.Context(), &granaryv1.GetClusterMapRequest{Tenant: tenant})
+	if err != nil || len(m.GetNodes()) != 1 || m.GetView() != nil {
+		t.Fatalf("map of a server that is alone: %v, %v", m, err)
+	}
+	return m.GetNodes()[0]
+}
+
+func TestMapHasTheFirstGrainsOfANode_J1(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Start(t)
+	for i := range 120 {
+		s.CreateKB(t, fmt.Sprintf("kb-%03d", i))
+	}
+	n := loneOnMap(t, s, "tenants/dev")
+	if len(n.GetActivations()) != 50 || !n.GetMoreActivations() {
+		t.Fatalf("%d grains, more: %v", len(n.GetActivations()), n.GetMoreActivations())
+	}
+	for i, a := range n.GetActivations() {
+		if want := fmt.Sprintf("kb-%03d", i); a.GetId() != want {
+			t.Errorf("%s stands in the place of %s", a.GetId(), want)
+		}
+	}
+	if n = loneOnMap(t, s, "other"); len(n.GetActivations()) > 0 || n.GetMoreActivations() {
+		t.Errorf("of another tenant: %v", n)
+	}
+}
+
+func TestMapHasAGenerationUntilItServes_J1(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Start(t)
+	s.CreateKB(t, "notes")
+	s.Settle(t, s.AddText(t, "notes", "hours", "The office opens at nine.").GetName())
+	if _, err := s.KBs.RebuildKnowledgeBase(t.Context(), &granaryv1.RebuildKnowledgeBaseRequest{Name: "notes", Hold: true}); err != nil {
+		t.Fatal(err)
+	}
+	var builds []*granaryv1.GenerationBuild
+	nodetest.Await(t, "the generation is ready", func() bool {
+		builds = loneOnMap(t, s, "").GetBuilds()
+		return len(builds) == 1 && builds[0].GetState() == granaryv1.GenerationState_GENERATION_STATE_READY
+	})
+	if b := builds[0]; b.GetKnowledgeBase() != "knowledgeBases/notes" || b.GetNumber() != 2 || b.GetDocumentCount() != 1 {
+		t.Errorf("build: %v", b)
+	}
+	if _, err := s.KBs.PromoteRebuild(t.Context(), &granaryv1.PromoteRebuildRequest{Name: "notes"}); err != nil {
+		t.Fatal(err)
+	}
+	nodetest.Await(t, "nothing is built", func() bool { return len(loneOnMap(t, s, "").GetBuilds()) == 0 })
+}
