@@ -2,6 +2,7 @@ package actors
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/actors/kb"
@@ -18,27 +19,29 @@ func (g *kbGrain) listDocuments(r *granaryv1.ListDocumentsRequest) *nodev1.Knowl
 	if err != nil {
 		return errorReply(err)
 	}
-	listed, states := filterOf(r), setOf(r.GetStates())
-	size := pageSize(r.GetPageSize(), 1000)
-	now := g.deps.Now()
+	listed, inState := g.filterOf(r), g.inStates(r.GetStates())
+	size, skip := pageSize(r.GetPageSize(), 1000), r.GetSkip()
 	out := &granaryv1.ListDocumentsResponse{Revision: g.head}
-	if r.GetBatch() != "" {
+	switch {
+	case r.GetCount():
+		out.StateCounts = g.countByState(listed)
+	case r.GetBatch() != "":
 		out.StateCounts = g.batchCounts(r.GetBatch())
 	}
 	last := int64(0)
 	visit(func(d *kb.Document) bool {
-		if d.State == kb.StateDeleting || g.kb.Expired(d, now) || !listed(d) {
+		if !inState(d) || !listed(d) {
 			return true
 		}
-		p := g.document(d)
-		if len(states) > 0 && !states[p.GetState()] {
+		if skip > 0 {
+			skip--
 			return true
 		}
 		if len(out.Documents) == size {
 			out.NextPageToken = makePageToken("d", last)
 			return false
 		}
-		out.Documents = append(out.Documents, p)
+		out.Documents = append(out.Documents, g.document(d))
 		last = d.CreatedSeq
 		return true
 	})
@@ -84,15 +87,52 @@ func unknownPlace(name string) error {
 }
 
 // filterOf tells which documents a list is about, whatever their state.
-func filterOf(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
-	hashes := setOf(r.GetSha256())
+func (g *kbGrain) filterOf(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
+	hashes, part, now := setOf(r.GetSha256()), strings.ToLower(r.GetNameContains()), g.deps.Now()
 	return func(d *kb.Document) bool {
-		if r.GetBatch() != "" && d.Batch != r.GetBatch() {
+		if d.State == kb.StateDeleting || g.kb.Expired(d, now) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
+			return false
+		}
+		if part != "" && !strings.Contains(strings.ToLower(firstOf(d.Name, d.ID)), part) {
 			return false
 		}
 		return strings.HasPrefix(d.Origin, r.GetOriginPrefix()) && (!r.GetWithoutOrigin() || d.Origin == "") &&
 			(r.GetDisplayName() == "" || d.Name == r.GetDisplayName()) && (len(hashes) == 0 || hashes[d.Source.SHA256])
 	}
+}
+
+// inStates tells which documents are in one of some states; without any, all are.
+func (g *kbGrain) inStates(states []granaryv1.DocumentState) func(*kb.Document) bool {
+	return func(d *kb.Document) bool {
+		return len(states) == 0 || slices.Contains(states, granaryv1.DocumentState(g.shownState(d)))
+	}
+}
+
+// shownState is the state that clients see: a run knows of stages that are in no event. It
+// allocates nothing, since lists ask it of every document.
+func (g *kbGrain) shownState(d *kb.Document) kb.DocumentState {
+	if d.State.Processing() && g.work != nil {
+		if p := g.work.progress[d.ID]; p != nil && p.version == d.Version {
+			return p.state
+		}
+	}
+	return d.State
+}
+
+func (g *kbGrain) countByState(listed func(*kb.Document) bool) map[string]int64 {
+	var counts [kb.StateDeleting + 1]int64
+	for d := range g.kb.All {
+		if listed(d) {
+			counts[g.shownState(d)]++
+		}
+	}
+	out := make(map[string]int64)
+	for state, n := range counts {
+		if n > 0 {
+			out[kb.DocumentState(state).String()] = n
+		}
+	}
+	return out
 }
 
 func setOf[T comparable](list []T) map[T]bool {

@@ -188,6 +188,8 @@ func (g *kbGrain) decide(m *nodev1.KnowledgeBaseCall) (decision, error) {
 		return decision{events: events, reply: doneReply}, err
 	case *nodev1.KnowledgeBaseCall_UpdateDocument:
 		return g.decideUpdateDocument(op.UpdateDocument)
+	case *nodev1.KnowledgeBaseCall_BatchChange:
+		return g.decideBatchChange(op.BatchChange, m.GetHeader().GetPrincipal())
 	case *nodev1.KnowledgeBaseCall_BatchDelete:
 		return g.decideBatchDelete(op.BatchDelete, m.GetHeader().GetPrincipal())
 	case *nodev1.KnowledgeBaseCall_CreateSite, *nodev1.KnowledgeBaseCall_UpdateSite, *nodev1.KnowledgeBaseCall_DeleteSite, *nodev1.KnowledgeBaseCall_RunSite,

@@ -69,3 +69,44 @@ func (s documents) BatchCancelDocuments(ctx context.Context, req *v1.BatchCancel
 	}
 	return reply.GetCancelled(), nil
 }
+
+// BatchChangeDocuments implements the service.
+func (s documents) BatchChangeDocuments(ctx context.Context, req *v1.BatchChangeDocumentsRequest) (*v1.BatchChangeDocumentsResponse, error) {
+	owner, full, err := parseKnowledgeBase("parent", req.GetParent())
+	if err != nil {
+		return nil, err
+	}
+	if err := checkBatchChange(owner, req); err != nil {
+		return nil, err
+	}
+	// Here the action tells whether the call adds to the store, and not the method's name.
+	frees := req.GetAction() == v1.DocumentAction_DOCUMENT_ACTION_DELETE || req.GetAction() == v1.DocumentAction_DOCUMENT_ACTION_CANCEL
+	if !frees && s.cfg.Full() {
+		return nil, kb.StoreFullError()
+	}
+	key := taken(&req.RequestId)
+	req.Parent = full
+	reply, err := s.askKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchChange{BatchChange: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetChanged() == nil {
+		return nil, errReply
+	}
+	return reply.GetChanged(), nil
+}
+
+// checkBatchChange refuses what is unclear: a list that happens to be empty must not mean all.
+func checkBatchChange(owner string, req *v1.BatchChangeDocumentsRequest) error {
+	if (len(req.GetNames()) > 0) == (req.GetFilter() != nil) {
+		return invalid(kb.ReasonRequestInvalid, "names", "Give either names or a filter. An empty filter matches all documents.")
+	}
+	edits := len(req.GetSetMetadata())+len(req.GetRemoveMetadata()) > 0
+	if edits != (req.GetAction() == v1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA) {
+		return invalid(kb.ReasonRequestInvalid, "action", "EDIT_METADATA needs set_metadata or remove_metadata, and no other action takes them.")
+	}
+	if err := allDocumentsOf(owner, "names", req.GetNames()); err != nil {
+		return err
+	}
+	return allDocumentsOf(owner, "filter.except_names", req.GetFilter().GetExceptNames())
+}

@@ -83,10 +83,8 @@ func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDelete
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range req.GetNames() {
-		if owner, err := documentOwner("names", name); err != nil || owner != id {
-			return nil, invalid(kb.ReasonRequestInvalid, "names", "%.256q is no document of %s.", name, full)
-		}
+	if err := allDocumentsOf(id, "names", req.GetNames()); err != nil {
+		return nil, err
 	}
 	key := req.GetRequestId()
 	req.Parent, req.RequestId = full, ""
@@ -99,6 +97,16 @@ func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDelete
 		return nil, errReply
 	}
 	return reply.GetDeleted(), nil
+}
+
+// allDocumentsOf refuses names of what is no document of this knowledge base.
+func allDocumentsOf(id, field string, names []string) error {
+	for _, name := range names {
+		if owner, err := documentOwner(field, name); err != nil || owner != id {
+			return invalid(kb.ReasonRequestInvalid, field, "%.256q is no document of knowledgeBases/%s.", name, id)
+		}
+	}
+	return nil
 }
 
 // CancelDocument implements the service.

@@ -194,6 +194,8 @@ func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 		"DocumentService/ReprocessDocument": {name, document, `{"document":{"name":"d"}}`},
 		"DocumentService/DeleteDocument":    {name, done, `{}`},
 		"DocumentService/UpdateDocument":    {`{"document":` + name + `,"updateMask":"origin"}`, document, `{"document":{"name":"d"}}`},
+		"DocumentService/BatchChangeDocuments": {`{"parent":"handbook","filter":{},"action":"DOCUMENT_ACTION_RETRY"}`,
+			&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Changed{Changed: &v1.BatchChangeDocumentsResponse{ChangedCount: 2}}}, `{"changedCount":2}`},
 		"DocumentService/BatchDeleteDocuments": {`{"parent":"handbook","names":["knowledgeBases/handbook/documents/d1"]}`,
 			&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Deleted{Deleted: &v1.BatchDeleteDocumentsResponse{Missing: []string{"d1"}}}}, `{"missing":["d1"]}`},
 		"KnowledgeBaseService/DeleteKnowledgeBase":   {`{"name":"handbook"}`, done, `{}`},

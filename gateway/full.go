@@ -15,8 +15,8 @@ import (
 // verbs that add.
 var adding = []string{"AddDraft", "Append", "BatchCreate", "Commit", "Create", "Give", "Import", "Rebuild", "Reencrypt", "Reprocess", "Retry", "RunSite", "SetTest", "Upload"}
 
-// verbs that free room, or take access away.
-var freeing = []string{"BatchCancel", "BatchDelete", "Cancel", "Delete", "Remove", "Revoke", "Suspend"}
+// verbs that free room, or take access away. BatchChange refuses by itself what does not.
+var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Remove", "Revoke", "Suspend"}
 
 func hasVerb(procedure string, verbs []string) bool {
 	method := procedure[strings.LastIndexByte(procedure, '/')+1:]

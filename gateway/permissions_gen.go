@@ -48,6 +48,7 @@ var permissions = map[string]permission{
 	"/granary.v1.ClusterService/RetryDeadLetter":             {RoleOperator, scopeCluster},
 	"/granary.v1.DocumentService/AppendUpload":               {RoleEditor, scopeAnywhere},
 	"/granary.v1.DocumentService/BatchCancelDocuments":       {RoleEditor, scopeKnowledgeBase},
+	"/granary.v1.DocumentService/BatchChangeDocuments":       {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/BatchCreateDocuments":       {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/BatchDeleteDocuments":       {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/CancelDocument":             {RoleEditor, scopeKnowledgeBase},

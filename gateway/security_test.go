@@ -36,6 +36,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"CreateDocument": `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`, "AppendUpload": `{"data":"eA=="}`,
 		"GetDocument": "", "ListDocuments": `{"parent":"handbook"}`, "DeleteDocument": "", "CancelDocument": "",
 		"UpdateDocument":       `{"document":{"name":"knowledgeBases/handbook/documents/d1"},"updateMask":"displayName"}`,
+		"BatchChangeDocuments": `{"parent":"handbook","filter":{},"action":"DOCUMENT_ACTION_RETRY"}`,
 		"BatchDeleteDocuments": `{"parent":"handbook","names":["knowledgeBases/handbook/documents/d1"]}`,
 		"ReprocessDocument":    "", "ListChunks": `{"parent":"knowledgeBases/handbook/documents/d1"}`, "GetDocumentText": "", "ListDocumentEvents": "",
 		"CreateSite": `{"parent":"handbook","site":{"address":"https://example.com/"}}`, "GetSite": site, "ListSites": `{"parent":"handbook"}`,
@@ -153,7 +154,7 @@ func TestRoles_B1(t *testing.T) {
 	}
 	editor := map[string]bool{
 		"CheckKnowledgeBase": true, "CreateKnowledgeBase": true, "UpdateKnowledgeBase": true, "CreateDocument": true, "AppendUpload": true,
-		"DeleteDocument": true, "CancelDocument": true, "ReprocessDocument": true, "UpdateDocument": true, "BatchDeleteDocuments": true,
+		"DeleteDocument": true, "CancelDocument": true, "ReprocessDocument": true, "UpdateDocument": true, "BatchDeleteDocuments": true, "BatchChangeDocuments": true,
 		"RebuildKnowledgeBase": true, "ControlRebuild": true, "PromoteRebuild": true, "RollBackKnowledgeBase": true,
 		"CreateSite": true, "UpdateSite": true, "DeleteSite": true, "RunSite": true, "PreviewSite": true,
 		"CreateDraft": true, "GetDraft": true, "ListDrafts": true, "AddDraftSource": true, "RemoveDraftSource": true, "PreviewDraft": true,

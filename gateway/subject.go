@@ -104,7 +104,7 @@ func (s subject) of(msg any) (tenant, resource string) {
 // base's id alone.
 func aboutKnowledgeBase(f protoreflect.FieldDescriptor) bool {
 	return (f.Name() == "name" || f.Name() == "parent") &&
-		(strings.Contains(string(f.Parent().Name()), "KnowledgeBase") || f.Parent().Name() == "ListDocumentsRequest")
+		(strings.Contains(string(f.Parent().Name()), "KnowledgeBase") || strings.HasSuffix(string(f.Parent().Name()), "DocumentsRequest"))
 }
 
 // textAt reads the string at a path, and gives the message it stands in.

@@ -810,6 +810,43 @@ paths:
                 $ref: "#/components/schemas/BatchDeleteDocumentsResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/BatchChangeDocuments:
+    post:
+      tags:
+        - DocumentService
+      operationId: batchChangeDocuments
+      summary: "Processes again, cancels, deletes or changes the metadata of many documents: those that are named, or all that match a filter"
+      description: |-
+        Processes again, cancels, deletes or changes the metadata of many documents: those that
+        are named, or all that match a filter. One call does so for up to 500 of them, all or
+        none; call again with its token for the rest.
+
+        Errors: INVALID_ARGUMENT when a document
+        would have more than 64 metadata values; metadata of the error names it.
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BatchChangeDocumentsRequest"
+            example:
+              parent: handbook
+              filter:
+                states:
+                  - DOCUMENT_STATE_FAILED
+              action: DOCUMENT_ACTION_RETRY
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BatchChangeDocumentsResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.DocumentService/CancelDocument:
     post:
       tags:
@@ -5006,6 +5043,69 @@ components:
           additionalProperties:
             type: string
             format: int64
+    BatchChangeDocumentsRequest:
+      type: object
+      required:
+        - parent
+      properties:
+        parent:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        names:
+          description: knowledgeBases/{kb}/documents/{doc}, all of the parent. One that is not there is no error.
+          type: array
+          items:
+            type: string
+            pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+            minLength: 1
+            maxLength: 256
+          maxItems: 1000
+        filter:
+          $ref: "#/components/schemas/DocumentFilter"
+          description: In the place of names.
+        action:
+          $ref: "#/components/schemas/DocumentAction"
+        setMetadata:
+          description: "With EDIT_METADATA: values that each document gets."
+          type: object
+          propertyNames:
+            pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+            minLength: 1
+            maxLength: 64
+          additionalProperties:
+            $ref: "#/components/schemas/MetadataValue"
+          maxProperties: 64
+        removeMetadata:
+          description: "With EDIT_METADATA: keys that each document loses, unless they are set."
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 64
+          maxItems: 64
+        pageToken:
+          type: string
+          maxLength: 512
+        requestId:
+          description: Another for each page.
+          type: string
+          maxLength: 128
+    BatchChangeDocumentsResponse:
+      type: object
+      properties:
+        changedCount:
+          type: integer
+          format: int32
+        skippedCount:
+          description: Documents that the action is not for, or that were so already.
+          type: integer
+          format: int32
+        nextPageToken:
+          description: Empty when all are done.
+          type: string
     BatchCreateDocumentsRequest:
       type: object
       required:
@@ -6134,6 +6234,22 @@ components:
         chunking:
           $ref: "#/components/schemas/ChunkingConfig"
           description: "As it was asked for when it was added; unset: the knowledge base's."
+    DocumentAction:
+      description: |-
+        What BatchChangeDocuments does.
+
+        - `DOCUMENT_ACTION_RETRY`: ReprocessDocument, for those that failed or were cancelled.
+        - `DOCUMENT_ACTION_REPROCESS`: ReprocessDocument, for those that are not being processed.
+        - `DOCUMENT_ACTION_CANCEL`: CancelDocument, for those that are not done.
+        - `DOCUMENT_ACTION_EDIT_METADATA`: Sets and removes metadata values; the others stay.
+      type: string
+      enum:
+        - DOCUMENT_ACTION_UNSPECIFIED
+        - DOCUMENT_ACTION_RETRY
+        - DOCUMENT_ACTION_REPROCESS
+        - DOCUMENT_ACTION_CANCEL
+        - DOCUMENT_ACTION_DELETE
+        - DOCUMENT_ACTION_EDIT_METADATA
     DocumentError:
       description: Why a document version failed, or waits for its next try.
       type: object
@@ -6154,6 +6270,36 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    DocumentFilter:
+      description: Documents that match all of this. An empty filter matches every document.
+      type: object
+      properties:
+        states:
+          description: Both as in ListDocumentsRequest.
+          type: array
+          items:
+            $ref: "#/components/schemas/DocumentState"
+          maxItems: 16
+        nameContains:
+          type: string
+          maxLength: 1024
+        revision:
+          description: |-
+            If set, only those that were there at this revision, such as that of a list which
+            somebody has looked at.
+
+            Not below 0.
+          type: string
+          format: int64
+        exceptNames:
+          description: "Not these: knowledgeBases/{kb}/documents/{doc}, all of the parent."
+          type: array
+          items:
+            type: string
+            pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+            minLength: 1
+            maxLength: 256
+          maxItems: 1000
     DocumentSpec:
       description: |-
         What CreateDocument and UploadDocument need beside the bytes.
@@ -8416,6 +8562,22 @@ components:
             some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is not known.
           type: string
           maxLength: 128
+        skip:
+          description: |-
+            So many documents of the list are left out before the page, counted from pageToken or
+            after if there is one.
+          type: integer
+          format: int32
+          minimum: 0
+        nameContains:
+          description: |-
+            Only documents whose display name has this in it, in upper or lower case; the id of one
+            that has none.
+          type: string
+          maxLength: 1024
+        count:
+          description: The answer has stateCounts.
+          type: boolean
     ListDocumentsResponse:
       type: object
       properties:
@@ -8430,7 +8592,9 @@ components:
           type: string
           format: int64
         stateCounts:
-          description: "With a batch: all of its documents by state, for example {\"READY\": 12}."
+          description: |-
+            With a batch: all of its documents by state, for example {"READY": 12}.
+            With count: those that match the request but for its states, on all pages.
           type: object
           additionalProperties:
             type: string

@@ -91,6 +91,39 @@ func checkMetadata(field string, metadata map[string]string) error {
 	return nil
 }
 
+// MetadataEdit changes some metadata values and leaves the others.
+type MetadataEdit struct {
+	Set    map[string]string
+	Types  ValueTypes // of those in Set that are no text
+	Remove []string
+}
+
+// EditMetadata decides such a change of a document.
+func (k *KB) EditMetadata(id string, e MetadataEdit) ([]Event, error) {
+	d, err := k.Find(id)
+	if err != nil {
+		return nil, err
+	}
+	texts := make(map[string]string, len(d.Metadata)+len(e.Set))
+	types := make(ValueTypes)
+	for key, text := range d.Metadata {
+		if _, set := e.Set[key]; set || slices.Contains(e.Remove, key) {
+			continue
+		}
+		texts[key] = text
+		if typ, typed := d.Types[key]; typed {
+			types[key] = typ
+		}
+	}
+	maps.Copy(texts, e.Set)
+	maps.Copy(types, e.Types)
+	if len(texts) > MaxMetadata {
+		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "document %q would have more than %d metadata values", id, MaxMetadata).
+			With("document", id)
+	}
+	return k.UpdateDocument(UpdateRequest{ID: id, Paths: []string{"typed_metadata"}, Description: Description{Metadata: texts, Types: types}})
+}
+
 // DeleteDocuments decides the deletion of many documents at once; missing are those that
 // are not there.
 func (k *KB) DeleteDocuments(ids []string) (events []Event, missing []string, err error) {

@@ -247,6 +247,12 @@ func renameAndDelete(t *testing.T, s *nodetest.Clients, kb, renamed, one, other 
 	if err != nil || r.GetDocument().GetDisplayName() != "new.md" {
 		t.Fatalf("renamed: %v, %v", r, err)
 	}
+	labelled, err := s.Documents.BatchChangeDocuments(t.Context(), &granaryv1.BatchChangeDocumentsRequest{Parent: kb, Names: []string{one},
+		Action:      granaryv1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA,
+		SetMetadata: map[string]*granaryv1.MetadataValue{"checked": {Value: &granaryv1.MetadataValue_Boolean{Boolean: true}}}})
+	if err != nil || labelled.GetChangedCount() != 1 {
+		t.Fatalf("change many: %v, %v", labelled, err)
+	}
 	if _, err := s.Documents.BatchDeleteDocuments(t.Context(), &granaryv1.BatchDeleteDocumentsRequest{Parent: kb, Names: []string{one}}); err != nil {
 		t.Fatalf("delete many: %v", err)
 	}

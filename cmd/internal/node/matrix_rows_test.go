@@ -65,6 +65,9 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 		return &granaryv1.UpdateDocumentRequest{Document: &granaryv1.Document{Name: m.docName(), DisplayName: "x"},
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}}
 	}),
+	"BatchChangeDocuments": one(func(m *matrix) proto.Message {
+		return &granaryv1.BatchChangeDocumentsRequest{Parent: m.name(), Names: []string{m.docName()}, Action: granaryv1.DocumentAction_DOCUMENT_ACTION_RETRY}
+	}),
 	"BatchDeleteDocuments": one(func(m *matrix) proto.Message {
 		return &granaryv1.BatchDeleteDocumentsRequest{Parent: m.name(), Names: []string{m.docName() + "-2"}} // the others need theirs
 	}),

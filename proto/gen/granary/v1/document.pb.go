@@ -163,6 +163,69 @@ func (OnDuplicate) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_document_proto_rawDescGZIP(), []int{1}
 }
 
+// What BatchChangeDocuments does.
+type DocumentAction int32
+
+const (
+	DocumentAction_DOCUMENT_ACTION_UNSPECIFIED DocumentAction = 0
+	// ReprocessDocument, for those that failed or were cancelled.
+	DocumentAction_DOCUMENT_ACTION_RETRY DocumentAction = 1
+	// ReprocessDocument, for those that are not being processed.
+	DocumentAction_DOCUMENT_ACTION_REPROCESS DocumentAction = 2
+	// CancelDocument, for those that are not done.
+	DocumentAction_DOCUMENT_ACTION_CANCEL DocumentAction = 3
+	DocumentAction_DOCUMENT_ACTION_DELETE DocumentAction = 4
+	// Sets and removes metadata values; the others stay.
+	DocumentAction_DOCUMENT_ACTION_EDIT_METADATA DocumentAction = 5
+)
+
+// Enum value maps for DocumentAction.
+var (
+	DocumentAction_name = map[int32]string{
+		0: "DOCUMENT_ACTION_UNSPECIFIED",
+		1: "DOCUMENT_ACTION_RETRY",
+		2: "DOCUMENT_ACTION_REPROCESS",
+		3: "DOCUMENT_ACTION_CANCEL",
+		4: "DOCUMENT_ACTION_DELETE",
+		5: "DOCUMENT_ACTION_EDIT_METADATA",
+	}
+	DocumentAction_value = map[string]int32{
+		"DOCUMENT_ACTION_UNSPECIFIED":   0,
+		"DOCUMENT_ACTION_RETRY":         1,
+		"DOCUMENT_ACTION_REPROCESS":     2,
+		"DOCUMENT_ACTION_CANCEL":        3,
+		"DOCUMENT_ACTION_DELETE":        4,
+		"DOCUMENT_ACTION_EDIT_METADATA": 5,
+	}
+)
+
+func (x DocumentAction) Enum() *DocumentAction {
+	p := new(DocumentAction)
+	*p = x
+	return p
+}
+
+func (x DocumentAction) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DocumentAction) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_v1_document_proto_enumTypes[2].Descriptor()
+}
+
+func (DocumentAction) Type() protoreflect.EnumType {
+	return &file_granary_v1_document_proto_enumTypes[2]
+}
+
+func (x DocumentAction) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DocumentAction.Descriptor instead.
+func (DocumentAction) EnumDescriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
+}
+
 // A metadata value with its type, which filters go by: numbers compare as numbers, times
 // as times whatever their offset.
 type MetadataValue struct {
@@ -1756,7 +1819,15 @@ type ListDocumentsRequest struct {
 	Order ListOrder `protobuf:"varint,10,opt,name=order,proto3,enum=granary.v1.ListOrder" json:"order,omitempty"`
 	// Only documents that come after this one in the list, by its id. It may have been deleted
 	// some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is not known.
-	After         string `protobuf:"bytes,11,opt,name=after,proto3" json:"after,omitempty"`
+	After string `protobuf:"bytes,11,opt,name=after,proto3" json:"after,omitempty"`
+	// So many documents of the list are left out before the page, counted from page_token or
+	// after if there is one.
+	Skip int32 `protobuf:"varint,12,opt,name=skip,proto3" json:"skip,omitempty"`
+	// Only documents whose display name has this in it, in upper or lower case; the id of one
+	// that has none.
+	NameContains string `protobuf:"bytes,13,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
+	// The answer has state_counts.
+	Count         bool `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1868,6 +1939,27 @@ func (x *ListDocumentsRequest) GetAfter() string {
 	return ""
 }
 
+func (x *ListDocumentsRequest) GetSkip() int32 {
+	if x != nil {
+		return x.Skip
+	}
+	return 0
+}
+
+func (x *ListDocumentsRequest) GetNameContains() string {
+	if x != nil {
+		return x.NameContains
+	}
+	return ""
+}
+
+func (x *ListDocumentsRequest) GetCount() bool {
+	if x != nil {
+		return x.Count
+	}
+	return false
+}
+
 type ListDocumentsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Documents     []*Document            `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
@@ -1875,6 +1967,7 @@ type ListDocumentsResponse struct {
 	// Revision of the knowledge base the page was read at.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// With a batch: all of its documents by state, for example {"READY": 12}.
+	// With count: those that match the request but for its states, on all pages.
 	StateCounts   map[string]int64 `protobuf:"bytes,4,rep,name=state_counts,json=stateCounts,proto3" json:"state_counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2214,6 +2307,247 @@ func (x *BatchDeleteDocumentsResponse) GetMissing() []string {
 	return nil
 }
 
+// Documents that match all of this. An empty filter matches every document.
+type DocumentFilter struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Both as in ListDocumentsRequest.
+	States       []DocumentState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=granary.v1.DocumentState" json:"states,omitempty"`
+	NameContains string          `protobuf:"bytes,2,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
+	// If set, only those that were there at this revision, such as that of a list which
+	// somebody has looked at.
+	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Not these: knowledgeBases/{kb}/documents/{doc}, all of the parent.
+	ExceptNames   []string `protobuf:"bytes,4,rep,name=except_names,json=exceptNames,proto3" json:"except_names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DocumentFilter) Reset() {
+	*x = DocumentFilter{}
+	mi := &file_granary_v1_document_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DocumentFilter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DocumentFilter) ProtoMessage() {}
+
+func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DocumentFilter.ProtoReflect.Descriptor instead.
+func (*DocumentFilter) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *DocumentFilter) GetStates() []DocumentState {
+	if x != nil {
+		return x.States
+	}
+	return nil
+}
+
+func (x *DocumentFilter) GetNameContains() string {
+	if x != nil {
+		return x.NameContains
+	}
+	return ""
+}
+
+func (x *DocumentFilter) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *DocumentFilter) GetExceptNames() []string {
+	if x != nil {
+		return x.ExceptNames
+	}
+	return nil
+}
+
+type BatchChangeDocumentsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// knowledgeBases/{id} or {id}
+	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	// knowledgeBases/{kb}/documents/{doc}, all of the parent. One that is not there is no error.
+	Names []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	// In the place of names.
+	Filter *DocumentFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	Action DocumentAction  `protobuf:"varint,4,opt,name=action,proto3,enum=granary.v1.DocumentAction" json:"action,omitempty"`
+	// With EDIT_METADATA: values that each document gets.
+	SetMetadata map[string]*MetadataValue `protobuf:"bytes,5,rep,name=set_metadata,json=setMetadata,proto3" json:"set_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// With EDIT_METADATA: keys that each document loses, unless they are set.
+	RemoveMetadata []string `protobuf:"bytes,6,rep,name=remove_metadata,json=removeMetadata,proto3" json:"remove_metadata,omitempty"`
+	PageToken      string   `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Another for each page.
+	RequestId     string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchChangeDocumentsRequest) Reset() {
+	*x = BatchChangeDocumentsRequest{}
+	mi := &file_granary_v1_document_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchChangeDocumentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchChangeDocumentsRequest) ProtoMessage() {}
+
+func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchChangeDocumentsRequest.ProtoReflect.Descriptor instead.
+func (*BatchChangeDocumentsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *BatchChangeDocumentsRequest) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *BatchChangeDocumentsRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *BatchChangeDocumentsRequest) GetFilter() *DocumentFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *BatchChangeDocumentsRequest) GetAction() DocumentAction {
+	if x != nil {
+		return x.Action
+	}
+	return DocumentAction_DOCUMENT_ACTION_UNSPECIFIED
+}
+
+func (x *BatchChangeDocumentsRequest) GetSetMetadata() map[string]*MetadataValue {
+	if x != nil {
+		return x.SetMetadata
+	}
+	return nil
+}
+
+func (x *BatchChangeDocumentsRequest) GetRemoveMetadata() []string {
+	if x != nil {
+		return x.RemoveMetadata
+	}
+	return nil
+}
+
+func (x *BatchChangeDocumentsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *BatchChangeDocumentsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type BatchChangeDocumentsResponse struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	ChangedCount int32                  `protobuf:"varint,1,opt,name=changed_count,json=changedCount,proto3" json:"changed_count,omitempty"`
+	// Documents that the action is not for, or that were so already.
+	SkippedCount int32 `protobuf:"varint,2,opt,name=skipped_count,json=skippedCount,proto3" json:"skipped_count,omitempty"`
+	// Empty when all are done.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchChangeDocumentsResponse) Reset() {
+	*x = BatchChangeDocumentsResponse{}
+	mi := &file_granary_v1_document_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchChangeDocumentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchChangeDocumentsResponse) ProtoMessage() {}
+
+func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchChangeDocumentsResponse.ProtoReflect.Descriptor instead.
+func (*BatchChangeDocumentsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *BatchChangeDocumentsResponse) GetChangedCount() int32 {
+	if x != nil {
+		return x.ChangedCount
+	}
+	return 0
+}
+
+func (x *BatchChangeDocumentsResponse) GetSkippedCount() int32 {
+	if x != nil {
+		return x.SkippedCount
+	}
+	return 0
+}
+
+func (x *BatchChangeDocumentsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 type CancelDocumentRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2224,7 +2558,7 @@ type CancelDocumentRequest struct {
 
 func (x *CancelDocumentRequest) Reset() {
 	*x = CancelDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2570,7 @@ func (x *CancelDocumentRequest) String() string {
 func (*CancelDocumentRequest) ProtoMessage() {}
 
 func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2583,7 @@ func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentRequest.ProtoReflect.Descriptor instead.
 func (*CancelDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CancelDocumentRequest) GetName() string {
@@ -2275,7 +2609,7 @@ type CancelDocumentResponse struct {
 
 func (x *CancelDocumentResponse) Reset() {
 	*x = CancelDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2621,7 @@ func (x *CancelDocumentResponse) String() string {
 func (*CancelDocumentResponse) ProtoMessage() {}
 
 func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2634,7 @@ func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentResponse.ProtoReflect.Descriptor instead.
 func (*CancelDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CancelDocumentResponse) GetDocument() *Document {
@@ -2322,7 +2656,7 @@ type ReprocessDocumentRequest struct {
 
 func (x *ReprocessDocumentRequest) Reset() {
 	*x = ReprocessDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2334,7 +2668,7 @@ func (x *ReprocessDocumentRequest) String() string {
 func (*ReprocessDocumentRequest) ProtoMessage() {}
 
 func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2347,7 +2681,7 @@ func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentRequest.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReprocessDocumentRequest) GetName() string {
@@ -2380,7 +2714,7 @@ type ReprocessDocumentResponse struct {
 
 func (x *ReprocessDocumentResponse) Reset() {
 	*x = ReprocessDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2726,7 @@ func (x *ReprocessDocumentResponse) String() string {
 func (*ReprocessDocumentResponse) ProtoMessage() {}
 
 func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2739,7 @@ func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentResponse.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReprocessDocumentResponse) GetDocument() *Document {
@@ -2437,7 +2771,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2783,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2796,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Chunk) GetOrdinal() int32 {
@@ -2542,7 +2876,7 @@ type ListChunksRequest struct {
 
 func (x *ListChunksRequest) Reset() {
 	*x = ListChunksRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2554,7 +2888,7 @@ func (x *ListChunksRequest) String() string {
 func (*ListChunksRequest) ProtoMessage() {}
 
 func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2567,7 +2901,7 @@ func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksRequest.ProtoReflect.Descriptor instead.
 func (*ListChunksRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListChunksRequest) GetParent() string {
@@ -2664,7 +2998,7 @@ type ListChunksResponse struct {
 
 func (x *ListChunksResponse) Reset() {
 	*x = ListChunksResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +3010,7 @@ func (x *ListChunksResponse) String() string {
 func (*ListChunksResponse) ProtoMessage() {}
 
 func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +3023,7 @@ func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksResponse.ProtoReflect.Descriptor instead.
 func (*ListChunksResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListChunksResponse) GetChunks() []*Chunk {
@@ -2736,7 +3070,7 @@ type GetDocumentTextRequest struct {
 
 func (x *GetDocumentTextRequest) Reset() {
 	*x = GetDocumentTextRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +3082,7 @@ func (x *GetDocumentTextRequest) String() string {
 func (*GetDocumentTextRequest) ProtoMessage() {}
 
 func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +3095,7 @@ func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetDocumentTextRequest) GetName() string {
@@ -2806,7 +3140,7 @@ type GetDocumentTextResponse struct {
 
 func (x *GetDocumentTextResponse) Reset() {
 	*x = GetDocumentTextResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2818,7 +3152,7 @@ func (x *GetDocumentTextResponse) String() string {
 func (*GetDocumentTextResponse) ProtoMessage() {}
 
 func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2831,7 +3165,7 @@ func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetDocumentTextResponse) GetText() string {
@@ -2874,7 +3208,7 @@ type DownloadDocumentRequest struct {
 
 func (x *DownloadDocumentRequest) Reset() {
 	*x = DownloadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2886,7 +3220,7 @@ func (x *DownloadDocumentRequest) String() string {
 func (*DownloadDocumentRequest) ProtoMessage() {}
 
 func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2899,7 +3233,7 @@ func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DownloadDocumentRequest) GetName() string {
@@ -2931,7 +3265,7 @@ type DownloadDocumentResponse struct {
 
 func (x *DownloadDocumentResponse) Reset() {
 	*x = DownloadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +3277,7 @@ func (x *DownloadDocumentResponse) String() string {
 func (*DownloadDocumentResponse) ProtoMessage() {}
 
 func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3290,7 @@ func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DownloadDocumentResponse) GetData() []byte {
@@ -3151,7 +3485,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x12GetDocumentRequest\x12~\n" +
 	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"G\n" +
 	"\x13GetDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xb1\x04\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x93\x05\n" +
 	"\x14ListDocumentsRequest\x12Q\n" +
 	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
@@ -3166,7 +3500,10 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05batch\x18\t \x01(\tB\a\xbaH\x04r\x02\x18@R\x05batch\x125\n" +
 	"\x05order\x18\n" +
 	" \x01(\x0e2\x15.granary.v1.ListOrderB\b\xbaH\x05\x82\x01\x02\x10\x01R\x05order\x12\x1e\n" +
-	"\x05after\x18\v \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x05after\"\xa6\x02\n" +
+	"\x05after\x18\v \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x05after\x12\x1b\n" +
+	"\x04skip\x18\f \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\x04skip\x12-\n" +
+	"\rname_contains\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12\x14\n" +
+	"\x05count\x18\x0e \x01(\bR\x05count\"\xa6\x02\n" +
 	"\x15ListDocumentsResponse\x122\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x14.granary.v1.DocumentR\tdocuments\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1a\n" +
@@ -3194,7 +3531,32 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"8\n" +
 	"\x1cBatchDeleteDocumentsResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x03(\tR\amissing\"\xc0\x01\n" +
+	"\amissing\x18\x01 \x03(\tR\amissing\"\xc2\x02\n" +
+	"\x0eDocumentFilter\x12D\n" +
+	"\x06states\x18\x01 \x03(\x0e2\x19.granary.v1.DocumentStateB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\a\x82\x01\x04\x10\x01 \x00R\x06states\x12-\n" +
+	"\rname_contains\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12#\n" +
+	"\brevision\x18\x03 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\brevision\x12\x95\x01\n" +
+	"\fexcept_names\x18\x04 \x03(\tBr\xbaHo\x92\x01l\x10\xe8\a\"gre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\vexceptNames\"\xd1\x05\n" +
+	"\x1bBatchChangeDocumentsRequest\x12Q\n" +
+	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12\x88\x01\n" +
+	"\x05names\x18\x02 \x03(\tBr\xbaHo\x92\x01l\x10\xe8\a\"gre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x05names\x122\n" +
+	"\x06filter\x18\x03 \x01(\v2\x1a.granary.v1.DocumentFilterR\x06filter\x12>\n" +
+	"\x06action\x18\x04 \x01(\x0e2\x1a.granary.v1.DocumentActionB\n" +
+	"\xbaH\a\x82\x01\x04\x10\x01 \x00R\x06action\x12x\n" +
+	"\fset_metadata\x18\x05 \x03(\v28.granary.v1.BatchChangeDocumentsRequest.SetMetadataEntryB\x1b\xbaH\x18\x9a\x01\x15\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$R\vsetMetadata\x129\n" +
+	"\x0fremove_metadata\x18\x06 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10@\"\x06r\x04\x10\x01\x18@R\x0eremoveMetadata\x12'\n" +
+	"\n" +
+	"page_token\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\x12'\n" +
+	"\n" +
+	"request_id\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x1aY\n" +
+	"\x10SetMetadataEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\x90\x01\n" +
+	"\x1cBatchChangeDocumentsResponse\x12#\n" +
+	"\rchanged_count\x18\x01 \x01(\x05R\fchangedCount\x12#\n" +
+	"\rskipped_count\x18\x02 \x01(\x05R\fskippedCount\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xc0\x01\n" +
 	"\x15CancelDocumentRequest\x12~\n" +
 	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
@@ -3273,7 +3635,14 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x18ON_DUPLICATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13ON_DUPLICATE_RETURN\x10\x01\x12\x1c\n" +
 	"\x18ON_DUPLICATE_NEW_VERSION\x10\x02\x12\x15\n" +
-	"\x11ON_DUPLICATE_FAIL\x10\x032\xa7\f\n" +
+	"\x11ON_DUPLICATE_FAIL\x10\x03*\xc6\x01\n" +
+	"\x0eDocumentAction\x12\x1f\n" +
+	"\x1bDOCUMENT_ACTION_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15DOCUMENT_ACTION_RETRY\x10\x01\x12\x1d\n" +
+	"\x19DOCUMENT_ACTION_REPROCESS\x10\x02\x12\x1a\n" +
+	"\x16DOCUMENT_ACTION_CANCEL\x10\x03\x12\x1a\n" +
+	"\x16DOCUMENT_ACTION_DELETE\x10\x04\x12!\n" +
+	"\x1dDOCUMENT_ACTION_EDIT_METADATA\x10\x052\x9f\r\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
@@ -3283,7 +3652,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\rListDocuments\x12 .granary.v1.ListDocumentsRequest\x1a!.granary.v1.ListDocumentsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12d\n" +
 	"\x0eUpdateDocument\x12!.granary.v1.UpdateDocumentRequest\x1a\".granary.v1.UpdateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12X\n" +
 	"\x0eDeleteDocument\x12!.granary.v1.DeleteDocumentRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
-	"\x14BatchDeleteDocuments\x12'.granary.v1.BatchDeleteDocumentsRequest\x1a(.granary.v1.BatchDeleteDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12d\n" +
+	"\x14BatchDeleteDocuments\x12'.granary.v1.BatchDeleteDocumentsRequest\x1a(.granary.v1.BatchDeleteDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
+	"\x14BatchChangeDocuments\x12'.granary.v1.BatchChangeDocumentsRequest\x1a(.granary.v1.BatchChangeDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12d\n" +
 	"\x0eCancelDocument\x12!.granary.v1.CancelDocumentRequest\x1a\".granary.v1.CancelDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCancelDocuments\x12'.granary.v1.BatchCancelDocumentsRequest\x1a(.granary.v1.BatchCancelDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12m\n" +
 	"\x11ReprocessDocument\x12$.granary.v1.ReprocessDocumentRequest\x1a%.granary.v1.ReprocessDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12X\n" +
@@ -3304,140 +3674,152 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 	return file_granary_v1_document_proto_rawDescData
 }
 
-var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_granary_v1_document_proto_goTypes = []any{
 	(DocumentState)(0),                   // 0: granary.v1.DocumentState
 	(OnDuplicate)(0),                     // 1: granary.v1.OnDuplicate
-	(*MetadataValue)(nil),                // 2: granary.v1.MetadataValue
-	(*DocumentError)(nil),                // 3: granary.v1.DocumentError
-	(*Document)(nil),                     // 4: granary.v1.Document
-	(*DocumentSpec)(nil),                 // 5: granary.v1.DocumentSpec
-	(*CreateDocumentRequest)(nil),        // 6: granary.v1.CreateDocumentRequest
-	(*CreateDocumentResponse)(nil),       // 7: granary.v1.CreateDocumentResponse
-	(*BatchCreateDocumentsRequest)(nil),  // 8: granary.v1.BatchCreateDocumentsRequest
-	(*FileDocument)(nil),                 // 9: granary.v1.FileDocument
-	(*BatchCreateDocumentsResponse)(nil), // 10: granary.v1.BatchCreateDocumentsResponse
-	(*BatchCancelDocumentsRequest)(nil),  // 11: granary.v1.BatchCancelDocumentsRequest
-	(*BatchCancelDocumentsResponse)(nil), // 12: granary.v1.BatchCancelDocumentsResponse
-	(*UploadDocumentRequest)(nil),        // 13: granary.v1.UploadDocumentRequest
-	(*UploadDocumentResponse)(nil),       // 14: granary.v1.UploadDocumentResponse
-	(*AppendUploadRequest)(nil),          // 15: granary.v1.AppendUploadRequest
-	(*AppendUploadResponse)(nil),         // 16: granary.v1.AppendUploadResponse
-	(*GetDocumentRequest)(nil),           // 17: granary.v1.GetDocumentRequest
-	(*GetDocumentResponse)(nil),          // 18: granary.v1.GetDocumentResponse
-	(*ListDocumentsRequest)(nil),         // 19: granary.v1.ListDocumentsRequest
-	(*ListDocumentsResponse)(nil),        // 20: granary.v1.ListDocumentsResponse
-	(*UpdateDocumentRequest)(nil),        // 21: granary.v1.UpdateDocumentRequest
-	(*UpdateDocumentResponse)(nil),       // 22: granary.v1.UpdateDocumentResponse
-	(*DeleteDocumentRequest)(nil),        // 23: granary.v1.DeleteDocumentRequest
-	(*BatchDeleteDocumentsRequest)(nil),  // 24: granary.v1.BatchDeleteDocumentsRequest
-	(*BatchDeleteDocumentsResponse)(nil), // 25: granary.v1.BatchDeleteDocumentsResponse
-	(*CancelDocumentRequest)(nil),        // 26: granary.v1.CancelDocumentRequest
-	(*CancelDocumentResponse)(nil),       // 27: granary.v1.CancelDocumentResponse
-	(*ReprocessDocumentRequest)(nil),     // 28: granary.v1.ReprocessDocumentRequest
-	(*ReprocessDocumentResponse)(nil),    // 29: granary.v1.ReprocessDocumentResponse
-	(*Chunk)(nil),                        // 30: granary.v1.Chunk
-	(*ListChunksRequest)(nil),            // 31: granary.v1.ListChunksRequest
-	(*ListChunksResponse)(nil),           // 32: granary.v1.ListChunksResponse
-	(*GetDocumentTextRequest)(nil),       // 33: granary.v1.GetDocumentTextRequest
-	(*GetDocumentTextResponse)(nil),      // 34: granary.v1.GetDocumentTextResponse
-	(*DownloadDocumentRequest)(nil),      // 35: granary.v1.DownloadDocumentRequest
-	(*DownloadDocumentResponse)(nil),     // 36: granary.v1.DownloadDocumentResponse
-	nil,                                  // 37: granary.v1.Document.MetadataEntry
-	nil,                                  // 38: granary.v1.Document.TypedMetadataEntry
-	nil,                                  // 39: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                  // 40: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                  // 41: granary.v1.FileDocument.MetadataEntry
-	nil,                                  // 42: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                  // 43: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                  // 44: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                  // 45: granary.v1.ListDocumentsResponse.StateCountsEntry
-	(*timestamppb.Timestamp)(nil),        // 46: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),               // 47: granary.v1.ChunkingConfig
-	(*durationpb.Duration)(nil),          // 48: google.protobuf.Duration
-	(ListOrder)(0),                       // 49: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),        // 50: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),                // 51: google.protobuf.Empty
+	(DocumentAction)(0),                  // 2: granary.v1.DocumentAction
+	(*MetadataValue)(nil),                // 3: granary.v1.MetadataValue
+	(*DocumentError)(nil),                // 4: granary.v1.DocumentError
+	(*Document)(nil),                     // 5: granary.v1.Document
+	(*DocumentSpec)(nil),                 // 6: granary.v1.DocumentSpec
+	(*CreateDocumentRequest)(nil),        // 7: granary.v1.CreateDocumentRequest
+	(*CreateDocumentResponse)(nil),       // 8: granary.v1.CreateDocumentResponse
+	(*BatchCreateDocumentsRequest)(nil),  // 9: granary.v1.BatchCreateDocumentsRequest
+	(*FileDocument)(nil),                 // 10: granary.v1.FileDocument
+	(*BatchCreateDocumentsResponse)(nil), // 11: granary.v1.BatchCreateDocumentsResponse
+	(*BatchCancelDocumentsRequest)(nil),  // 12: granary.v1.BatchCancelDocumentsRequest
+	(*BatchCancelDocumentsResponse)(nil), // 13: granary.v1.BatchCancelDocumentsResponse
+	(*UploadDocumentRequest)(nil),        // 14: granary.v1.UploadDocumentRequest
+	(*UploadDocumentResponse)(nil),       // 15: granary.v1.UploadDocumentResponse
+	(*AppendUploadRequest)(nil),          // 16: granary.v1.AppendUploadRequest
+	(*AppendUploadResponse)(nil),         // 17: granary.v1.AppendUploadResponse
+	(*GetDocumentRequest)(nil),           // 18: granary.v1.GetDocumentRequest
+	(*GetDocumentResponse)(nil),          // 19: granary.v1.GetDocumentResponse
+	(*ListDocumentsRequest)(nil),         // 20: granary.v1.ListDocumentsRequest
+	(*ListDocumentsResponse)(nil),        // 21: granary.v1.ListDocumentsResponse
+	(*UpdateDocumentRequest)(nil),        // 22: granary.v1.UpdateDocumentRequest
+	(*UpdateDocumentResponse)(nil),       // 23: granary.v1.UpdateDocumentResponse
+	(*DeleteDocumentRequest)(nil),        // 24: granary.v1.DeleteDocumentRequest
+	(*BatchDeleteDocumentsRequest)(nil),  // 25: granary.v1.BatchDeleteDocumentsRequest
+	(*BatchDeleteDocumentsResponse)(nil), // 26: granary.v1.BatchDeleteDocumentsResponse
+	(*DocumentFilter)(nil),               // 27: granary.v1.DocumentFilter
+	(*BatchChangeDocumentsRequest)(nil),  // 28: granary.v1.BatchChangeDocumentsRequest
+	(*BatchChangeDocumentsResponse)(nil), // 29: granary.v1.BatchChangeDocumentsResponse
+	(*CancelDocumentRequest)(nil),        // 30: granary.v1.CancelDocumentRequest
+	(*CancelDocumentResponse)(nil),       // 31: granary.v1.CancelDocumentResponse
+	(*ReprocessDocumentRequest)(nil),     // 32: granary.v1.ReprocessDocumentRequest
+	(*ReprocessDocumentResponse)(nil),    // 33: granary.v1.ReprocessDocumentResponse
+	(*Chunk)(nil),                        // 34: granary.v1.Chunk
+	(*ListChunksRequest)(nil),            // 35: granary.v1.ListChunksRequest
+	(*ListChunksResponse)(nil),           // 36: granary.v1.ListChunksResponse
+	(*GetDocumentTextRequest)(nil),       // 37: granary.v1.GetDocumentTextRequest
+	(*GetDocumentTextResponse)(nil),      // 38: granary.v1.GetDocumentTextResponse
+	(*DownloadDocumentRequest)(nil),      // 39: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),     // 40: granary.v1.DownloadDocumentResponse
+	nil,                                  // 41: granary.v1.Document.MetadataEntry
+	nil,                                  // 42: granary.v1.Document.TypedMetadataEntry
+	nil,                                  // 43: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                  // 44: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                  // 45: granary.v1.FileDocument.MetadataEntry
+	nil,                                  // 46: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                  // 47: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                  // 48: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                  // 49: granary.v1.ListDocumentsResponse.StateCountsEntry
+	nil,                                  // 50: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	(*timestamppb.Timestamp)(nil),        // 51: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),               // 52: granary.v1.ChunkingConfig
+	(*durationpb.Duration)(nil),          // 53: google.protobuf.Duration
+	(ListOrder)(0),                       // 54: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),        // 55: google.protobuf.FieldMask
+	(*emptypb.Empty)(nil),                // 56: google.protobuf.Empty
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
-	46, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
-	46, // 1: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
+	51, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
+	51, // 1: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
 	0,  // 2: granary.v1.Document.state:type_name -> granary.v1.DocumentState
-	3,  // 3: granary.v1.Document.error:type_name -> granary.v1.DocumentError
-	37, // 4: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
-	46, // 5: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
-	46, // 6: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
-	46, // 7: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
-	46, // 8: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
-	38, // 9: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
-	47, // 10: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
-	39, // 11: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	4,  // 3: granary.v1.Document.error:type_name -> granary.v1.DocumentError
+	41, // 4: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
+	51, // 5: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
+	51, // 6: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	51, // 7: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
+	51, // 8: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
+	42, // 9: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
+	52, // 10: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
+	43, // 11: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
 	1,  // 12: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	47, // 13: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	46, // 14: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	48, // 15: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	40, // 16: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	5,  // 17: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	4,  // 18: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
-	9,  // 19: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	41, // 20: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	42, // 21: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	47, // 22: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	43, // 23: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	44, // 24: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	5,  // 25: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	4,  // 26: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	4,  // 27: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	52, // 13: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	51, // 14: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	53, // 15: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	44, // 16: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	6,  // 17: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	5,  // 18: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
+	10, // 19: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
+	45, // 20: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	46, // 21: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	52, // 22: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	47, // 23: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	48, // 24: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	6,  // 25: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	5,  // 26: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	5,  // 27: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
 	0,  // 28: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	49, // 29: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	4,  // 30: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	45, // 31: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	4,  // 32: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	50, // 33: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	4,  // 34: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	4,  // 35: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	47, // 36: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	4,  // 37: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	30, // 38: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	2,  // 39: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	2,  // 40: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	2,  // 41: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,  // 42: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	8,  // 43: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	13, // 44: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	15, // 45: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	17, // 46: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	19, // 47: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	21, // 48: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	23, // 49: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	24, // 50: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	26, // 51: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	11, // 52: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	28, // 53: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	31, // 54: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	33, // 55: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	35, // 56: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	7,  // 57: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	10, // 58: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	14, // 59: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	16, // 60: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	18, // 61: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	20, // 62: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	22, // 63: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	51, // 64: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	25, // 65: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	27, // 66: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	12, // 67: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	29, // 68: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	32, // 69: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	34, // 70: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	36, // 71: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	57, // [57:72] is the sub-list for method output_type
-	42, // [42:57] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	54, // 29: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	5,  // 30: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	49, // 31: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	5,  // 32: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	55, // 33: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	5,  // 34: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,  // 35: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	27, // 36: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	2,  // 37: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	50, // 38: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	5,  // 39: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	52, // 40: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	5,  // 41: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	34, // 42: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	3,  // 43: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	3,  // 44: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	3,  // 45: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	3,  // 46: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	7,  // 47: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	9,  // 48: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	14, // 49: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	16, // 50: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	18, // 51: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	20, // 52: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	22, // 53: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	24, // 54: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	25, // 55: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	28, // 56: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	30, // 57: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	12, // 58: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	32, // 59: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	35, // 60: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	37, // 61: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	39, // 62: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	8,  // 63: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	11, // 64: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	15, // 65: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	17, // 66: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	19, // 67: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	21, // 68: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	23, // 69: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	56, // 70: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	26, // 71: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	29, // 72: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	31, // 73: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	13, // 74: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	33, // 75: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	36, // 76: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	38, // 77: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	40, // 78: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	63, // [63:79] is the sub-list for method output_type
+	47, // [47:63] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -3469,7 +3851,7 @@ func file_granary_v1_document_proto_init() {
 		(*UploadDocumentRequest_Spec)(nil),
 		(*UploadDocumentRequest_Data)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[29].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[32].OneofWrappers = []any{
 		(*ListChunksRequest_FromOrdinal)(nil),
 		(*ListChunksRequest_FromOffset)(nil),
 		(*ListChunksRequest_FromPage)(nil),
@@ -3479,8 +3861,8 @@ func file_granary_v1_document_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_document_proto_rawDesc), len(file_granary_v1_document_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   44,
+			NumEnums:      3,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

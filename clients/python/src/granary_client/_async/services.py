@@ -162,6 +162,14 @@ class DocumentService:
         """DeleteDocument for many documents at once: all or none."""
         return await self._connection.call("granary.v1.DocumentService/BatchDeleteDocuments", request, v1.BatchDeleteDocumentsResponse, timeout)
 
+    async def batch_change_documents(self, request: v1.BatchChangeDocumentsRequest, *, timeout: float | None = None) -> v1.BatchChangeDocumentsResponse:
+        """Processes again, cancels, deletes or changes the metadata of many documents: those that
+        are named, or all that match a filter. One call does so for up to 500 of them, all or
+        none; call again with its token for the rest. Errors: INVALID_ARGUMENT when a document
+        would have more than 64 metadata values; metadata of the error names it.
+        """
+        return await self._connection.call("granary.v1.DocumentService/BatchChangeDocuments", request, v1.BatchChangeDocumentsResponse, timeout)
+
     async def cancel_document(self, request: v1.CancelDocumentRequest, *, timeout: float | None = None) -> v1.CancelDocumentResponse:
         """Stops processing. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) when there is nothing to stop."""
         return await self._connection.call("granary.v1.DocumentService/CancelDocument", request, v1.CancelDocumentResponse, timeout)

@@ -43,6 +43,21 @@ class OnDuplicate(Enum):
     FAIL = "ON_DUPLICATE_FAIL"
 
 
+class DocumentAction(Enum):
+    """What BatchChangeDocuments does."""
+
+    UNSPECIFIED = "DOCUMENT_ACTION_UNSPECIFIED"
+    # ReprocessDocument, for those that failed or were cancelled.
+    RETRY = "DOCUMENT_ACTION_RETRY"
+    # ReprocessDocument, for those that are not being processed.
+    REPROCESS = "DOCUMENT_ACTION_REPROCESS"
+    # CancelDocument, for those that are not done.
+    CANCEL = "DOCUMENT_ACTION_CANCEL"
+    DELETE = "DOCUMENT_ACTION_DELETE"
+    # Sets and removes metadata values; the others stay.
+    EDIT_METADATA = "DOCUMENT_ACTION_EDIT_METADATA"
+
+
 class MetadataValue(Message):
     """A metadata value with its type, which filters go by: numbers compare as numbers, times
     as times whatever their offset.
@@ -312,6 +327,14 @@ class ListDocumentsRequest(Message):
     # Only documents that come after this one in the list, by its id. It may have been deleted
     # some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is not known.
     after: str = ""
+    # So many documents of the list are left out before the page, counted from page_token or
+    # after if there is one.
+    skip: int = 0
+    # Only documents whose display name has this in it, in upper or lower case; the id of one
+    # that has none.
+    name_contains: str = ""
+    # The answer has state_counts.
+    count: bool = False
 
 
 class ListDocumentsResponse(Message):
@@ -322,6 +345,7 @@ class ListDocumentsResponse(Message):
     # Revision of the knowledge base the page was read at.
     revision: int = 0
     # With a batch: all of its documents by state, for example {"READY": 12}.
+    # With count: those that match the request but for its states, on all pages.
     state_counts: dict[str, int] = {}
 
 
@@ -367,6 +391,48 @@ class BatchDeleteDocumentsResponse(Message):
 
     # Names of documents that were not there; the others are deleted.
     missing: list[str] = []
+
+
+class DocumentFilter(Message):
+    """Documents that match all of this. An empty filter matches every document."""
+
+    # Both as in ListDocumentsRequest.
+    states: list[DocumentState] = []
+    name_contains: str = ""
+    # If set, only those that were there at this revision, such as that of a list which
+    # somebody has looked at.
+    revision: int = 0
+    # Not these: knowledgeBases/{kb}/documents/{doc}, all of the parent.
+    except_names: list[str] = []
+
+
+class BatchChangeDocumentsRequest(Message):
+    """What the method of this name takes."""
+
+    # knowledgeBases/{id} or {id}
+    parent: str = ""
+    # knowledgeBases/{kb}/documents/{doc}, all of the parent. One that is not there is no error.
+    names: list[str] = []
+    # In the place of names.
+    filter: DocumentFilter | None = None
+    action: DocumentAction = DocumentAction.UNSPECIFIED
+    # With EDIT_METADATA: values that each document gets.
+    set_metadata: dict[str, MetadataValue] = {}
+    # With EDIT_METADATA: keys that each document loses, unless they are set.
+    remove_metadata: list[str] = []
+    page_token: str = ""
+    # Another for each page.
+    request_id: str = ""
+
+
+class BatchChangeDocumentsResponse(Message):
+    """What the method of this name answers."""
+
+    changed_count: int = 0
+    # Documents that the action is not for, or that were so already.
+    skipped_count: int = 0
+    # Empty when all are done.
+    next_page_token: str = ""
 
 
 class CancelDocumentRequest(Message):

@@ -1692,6 +1692,7 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_Erased
 	//	*KnowledgeBaseCall_UpdateDocument
 	//	*KnowledgeBaseCall_BatchDelete
+	//	*KnowledgeBaseCall_BatchChange
 	//	*KnowledgeBaseCall_CreateSite
 	//	*KnowledgeBaseCall_GetSite
 	//	*KnowledgeBaseCall_ListSites
@@ -1999,6 +2000,15 @@ func (x *KnowledgeBaseCall) GetBatchDelete() *v1.BatchDeleteDocumentsRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_BatchDelete); ok {
 			return x.BatchDelete
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetBatchChange() *v1.BatchChangeDocumentsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_BatchChange); ok {
+			return x.BatchChange
 		}
 	}
 	return nil
@@ -2464,6 +2474,10 @@ type KnowledgeBaseCall_BatchDelete struct {
 	BatchDelete *v1.BatchDeleteDocumentsRequest `protobuf:"bytes,30,opt,name=batch_delete,json=batchDelete,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_BatchChange struct {
+	BatchChange *v1.BatchChangeDocumentsRequest `protobuf:"bytes,133,opt,name=batch_change,json=batchChange,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_CreateSite struct {
 	CreateSite *v1.CreateSiteRequest `protobuf:"bytes,31,opt,name=create_site,json=createSite,proto3,oneof"`
 }
@@ -2671,6 +2685,8 @@ func (*KnowledgeBaseCall_Erased) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_UpdateDocument) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_BatchDelete) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_BatchChange) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_CreateSite) isKnowledgeBaseCall_Operation() {}
 
@@ -3125,6 +3141,7 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Events
 	//	*KnowledgeBaseReply_Done
 	//	*KnowledgeBaseReply_Deleted
+	//	*KnowledgeBaseReply_Changed
 	//	*KnowledgeBaseReply_Site
 	//	*KnowledgeBaseReply_Sites
 	//	*KnowledgeBaseReply_SiteRun
@@ -3310,6 +3327,15 @@ func (x *KnowledgeBaseReply) GetDeleted() *v1.BatchDeleteDocumentsResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_Deleted); ok {
 			return x.Deleted
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetChanged() *v1.BatchChangeDocumentsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Changed); ok {
+			return x.Changed
 		}
 	}
 	return nil
@@ -3587,6 +3613,10 @@ type KnowledgeBaseReply_Deleted struct {
 	Deleted *v1.BatchDeleteDocumentsResponse `protobuf:"bytes,12,opt,name=deleted,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Changed struct {
+	Changed *v1.BatchChangeDocumentsResponse `protobuf:"bytes,133,opt,name=changed,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_Site struct {
 	Site *v1.Site `protobuf:"bytes,13,opt,name=site,proto3,oneof"`
 }
@@ -3708,6 +3738,8 @@ func (*KnowledgeBaseReply_Events) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_Done) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Deleted) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Changed) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Site) isKnowledgeBaseReply_Result() {}
 
@@ -6897,7 +6929,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\x95$\n" +
+	"\x04Done\"\xe4$\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12@\n" +
@@ -6930,7 +6962,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"end_import\x18\x1a \x01(\v2\x1a.granary.node.v1.EndImportH\x00R\tendImport\x126\n" +
 	"\x06erased\x18\x1c \x01(\v2\x1c.granary.node.v1.CheckErasedH\x00R\x06erased\x12L\n" +
 	"\x0fupdate_document\x18\x1d \x01(\v2!.granary.v1.UpdateDocumentRequestH\x00R\x0eupdateDocument\x12L\n" +
-	"\fbatch_delete\x18\x1e \x01(\v2'.granary.v1.BatchDeleteDocumentsRequestH\x00R\vbatchDelete\x12@\n" +
+	"\fbatch_delete\x18\x1e \x01(\v2'.granary.v1.BatchDeleteDocumentsRequestH\x00R\vbatchDelete\x12M\n" +
+	"\fbatch_change\x18\x85\x01 \x01(\v2'.granary.v1.BatchChangeDocumentsRequestH\x00R\vbatchChange\x12@\n" +
 	"\vcreate_site\x18\x1f \x01(\v2\x1d.granary.v1.CreateSiteRequestH\x00R\n" +
 	"createSite\x127\n" +
 	"\bget_site\x18  \x01(\v2\x1a.granary.v1.GetSiteRequestH\x00R\agetSite\x12=\n" +
@@ -7003,7 +7036,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x11documents_counted\x18\x06 \x01(\x03R\x10documentsCounted\x120\n" +
 	"\x14source_bytes_counted\x18\a \x01(\x03R\x12sourceBytesCounted\x12#\n" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
-	"\bdeleting\x18\t \x01(\bR\bdeleting\"\xcb\x12\n" +
+	"\bdeleting\x18\t \x01(\bR\bdeleting\"\x92\x13\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12B\n" +
@@ -7019,7 +7052,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06events\x18\n" +
 	" \x01(\v2!.granary.node.v1.ReadEventsResultH\x00R\x06events\x12+\n" +
 	"\x04done\x18\v \x01(\v2\x15.granary.node.v1.DoneH\x00R\x04done\x12D\n" +
-	"\adeleted\x18\f \x01(\v2(.granary.v1.BatchDeleteDocumentsResponseH\x00R\adeleted\x12&\n" +
+	"\adeleted\x18\f \x01(\v2(.granary.v1.BatchDeleteDocumentsResponseH\x00R\adeleted\x12E\n" +
+	"\achanged\x18\x85\x01 \x01(\v2(.granary.v1.BatchChangeDocumentsResponseH\x00R\achanged\x12&\n" +
 	"\x04site\x18\r \x01(\v2\x10.granary.v1.SiteH\x00R\x04site\x125\n" +
 	"\x05sites\x18\x0e \x01(\v2\x1d.granary.v1.ListSitesResponseH\x00R\x05sites\x120\n" +
 	"\bsite_run\x18\x0f \x01(\v2\x13.granary.v1.SiteRunH\x00R\asiteRun\x12?\n" +
@@ -7381,113 +7415,115 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.SearchRequest)(nil),                    // 85: granary.v1.SearchRequest
 	(*v1.UpdateDocumentRequest)(nil),            // 86: granary.v1.UpdateDocumentRequest
 	(*v1.BatchDeleteDocumentsRequest)(nil),      // 87: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 88: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 89: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 90: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 91: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 92: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 93: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 94: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 95: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 96: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 97: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 98: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 99: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 100: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 101: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 102: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 103: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 104: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 105: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 106: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 107: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 108: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 109: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 110: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 111: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 112: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 113: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 114: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 115: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 116: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 117: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 118: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 119: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 120: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 121: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 122: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 123: granary.v1.SearchResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 124: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.Site)(nil),                             // 125: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 126: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 127: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 128: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 129: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 130: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 131: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 132: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 133: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 134: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 135: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 136: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 137: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 138: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 139: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 140: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 141: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 142: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 143: granary.v1.BatchCancelDocumentsResponse
-	(*v1.Config)(nil),                           // 144: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 145: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 146: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 147: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 148: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 149: granary.v1.Webhook
-	(*v1.CreateApiKeyRequest)(nil),              // 150: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 151: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 152: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 153: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 154: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 155: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 156: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 157: granary.v1.RoleBinding
-	(*v1.RemoveRoleBindingRequest)(nil),         // 158: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 159: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 160: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 161: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 162: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 163: granary.v1.DeleteWorkspaceRequest
-	(*v1.CreateTenantRequest)(nil),              // 164: granary.v1.CreateTenantRequest
-	(*v1.UpdateTenantRequest)(nil),              // 165: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 166: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 167: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 168: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 169: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 170: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 171: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 172: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 173: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 174: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 175: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 176: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 177: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 178: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 179: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 180: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 181: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 182: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 183: granary.v1.File
-	(*v1.Tenant)(nil),                           // 184: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 185: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 186: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 187: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 188: granary.v1.ListRoleBindingsResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 189: granary.v1.ListWorkspacesResponse
-	(*v1.Usage)(nil),                            // 190: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 191: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 192: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 193: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 194: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 88: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 89: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 90: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 91: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 92: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 93: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 94: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 95: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 96: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 97: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 98: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 99: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 100: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 101: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 102: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 103: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 104: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 105: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 106: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 107: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 108: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 109: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 110: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 111: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 112: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 113: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 114: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 115: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 116: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 117: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 118: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 119: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 120: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 121: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 122: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 123: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 124: granary.v1.SearchResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 125: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 126: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 127: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 128: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 129: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 130: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 131: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 132: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 133: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 134: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 135: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 136: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 137: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 138: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 139: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 140: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 141: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 142: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 143: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 144: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 145: granary.v1.BatchCancelDocumentsResponse
+	(*v1.Config)(nil),                           // 146: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 147: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 148: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 149: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 150: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 151: granary.v1.Webhook
+	(*v1.CreateApiKeyRequest)(nil),              // 152: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 153: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 154: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 155: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 156: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 157: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 158: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 159: granary.v1.RoleBinding
+	(*v1.RemoveRoleBindingRequest)(nil),         // 160: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 161: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 162: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 163: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 164: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 165: granary.v1.DeleteWorkspaceRequest
+	(*v1.CreateTenantRequest)(nil),              // 166: granary.v1.CreateTenantRequest
+	(*v1.UpdateTenantRequest)(nil),              // 167: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 168: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 169: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 170: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 171: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 172: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 173: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 174: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 175: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 176: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 177: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 178: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 179: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 180: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 181: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 182: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 183: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 184: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 185: granary.v1.File
+	(*v1.Tenant)(nil),                           // 186: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 187: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 188: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 189: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 190: granary.v1.ListRoleBindingsResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 191: granary.v1.ListWorkspacesResponse
+	(*v1.Usage)(nil),                            // 192: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 193: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 194: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 195: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 196: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	61,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -7541,186 +7577,188 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	13,  // 48: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
 	86,  // 49: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
 	87,  // 50: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	88,  // 51: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	89,  // 52: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	90,  // 53: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	91,  // 54: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	92,  // 55: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	93,  // 56: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	94,  // 57: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	95,  // 58: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	8,   // 59: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	96,  // 60: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	97,  // 61: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	98,  // 62: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	99,  // 63: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	100, // 64: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	20,  // 65: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	101, // 66: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	102, // 67: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	103, // 68: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	104, // 69: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	105, // 70: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	106, // 71: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	21,  // 72: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	107, // 73: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	22,  // 74: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	108, // 75: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	109, // 76: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	26,  // 77: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	28,  // 78: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	110, // 79: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	111, // 80: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	112, // 81: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	10,  // 82: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	113, // 83: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	114, // 84: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	115, // 85: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	116, // 86: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	117, // 87: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	6,   // 88: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	118, // 89: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	7,   // 90: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	2,   // 91: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	67,  // 92: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	9,   // 93: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	63,  // 94: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	119, // 95: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	120, // 96: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	121, // 97: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	25,  // 98: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	122, // 99: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	123, // 100: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	12,  // 101: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	23,  // 102: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	124, // 103: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	125, // 104: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	126, // 105: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	127, // 106: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	128, // 107: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	129, // 108: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	130, // 109: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	69,  // 110: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	131, // 111: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	132, // 112: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	133, // 113: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	134, // 114: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	72,  // 115: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	135, // 116: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	16,  // 117: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	27,  // 118: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	29,  // 119: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	136, // 120: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	137, // 121: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	138, // 122: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	139, // 123: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	140, // 124: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	141, // 125: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	142, // 126: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	143, // 127: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	144, // 128: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	145, // 129: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	146, // 130: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	32,  // 131: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	147, // 132: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	148, // 133: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	149, // 134: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	146, // 135: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	1,   // 136: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	64,  // 137: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	39,  // 138: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	64,  // 139: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	150, // 140: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	42,  // 141: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	64,  // 142: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	64,  // 143: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	61,  // 144: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	61,  // 145: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 146: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	151, // 147: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	152, // 148: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	43,  // 149: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	44,  // 150: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	45,  // 151: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	153, // 152: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	14,  // 153: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	37,  // 154: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	41,  // 155: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	40,  // 156: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	154, // 157: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	155, // 158: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	156, // 159: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	157, // 160: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	158, // 161: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	159, // 162: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	160, // 163: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	161, // 164: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	162, // 165: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	163, // 166: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	164, // 167: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	165, // 168: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	166, // 169: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	167, // 170: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	168, // 171: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	169, // 172: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	170, // 173: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	171, // 174: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	46,  // 175: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	172, // 176: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	51,  // 177: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	56,  // 178: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	173, // 179: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	55,  // 180: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	50,  // 181: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	53,  // 182: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	49,  // 183: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	174, // 184: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	34,  // 185: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	175, // 186: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	176, // 187: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	177, // 188: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	178, // 189: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	35,  // 190: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	179, // 191: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	180, // 192: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	181, // 193: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	33,  // 194: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	182, // 195: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	4,   // 196: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	183, // 197: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	144, // 198: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	162, // 199: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	157, // 200: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	2,   // 201: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	64,  // 202: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	61,  // 203: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	2,   // 204: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	184, // 205: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	31,  // 206: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	185, // 207: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	23,  // 208: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	38,  // 209: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	186, // 210: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	187, // 211: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	188, // 212: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	162, // 213: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	189, // 214: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	47,  // 215: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	190, // 216: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	52,  // 217: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	57,  // 218: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	191, // 219: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	54,  // 220: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	36,  // 221: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	192, // 222: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	193, // 223: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	194, // 224: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	63,  // 225: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	226, // [226:226] is the sub-list for method output_type
-	226, // [226:226] is the sub-list for method input_type
-	226, // [226:226] is the sub-list for extension type_name
-	226, // [226:226] is the sub-list for extension extendee
-	0,   // [0:226] is the sub-list for field type_name
+	88,  // 51: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	89,  // 52: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	90,  // 53: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	91,  // 54: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	92,  // 55: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	93,  // 56: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	94,  // 57: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	95,  // 58: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	96,  // 59: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	8,   // 60: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	97,  // 61: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	98,  // 62: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	99,  // 63: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	100, // 64: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	101, // 65: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	20,  // 66: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	102, // 67: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	103, // 68: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	104, // 69: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	105, // 70: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	106, // 71: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	107, // 72: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	21,  // 73: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	108, // 74: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	22,  // 75: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	109, // 76: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	110, // 77: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	26,  // 78: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	28,  // 79: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	111, // 80: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	112, // 81: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	113, // 82: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	10,  // 83: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	114, // 84: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	115, // 85: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	116, // 86: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	117, // 87: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	118, // 88: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	6,   // 89: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	119, // 90: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	7,   // 91: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	2,   // 92: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	67,  // 93: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	9,   // 94: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	63,  // 95: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	120, // 96: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	121, // 97: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	122, // 98: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	25,  // 99: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	123, // 100: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	124, // 101: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	12,  // 102: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	23,  // 103: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	125, // 104: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	126, // 105: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	127, // 106: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	128, // 107: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	129, // 108: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	130, // 109: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	131, // 110: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	132, // 111: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	69,  // 112: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	133, // 113: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	134, // 114: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	135, // 115: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	136, // 116: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	72,  // 117: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	137, // 118: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	16,  // 119: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	27,  // 120: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	29,  // 121: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	138, // 122: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	139, // 123: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	140, // 124: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	141, // 125: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	142, // 126: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	143, // 127: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	144, // 128: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	145, // 129: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	146, // 130: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	147, // 131: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	148, // 132: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	32,  // 133: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	149, // 134: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	150, // 135: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	151, // 136: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	148, // 137: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	1,   // 138: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	64,  // 139: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	39,  // 140: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	64,  // 141: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	152, // 142: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	42,  // 143: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	64,  // 144: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	64,  // 145: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	61,  // 146: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	61,  // 147: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	0,   // 148: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	153, // 149: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	154, // 150: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	43,  // 151: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	44,  // 152: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	45,  // 153: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	155, // 154: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	14,  // 155: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	37,  // 156: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	41,  // 157: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	40,  // 158: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	156, // 159: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	157, // 160: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	158, // 161: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	159, // 162: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	160, // 163: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	161, // 164: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	162, // 165: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	163, // 166: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	164, // 167: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	165, // 168: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	166, // 169: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	167, // 170: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	168, // 171: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	169, // 172: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	170, // 173: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	171, // 174: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	172, // 175: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	173, // 176: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	46,  // 177: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	174, // 178: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	51,  // 179: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	56,  // 180: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	175, // 181: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	55,  // 182: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	50,  // 183: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	53,  // 184: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	49,  // 185: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	176, // 186: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	34,  // 187: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	177, // 188: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	178, // 189: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	179, // 190: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	180, // 191: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	35,  // 192: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	181, // 193: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	182, // 194: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	183, // 195: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	33,  // 196: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	184, // 197: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	4,   // 198: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	185, // 199: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	146, // 200: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	164, // 201: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	159, // 202: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	2,   // 203: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	64,  // 204: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	61,  // 205: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	2,   // 206: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	186, // 207: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	31,  // 208: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	187, // 209: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	23,  // 210: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	38,  // 211: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	188, // 212: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	189, // 213: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	190, // 214: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	164, // 215: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	191, // 216: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	47,  // 217: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	192, // 218: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	52,  // 219: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	57,  // 220: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	193, // 221: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	54,  // 222: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	36,  // 223: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	194, // 224: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	195, // 225: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	196, // 226: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	63,  // 227: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	228, // [228:228] is the sub-list for method output_type
+	228, // [228:228] is the sub-list for method input_type
+	228, // [228:228] is the sub-list for extension type_name
+	228, // [228:228] is the sub-list for extension extendee
+	0,   // [0:228] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -7753,6 +7791,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_Erased)(nil),
 		(*KnowledgeBaseCall_UpdateDocument)(nil),
 		(*KnowledgeBaseCall_BatchDelete)(nil),
+		(*KnowledgeBaseCall_BatchChange)(nil),
 		(*KnowledgeBaseCall_CreateSite)(nil),
 		(*KnowledgeBaseCall_GetSite)(nil),
 		(*KnowledgeBaseCall_ListSites)(nil),
@@ -7808,6 +7847,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Events)(nil),
 		(*KnowledgeBaseReply_Done)(nil),
 		(*KnowledgeBaseReply_Deleted)(nil),
+		(*KnowledgeBaseReply_Changed)(nil),
 		(*KnowledgeBaseReply_Site)(nil),
 		(*KnowledgeBaseReply_Sites)(nil),
 		(*KnowledgeBaseReply_SiteRun)(nil),

@@ -52,6 +52,9 @@ const (
 	// DocumentServiceBatchDeleteDocumentsProcedure is the procedure name of the DocumentService's
 	// BatchDeleteDocuments RPC.
 	DocumentServiceBatchDeleteDocumentsProcedure = "/granary.v1.DocumentService/BatchDeleteDocuments"
+	// DocumentServiceBatchChangeDocumentsProcedure is the procedure name of the DocumentService's
+	// BatchChangeDocuments RPC.
+	DocumentServiceBatchChangeDocumentsProcedure = "/granary.v1.DocumentService/BatchChangeDocuments"
 	// DocumentServiceCancelDocumentProcedure is the procedure name of the DocumentService's
 	// CancelDocument RPC.
 	DocumentServiceCancelDocumentProcedure = "/granary.v1.DocumentService/CancelDocument"
@@ -140,6 +143,14 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("BatchDeleteDocuments"),
 			Procedure:        DocumentServiceBatchDeleteDocumentsProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	documentServiceBatchChangeDocumentsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("BatchChangeDocuments"),
+			Procedure:        DocumentServiceBatchChangeDocumentsProcedure,
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
@@ -241,6 +252,11 @@ type DocumentServiceClient interface {
 	DeleteDocument(context.Context, *v1.DeleteDocumentRequest) (*emptypb.Empty, error)
 	// DeleteDocument for many documents at once: all or none.
 	BatchDeleteDocuments(context.Context, *v1.BatchDeleteDocumentsRequest) (*v1.BatchDeleteDocumentsResponse, error)
+	// Processes again, cancels, deletes or changes the metadata of many documents: those that
+	// are named, or all that match a filter. One call does so for up to 500 of them, all or
+	// none; call again with its token for the rest. Errors: INVALID_ARGUMENT when a document
+	// would have more than 64 metadata values; metadata of the error names it.
+	BatchChangeDocuments(context.Context, *v1.BatchChangeDocumentsRequest) (*v1.BatchChangeDocumentsResponse, error)
 	// Stops processing. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) when there is nothing to stop.
 	CancelDocument(context.Context, *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error)
 	// CancelDocument for all documents of a batch that are not done.
@@ -365,6 +381,11 @@ type DocumentServiceHandler interface {
 	DeleteDocument(context.Context, *v1.DeleteDocumentRequest) (*emptypb.Empty, error)
 	// DeleteDocument for many documents at once: all or none.
 	BatchDeleteDocuments(context.Context, *v1.BatchDeleteDocumentsRequest) (*v1.BatchDeleteDocumentsResponse, error)
+	// Processes again, cancels, deletes or changes the metadata of many documents: those that
+	// are named, or all that match a filter. One call does so for up to 500 of them, all or
+	// none; call again with its token for the rest. Errors: INVALID_ARGUMENT when a document
+	// would have more than 64 metadata values; metadata of the error names it.
+	BatchChangeDocuments(context.Context, *v1.BatchChangeDocumentsRequest) (*v1.BatchChangeDocumentsResponse, error)
 	// Stops processing. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) when there is nothing to stop.
 	CancelDocument(context.Context, *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error)
 	// CancelDocument for all documents of a batch that are not done.
@@ -397,6 +418,7 @@ func RegisterDocumentServiceHandler(server *connect.Server, svc DocumentServiceH
 		connect.Method{Spec: documentServiceUpdateDocumentSpec(), Handler: adapter.updateDocument},
 		connect.Method{Spec: documentServiceDeleteDocumentSpec(), Handler: adapter.deleteDocument},
 		connect.Method{Spec: documentServiceBatchDeleteDocumentsSpec(), Handler: adapter.batchDeleteDocuments},
+		connect.Method{Spec: documentServiceBatchChangeDocumentsSpec(), Handler: adapter.batchChangeDocuments},
 		connect.Method{Spec: documentServiceCancelDocumentSpec(), Handler: adapter.cancelDocument},
 		connect.Method{Spec: documentServiceBatchCancelDocumentsSpec(), Handler: adapter.batchCancelDocuments},
 		connect.Method{Spec: documentServiceReprocessDocumentSpec(), Handler: adapter.reprocessDocument},
@@ -474,6 +496,10 @@ func (UnimplementedDocumentServiceHandler) DeleteDocument(context.Context, *v1.D
 
 func (UnimplementedDocumentServiceHandler) BatchDeleteDocuments(context.Context, *v1.BatchDeleteDocumentsRequest) (*v1.BatchDeleteDocumentsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.BatchDeleteDocuments is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) BatchChangeDocuments(context.Context, *v1.BatchChangeDocumentsRequest) (*v1.BatchChangeDocumentsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.BatchChangeDocuments is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) CancelDocument(context.Context, *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error) {
@@ -571,6 +597,14 @@ func (c *documentServiceClient) DeleteDocument(ctx context.Context, req *v1.Dele
 func (c *documentServiceClient) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDeleteDocumentsRequest) (*v1.BatchDeleteDocumentsResponse, error) {
 	var res v1.BatchDeleteDocumentsResponse
 	if err := c.client.CallUnary(ctx, documentServiceBatchDeleteDocumentsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) BatchChangeDocuments(ctx context.Context, req *v1.BatchChangeDocumentsRequest) (*v1.BatchChangeDocumentsResponse, error) {
+	var res v1.BatchChangeDocumentsResponse
+	if err := c.client.CallUnary(ctx, documentServiceBatchChangeDocumentsSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -724,6 +758,18 @@ func (h documentServiceHandler) batchDeleteDocuments(ctx context.Context, _ conn
 		return err
 	}
 	res, err := h.svc.BatchDeleteDocuments(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) batchChangeDocuments(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BatchChangeDocumentsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.BatchChangeDocuments(ctx, &req)
 	if err != nil {
 		return err
 	}

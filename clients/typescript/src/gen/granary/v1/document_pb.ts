@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/document.proto.
  */
 export const file_granary_v1_document: GenFile = /*@__PURE__*/
-  fileDesc("ChlncmFuYXJ5L3YxL2RvY3VtZW50LnByb3RvEgpncmFuYXJ5LnYxInkKDU1ldGFkYXRhVmFsdWUSDgoEdGV4dBgBIAEoCUgAEhAKBm51bWJlchgCIAEoAUgAEhEKB2Jvb2xlYW4YAyABKAhIABIqCgR0aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcEgAQgcKBXZhbHVlIoIBCg1Eb2N1bWVudEVycm9yEg4KBnJlYXNvbhgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEg0KBXN0YWdlGAMgASgJEhEKCXJldHJ5YWJsZRgEIAEoCBIuCgpyZXRyeV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKPCAoIRG9jdW1lbnQSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxIoCgVzdGF0ZRgEIAEoDjIZLmdyYW5hcnkudjEuRG9jdW1lbnRTdGF0ZRIaChJzZWFyY2hhYmxlX3ZlcnNpb24YBSABKAMSGgoSa2V5d29yZF9zZWFyY2hhYmxlGAYgASgIEhIKCm1lZGlhX3R5cGUYByABKAkSEAoIbGFuZ3VhZ2UYCCABKAkSDQoFdGl0bGUYCSABKAkSEgoKc2l6ZV9ieXRlcxgKIAEoAxIOCgZzaGEyNTYYCyABKAkSEgoKc291cmNlX3VybBgMIAEoCRINCgVwYWdlcxgNIAEoBRITCgtjaHVua19jb3VudBgOIAEoBRIcChRlbWJlZGRlZF9jaHVua19jb3VudBgPIAEoBRIQCghhdHRlbXB0cxgQIAEoBRIoCgVlcnJvchgRIAEoCzIZLmdyYW5hcnkudjEuRG9jdW1lbnRFcnJvchI0CghtZXRhZGF0YRgSIAMoCzIiLmdyYW5hcnkudjEuRG9jdW1lbnQuTWV0YWRhdGFFbnRyeRIQCgh3YXJuaW5ncxgTIAMoCRIvCgtjcmVhdGVfdGltZRgUIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLdXBkYXRlX3RpbWUYFSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHJldmlzaW9uGBYgASgDEhAKCHByb2dyZXNzGBcgASgBEi8KC2V4cGlyZV90aW1lGB4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgt3YWl0X3JlYXNvbhgYIAEoCRIuCgp3YWl0X3VudGlsGBkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZvcmlnaW4YHyABKAkSPwoOdHlwZWRfbWV0YWRhdGEYICADKAsyJy5ncmFuYXJ5LnYxLkRvY3VtZW50LlR5cGVkTWV0YWRhdGFFbnRyeRIRCgl1bmNoYW5nZWQYISABKAgSDAoEc2l0ZRgiIAEoCRINCgViYXRjaBgjIAEoCRIMCgRmaWxlGCQgASgJEiwKCGNodW5raW5nGCUgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEi4QQKDERvY3VtZW50U3BlYxIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRITCgtkb2N1bWVudF9pZBgCIAEoCRIUCgxkaXNwbGF5X25hbWUYAyABKAkSEgoKbWVkaWFfdHlwZRgEIAEoCRI4CghtZXRhZGF0YRgFIAMoCzImLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjLk1ldGFkYXRhRW50cnkSLQoMb25fZHVwbGljYXRlGAYgASgOMhcuZ3JhbmFyeS52MS5PbkR1cGxpY2F0ZRIsCghjaHVua2luZxgHIAEoCzIaLmdyYW5hcnkudjEuQ2h1bmtpbmdDb25maWcSEgoKcmVxdWVzdF9pZBgIIAEoCRIxCgtleHBpcmVfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIoCgN0dGwYCiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb25IABIOCgZvcmlnaW4YCyABKAkSQwoOdHlwZWRfbWV0YWRhdGEYDCADKAsyKy5ncmFuYXJ5LnYxLkRvY3VtZW50U3BlYy5UeXBlZE1ldGFkYXRhRW50cnkSDQoFYmF0Y2gYDSABKAkaLwoNTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGk8KElR5cGVkTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWU6AjgBQgwKCmV4cGlyYXRpb24itwEKFUNyZWF0ZURvY3VtZW50UmVxdWVzdBImCgRzcGVjGAEgASgLMhguZ3JhbmFyeS52MS5Eb2N1bWVudFNwZWMSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABINCgN1cmwYBCABKAlIABIWCgx1cGxvYWRfdG9rZW4YBSABKAlIABIOCgRmaWxlGAcgASgJSAASFQoNdmFsaWRhdGVfb25seRgGIAEoCEIICgZzb3VyY2UiZAoWQ3JlYXRlRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSEQoJZHVwbGljYXRlGAIgASgIEg8KB3VwZGF0ZWQYAyABKAgifQobQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRIrCglkb2N1bWVudHMYAiADKAsyGC5ncmFuYXJ5LnYxLkZpbGVEb2N1bWVudBINCgViYXRjaBgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIssCCgxGaWxlRG9jdW1lbnQSDAoEZmlsZRgBIAEoCRI4CghtZXRhZGF0YRgCIAMoCzImLmdyYW5hcnkudjEuRmlsZURvY3VtZW50Lk1ldGFkYXRhRW50cnkSQwoOdHlwZWRfbWV0YWRhdGEYAyADKAsyKy5ncmFuYXJ5LnYxLkZpbGVEb2N1bWVudC5UeXBlZE1ldGFkYXRhRW50cnkSLAoIY2h1bmtpbmcYBCABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnGi8KDU1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARpPChJUeXBlZE1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEigKBXZhbHVlGAIgASgLMhkuZ3JhbmFyeS52MS5NZXRhZGF0YVZhbHVlOgI4ASKyAQocQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXNwb25zZRINCgViYXRjaBgBIAEoCRJPCgxzdGF0ZV9jb3VudHMYAiADKAsyOS5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVzcG9uc2UuU3RhdGVDb3VudHNFbnRyeRoyChBTdGF0ZUNvdW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAzoCOAEiUAobQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRINCgViYXRjaBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJIqMBChxCYXRjaENhbmNlbERvY3VtZW50c1Jlc3BvbnNlEk8KDHN0YXRlX2NvdW50cxgBIAMoCzI5LmdyYW5hcnkudjEuQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXNwb25zZS5TdGF0ZUNvdW50c0VudHJ5GjIKEFN0YXRlQ291bnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4ASJZChVVcGxvYWREb2N1bWVudFJlcXVlc3QSKAoEc3BlYxgBIAEoCzIYLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjSAASDgoEZGF0YRgCIAEoDEgAQgYKBHBhcnQiZAoWVXBsb2FkRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSEQoJZHVwbGljYXRlGAIgASgIEg8KB3VwZGF0ZWQYAyABKAgiOQoTQXBwZW5kVXBsb2FkUmVxdWVzdBIUCgx1cGxvYWRfdG9rZW4YASABKAkSDAoEZGF0YRgCIAEoDCJAChRBcHBlbmRVcGxvYWRSZXNwb25zZRIUCgx1cGxvYWRfdG9rZW4YASABKAkSEgoKc2l6ZV9ieXRlcxgCIAEoAyIiChJHZXREb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCSI9ChNHZXREb2N1bWVudFJlc3BvbnNlEiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudCKRAgoUTGlzdERvY3VtZW50c1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoBRISCgpwYWdlX3Rva2VuGAMgASgJEikKBnN0YXRlcxgEIAMoDjIZLmdyYW5hcnkudjEuRG9jdW1lbnRTdGF0ZRIVCg1vcmlnaW5fcHJlZml4GAUgASgJEhYKDndpdGhvdXRfb3JpZ2luGAYgASgIEg4KBnNoYTI1NhgHIAMoCRIUCgxkaXNwbGF5X25hbWUYCCABKAkSDQoFYmF0Y2gYCSABKAkSJAoFb3JkZXIYCiABKA4yFS5ncmFuYXJ5LnYxLkxpc3RPcmRlchINCgVhZnRlchgLIAEoCSLpAQoVTGlzdERvY3VtZW50c1Jlc3BvbnNlEicKCWRvY3VtZW50cxgBIAMoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEkgKDHN0YXRlX2NvdW50cxgEIAMoCzIyLmdyYW5hcnkudjEuTGlzdERvY3VtZW50c1Jlc3BvbnNlLlN0YXRlQ291bnRzRW50cnkaMgoQU3RhdGVDb3VudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBIpYBChVVcGRhdGVEb2N1bWVudFJlcXVlc3QSJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50Ei8KC3VwZGF0ZV9tYXNrGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLkZpZWxkTWFzaxISCgpyZXF1ZXN0X2lkGAMgASgJEhAKCHJldmlzaW9uGAQgASgDIkAKFlVwZGF0ZURvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50IjkKFURlbGV0ZURvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiUAobQmF0Y2hEZWxldGVEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRINCgVuYW1lcxgCIAMoCRISCgpyZXF1ZXN0X2lkGAMgASgJIi8KHEJhdGNoRGVsZXRlRG9jdW1lbnRzUmVzcG9uc2USDwoHbWlzc2luZxgBIAMoCSI5ChVDYW5jZWxEb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJIkAKFkNhbmNlbERvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50ImoKGFJlcHJvY2Vzc0RvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEiwKCGNodW5raW5nGAIgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxISCgpyZXF1ZXN0X2lkGAMgASgJIkMKGVJlcHJvY2Vzc0RvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50IoYBCgVDaHVuaxIPCgdvcmRpbmFsGAEgASgFEgwKBHRleHQYAiABKAkSDQoFc3RhcnQYAyABKAMSCwoDZW5kGAQgASgDEgwKBHBhZ2UYBSABKAUSEAoIaGVhZGluZ3MYBiADKAkSEAoIbGFuZ3VhZ2UYByABKAkSEAoIZW1iZWRkZWQYCCABKAgilgEKEUxpc3RDaHVua3NSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCRIWCgxmcm9tX29yZGluYWwYBCABKAVIABIVCgtmcm9tX29mZnNldBgFIAEoA0gAEhMKCWZyb21fcGFnZRgGIAEoBUgAQgYKBGZyb20idQoSTGlzdENodW5rc1Jlc3BvbnNlEiEKBmNodW5rcxgBIAMoCzIRLmdyYW5hcnkudjEuQ2h1bmsSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEg8KB3ZlcnNpb24YAyABKAMSEgoKdG90YWxfc2l6ZRgEIAEoBSJaChZHZXREb2N1bWVudFRleHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSDgoGb2Zmc2V0GAIgASgDEhEKCW1heF9ieXRlcxgDIAEoBRIPCgd2ZXJzaW9uGAQgASgDIl0KF0dldERvY3VtZW50VGV4dFJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGb2Zmc2V0GAIgASgDEhMKC3RvdGFsX2J5dGVzGAMgASgDEg8KB3ZlcnNpb24YBCABKAMiOAoXRG93bmxvYWREb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDImEKGERvd25sb2FkRG9jdW1lbnRSZXNwb25zZRIMCgRkYXRhGAEgASgMEg8KB3ZlcnNpb24YAiABKAMSEgoKc2l6ZV9ieXRlcxgDIAEoAxISCgptZWRpYV90eXBlGAQgASgJKusCCg1Eb2N1bWVudFN0YXRlEh4KGkRPQ1VNRU5UX1NUQVRFX1VOU1BFQ0lGSUVEEAASGQoVRE9DVU1FTlRfU1RBVEVfUVVFVUVEEAESGwoXRE9DVU1FTlRfU1RBVEVfRkVUQ0hJTkcQAhIaChZET0NVTUVOVF9TVEFURV9QQVJTSU5HEAMSGwoXRE9DVU1FTlRfU1RBVEVfQ0hVTktJTkcQBBIcChhET0NVTUVOVF9TVEFURV9FTUJFRERJTkcQBRIbChdET0NVTUVOVF9TVEFURV9JTkRFWElORxAGEhgKFERPQ1VNRU5UX1NUQVRFX1JFQURZEAcSHgoaRE9DVU1FTlRfU1RBVEVfUkVBRFlfRU1QVFkQCBIZChVET0NVTUVOVF9TVEFURV9GQUlMRUQQCRIcChhET0NVTUVOVF9TVEFURV9DQU5DRUxMRUQQChIbChdET0NVTUVOVF9TVEFURV9ERUxFVElORxALKnkKC09uRHVwbGljYXRlEhwKGE9OX0RVUExJQ0FURV9VTlNQRUNJRklFRBAAEhcKE09OX0RVUExJQ0FURV9SRVRVUk4QARIcChhPTl9EVVBMSUNBVEVfTkVXX1ZFUlNJT04QAhIVChFPTl9EVVBMSUNBVEVfRkFJTBADMqsLCg9Eb2N1bWVudFNlcnZpY2USXAoOQ3JlYXRlRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLkNyZWF0ZURvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuQ3JlYXRlRG9jdW1lbnRSZXNwb25zZSIDkAICEm4KFEJhdGNoQ3JlYXRlRG9jdW1lbnRzEicuZ3JhbmFyeS52MS5CYXRjaENyZWF0ZURvY3VtZW50c1JlcXVlc3QaKC5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVzcG9uc2UiA5ACAhJZCg5VcGxvYWREb2N1bWVudBIhLmdyYW5hcnkudjEuVXBsb2FkRG9jdW1lbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5VcGxvYWREb2N1bWVudFJlc3BvbnNlKAESVgoMQXBwZW5kVXBsb2FkEh8uZ3JhbmFyeS52MS5BcHBlbmRVcGxvYWRSZXF1ZXN0GiAuZ3JhbmFyeS52MS5BcHBlbmRVcGxvYWRSZXNwb25zZSIDkAICElMKC0dldERvY3VtZW50Eh4uZ3JhbmFyeS52MS5HZXREb2N1bWVudFJlcXVlc3QaHy5ncmFuYXJ5LnYxLkdldERvY3VtZW50UmVzcG9uc2UiA5ACARJZCg1MaXN0RG9jdW1lbnRzEiAuZ3JhbmFyeS52MS5MaXN0RG9jdW1lbnRzUmVxdWVzdBohLmdyYW5hcnkudjEuTGlzdERvY3VtZW50c1Jlc3BvbnNlIgOQAgESXAoOVXBkYXRlRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLlVwZGF0ZURvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuVXBkYXRlRG9jdW1lbnRSZXNwb25zZSIDkAICElAKDkRlbGV0ZURvY3VtZW50EiEuZ3JhbmFyeS52MS5EZWxldGVEb2N1bWVudFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJuChRCYXRjaERlbGV0ZURvY3VtZW50cxInLmdyYW5hcnkudjEuQmF0Y2hEZWxldGVEb2N1bWVudHNSZXF1ZXN0GiguZ3JhbmFyeS52MS5CYXRjaERlbGV0ZURvY3VtZW50c1Jlc3BvbnNlIgOQAgISXAoOQ2FuY2VsRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLkNhbmNlbERvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuQ2FuY2VsRG9jdW1lbnRSZXNwb25zZSIDkAICEm4KFEJhdGNoQ2FuY2VsRG9jdW1lbnRzEicuZ3JhbmFyeS52MS5CYXRjaENhbmNlbERvY3VtZW50c1JlcXVlc3QaKC5ncmFuYXJ5LnYxLkJhdGNoQ2FuY2VsRG9jdW1lbnRzUmVzcG9uc2UiA5ACAhJlChFSZXByb2Nlc3NEb2N1bWVudBIkLmdyYW5hcnkudjEuUmVwcm9jZXNzRG9jdW1lbnRSZXF1ZXN0GiUuZ3JhbmFyeS52MS5SZXByb2Nlc3NEb2N1bWVudFJlc3BvbnNlIgOQAgISUAoKTGlzdENodW5rcxIdLmdyYW5hcnkudjEuTGlzdENodW5rc1JlcXVlc3QaHi5ncmFuYXJ5LnYxLkxpc3RDaHVua3NSZXNwb25zZSIDkAIBEl8KD0dldERvY3VtZW50VGV4dBIiLmdyYW5hcnkudjEuR2V0RG9jdW1lbnRUZXh0UmVxdWVzdBojLmdyYW5hcnkudjEuR2V0RG9jdW1lbnRUZXh0UmVzcG9uc2UiA5ACARJfChBEb3dubG9hZERvY3VtZW50EiMuZ3JhbmFyeS52MS5Eb3dubG9hZERvY3VtZW50UmVxdWVzdBokLmdyYW5hcnkudjEuRG93bmxvYWREb2N1bWVudFJlc3BvbnNlMAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_order]);
+  fileDesc("ChlncmFuYXJ5L3YxL2RvY3VtZW50LnByb3RvEgpncmFuYXJ5LnYxInkKDU1ldGFkYXRhVmFsdWUSDgoEdGV4dBgBIAEoCUgAEhAKBm51bWJlchgCIAEoAUgAEhEKB2Jvb2xlYW4YAyABKAhIABIqCgR0aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcEgAQgcKBXZhbHVlIoIBCg1Eb2N1bWVudEVycm9yEg4KBnJlYXNvbhgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEg0KBXN0YWdlGAMgASgJEhEKCXJldHJ5YWJsZRgEIAEoCBIuCgpyZXRyeV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKPCAoIRG9jdW1lbnQSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxIoCgVzdGF0ZRgEIAEoDjIZLmdyYW5hcnkudjEuRG9jdW1lbnRTdGF0ZRIaChJzZWFyY2hhYmxlX3ZlcnNpb24YBSABKAMSGgoSa2V5d29yZF9zZWFyY2hhYmxlGAYgASgIEhIKCm1lZGlhX3R5cGUYByABKAkSEAoIbGFuZ3VhZ2UYCCABKAkSDQoFdGl0bGUYCSABKAkSEgoKc2l6ZV9ieXRlcxgKIAEoAxIOCgZzaGEyNTYYCyABKAkSEgoKc291cmNlX3VybBgMIAEoCRINCgVwYWdlcxgNIAEoBRITCgtjaHVua19jb3VudBgOIAEoBRIcChRlbWJlZGRlZF9jaHVua19jb3VudBgPIAEoBRIQCghhdHRlbXB0cxgQIAEoBRIoCgVlcnJvchgRIAEoCzIZLmdyYW5hcnkudjEuRG9jdW1lbnRFcnJvchI0CghtZXRhZGF0YRgSIAMoCzIiLmdyYW5hcnkudjEuRG9jdW1lbnQuTWV0YWRhdGFFbnRyeRIQCgh3YXJuaW5ncxgTIAMoCRIvCgtjcmVhdGVfdGltZRgUIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLdXBkYXRlX3RpbWUYFSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHJldmlzaW9uGBYgASgDEhAKCHByb2dyZXNzGBcgASgBEi8KC2V4cGlyZV90aW1lGB4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgt3YWl0X3JlYXNvbhgYIAEoCRIuCgp3YWl0X3VudGlsGBkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZvcmlnaW4YHyABKAkSPwoOdHlwZWRfbWV0YWRhdGEYICADKAsyJy5ncmFuYXJ5LnYxLkRvY3VtZW50LlR5cGVkTWV0YWRhdGFFbnRyeRIRCgl1bmNoYW5nZWQYISABKAgSDAoEc2l0ZRgiIAEoCRINCgViYXRjaBgjIAEoCRIMCgRmaWxlGCQgASgJEiwKCGNodW5raW5nGCUgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEi4QQKDERvY3VtZW50U3BlYxIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRITCgtkb2N1bWVudF9pZBgCIAEoCRIUCgxkaXNwbGF5X25hbWUYAyABKAkSEgoKbWVkaWFfdHlwZRgEIAEoCRI4CghtZXRhZGF0YRgFIAMoCzImLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjLk1ldGFkYXRhRW50cnkSLQoMb25fZHVwbGljYXRlGAYgASgOMhcuZ3JhbmFyeS52MS5PbkR1cGxpY2F0ZRIsCghjaHVua2luZxgHIAEoCzIaLmdyYW5hcnkudjEuQ2h1bmtpbmdDb25maWcSEgoKcmVxdWVzdF9pZBgIIAEoCRIxCgtleHBpcmVfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIoCgN0dGwYCiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb25IABIOCgZvcmlnaW4YCyABKAkSQwoOdHlwZWRfbWV0YWRhdGEYDCADKAsyKy5ncmFuYXJ5LnYxLkRvY3VtZW50U3BlYy5UeXBlZE1ldGFkYXRhRW50cnkSDQoFYmF0Y2gYDSABKAkaLwoNTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGk8KElR5cGVkTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWU6AjgBQgwKCmV4cGlyYXRpb24itwEKFUNyZWF0ZURvY3VtZW50UmVxdWVzdBImCgRzcGVjGAEgASgLMhguZ3JhbmFyeS52MS5Eb2N1bWVudFNwZWMSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABINCgN1cmwYBCABKAlIABIWCgx1cGxvYWRfdG9rZW4YBSABKAlIABIOCgRmaWxlGAcgASgJSAASFQoNdmFsaWRhdGVfb25seRgGIAEoCEIICgZzb3VyY2UiZAoWQ3JlYXRlRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSEQoJZHVwbGljYXRlGAIgASgIEg8KB3VwZGF0ZWQYAyABKAgifQobQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRIrCglkb2N1bWVudHMYAiADKAsyGC5ncmFuYXJ5LnYxLkZpbGVEb2N1bWVudBINCgViYXRjaBgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIssCCgxGaWxlRG9jdW1lbnQSDAoEZmlsZRgBIAEoCRI4CghtZXRhZGF0YRgCIAMoCzImLmdyYW5hcnkudjEuRmlsZURvY3VtZW50Lk1ldGFkYXRhRW50cnkSQwoOdHlwZWRfbWV0YWRhdGEYAyADKAsyKy5ncmFuYXJ5LnYxLkZpbGVEb2N1bWVudC5UeXBlZE1ldGFkYXRhRW50cnkSLAoIY2h1bmtpbmcYBCABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnGi8KDU1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARpPChJUeXBlZE1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEigKBXZhbHVlGAIgASgLMhkuZ3JhbmFyeS52MS5NZXRhZGF0YVZhbHVlOgI4ASKyAQocQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXNwb25zZRINCgViYXRjaBgBIAEoCRJPCgxzdGF0ZV9jb3VudHMYAiADKAsyOS5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVzcG9uc2UuU3RhdGVDb3VudHNFbnRyeRoyChBTdGF0ZUNvdW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAzoCOAEiUAobQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRINCgViYXRjaBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJIqMBChxCYXRjaENhbmNlbERvY3VtZW50c1Jlc3BvbnNlEk8KDHN0YXRlX2NvdW50cxgBIAMoCzI5LmdyYW5hcnkudjEuQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXNwb25zZS5TdGF0ZUNvdW50c0VudHJ5GjIKEFN0YXRlQ291bnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4ASJZChVVcGxvYWREb2N1bWVudFJlcXVlc3QSKAoEc3BlYxgBIAEoCzIYLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjSAASDgoEZGF0YRgCIAEoDEgAQgYKBHBhcnQiZAoWVXBsb2FkRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSEQoJZHVwbGljYXRlGAIgASgIEg8KB3VwZGF0ZWQYAyABKAgiOQoTQXBwZW5kVXBsb2FkUmVxdWVzdBIUCgx1cGxvYWRfdG9rZW4YASABKAkSDAoEZGF0YRgCIAEoDCJAChRBcHBlbmRVcGxvYWRSZXNwb25zZRIUCgx1cGxvYWRfdG9rZW4YASABKAkSEgoKc2l6ZV9ieXRlcxgCIAEoAyIiChJHZXREb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCSI9ChNHZXREb2N1bWVudFJlc3BvbnNlEiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudCLFAgoUTGlzdERvY3VtZW50c1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoBRISCgpwYWdlX3Rva2VuGAMgASgJEikKBnN0YXRlcxgEIAMoDjIZLmdyYW5hcnkudjEuRG9jdW1lbnRTdGF0ZRIVCg1vcmlnaW5fcHJlZml4GAUgASgJEhYKDndpdGhvdXRfb3JpZ2luGAYgASgIEg4KBnNoYTI1NhgHIAMoCRIUCgxkaXNwbGF5X25hbWUYCCABKAkSDQoFYmF0Y2gYCSABKAkSJAoFb3JkZXIYCiABKA4yFS5ncmFuYXJ5LnYxLkxpc3RPcmRlchINCgVhZnRlchgLIAEoCRIMCgRza2lwGAwgASgFEhUKDW5hbWVfY29udGFpbnMYDSABKAkSDQoFY291bnQYDiABKAgi6QEKFUxpc3REb2N1bWVudHNSZXNwb25zZRInCglkb2N1bWVudHMYASADKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAxJICgxzdGF0ZV9jb3VudHMYBCADKAsyMi5ncmFuYXJ5LnYxLkxpc3REb2N1bWVudHNSZXNwb25zZS5TdGF0ZUNvdW50c0VudHJ5GjIKEFN0YXRlQ291bnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4ASKWAQoVVXBkYXRlRG9jdW1lbnRSZXF1ZXN0EiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudBIvCgt1cGRhdGVfbWFzaxgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5GaWVsZE1hc2sSEgoKcmVxdWVzdF9pZBgDIAEoCRIQCghyZXZpc2lvbhgEIAEoAyJAChZVcGRhdGVEb2N1bWVudFJlc3BvbnNlEiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudCI5ChVEZWxldGVEb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJIlAKG0JhdGNoRGVsZXRlRG9jdW1lbnRzUmVxdWVzdBIOCgZwYXJlbnQYASABKAkSDQoFbmFtZXMYAiADKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSIvChxCYXRjaERlbGV0ZURvY3VtZW50c1Jlc3BvbnNlEg8KB21pc3NpbmcYASADKAkiegoORG9jdW1lbnRGaWx0ZXISKQoGc3RhdGVzGAEgAygOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhUKDW5hbWVfY29udGFpbnMYAiABKAkSEAoIcmV2aXNpb24YAyABKAMSFAoMZXhjZXB0X25hbWVzGAQgAygJIvQCChtCYXRjaENoYW5nZURvY3VtZW50c1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEg0KBW5hbWVzGAIgAygJEioKBmZpbHRlchgDIAEoCzIaLmdyYW5hcnkudjEuRG9jdW1lbnRGaWx0ZXISKgoGYWN0aW9uGAQgASgOMhouZ3JhbmFyeS52MS5Eb2N1bWVudEFjdGlvbhJOCgxzZXRfbWV0YWRhdGEYBSADKAsyOC5ncmFuYXJ5LnYxLkJhdGNoQ2hhbmdlRG9jdW1lbnRzUmVxdWVzdC5TZXRNZXRhZGF0YUVudHJ5EhcKD3JlbW92ZV9tZXRhZGF0YRgGIAMoCRISCgpwYWdlX3Rva2VuGAcgASgJEhIKCnJlcXVlc3RfaWQYCCABKAkaTQoQU2V0TWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWU6AjgBImUKHEJhdGNoQ2hhbmdlRG9jdW1lbnRzUmVzcG9uc2USFQoNY2hhbmdlZF9jb3VudBgBIAEoBRIVCg1za2lwcGVkX2NvdW50GAIgASgFEhcKD25leHRfcGFnZV90b2tlbhgDIAEoCSI5ChVDYW5jZWxEb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJIkAKFkNhbmNlbERvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50ImoKGFJlcHJvY2Vzc0RvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEiwKCGNodW5raW5nGAIgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxISCgpyZXF1ZXN0X2lkGAMgASgJIkMKGVJlcHJvY2Vzc0RvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50IoYBCgVDaHVuaxIPCgdvcmRpbmFsGAEgASgFEgwKBHRleHQYAiABKAkSDQoFc3RhcnQYAyABKAMSCwoDZW5kGAQgASgDEgwKBHBhZ2UYBSABKAUSEAoIaGVhZGluZ3MYBiADKAkSEAoIbGFuZ3VhZ2UYByABKAkSEAoIZW1iZWRkZWQYCCABKAgilgEKEUxpc3RDaHVua3NSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCRIWCgxmcm9tX29yZGluYWwYBCABKAVIABIVCgtmcm9tX29mZnNldBgFIAEoA0gAEhMKCWZyb21fcGFnZRgGIAEoBUgAQgYKBGZyb20idQoSTGlzdENodW5rc1Jlc3BvbnNlEiEKBmNodW5rcxgBIAMoCzIRLmdyYW5hcnkudjEuQ2h1bmsSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEg8KB3ZlcnNpb24YAyABKAMSEgoKdG90YWxfc2l6ZRgEIAEoBSJaChZHZXREb2N1bWVudFRleHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSDgoGb2Zmc2V0GAIgASgDEhEKCW1heF9ieXRlcxgDIAEoBRIPCgd2ZXJzaW9uGAQgASgDIl0KF0dldERvY3VtZW50VGV4dFJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGb2Zmc2V0GAIgASgDEhMKC3RvdGFsX2J5dGVzGAMgASgDEg8KB3ZlcnNpb24YBCABKAMiOAoXRG93bmxvYWREb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDImEKGERvd25sb2FkRG9jdW1lbnRSZXNwb25zZRIMCgRkYXRhGAEgASgMEg8KB3ZlcnNpb24YAiABKAMSEgoKc2l6ZV9ieXRlcxgDIAEoAxISCgptZWRpYV90eXBlGAQgASgJKusCCg1Eb2N1bWVudFN0YXRlEh4KGkRPQ1VNRU5UX1NUQVRFX1VOU1BFQ0lGSUVEEAASGQoVRE9DVU1FTlRfU1RBVEVfUVVFVUVEEAESGwoXRE9DVU1FTlRfU1RBVEVfRkVUQ0hJTkcQAhIaChZET0NVTUVOVF9TVEFURV9QQVJTSU5HEAMSGwoXRE9DVU1FTlRfU1RBVEVfQ0hVTktJTkcQBBIcChhET0NVTUVOVF9TVEFURV9FTUJFRERJTkcQBRIbChdET0NVTUVOVF9TVEFURV9JTkRFWElORxAGEhgKFERPQ1VNRU5UX1NUQVRFX1JFQURZEAcSHgoaRE9DVU1FTlRfU1RBVEVfUkVBRFlfRU1QVFkQCBIZChVET0NVTUVOVF9TVEFURV9GQUlMRUQQCRIcChhET0NVTUVOVF9TVEFURV9DQU5DRUxMRUQQChIbChdET0NVTUVOVF9TVEFURV9ERUxFVElORxALKnkKC09uRHVwbGljYXRlEhwKGE9OX0RVUExJQ0FURV9VTlNQRUNJRklFRBAAEhcKE09OX0RVUExJQ0FURV9SRVRVUk4QARIcChhPTl9EVVBMSUNBVEVfTkVXX1ZFUlNJT04QAhIVChFPTl9EVVBMSUNBVEVfRkFJTBADKsYBCg5Eb2N1bWVudEFjdGlvbhIfChtET0NVTUVOVF9BQ1RJT05fVU5TUEVDSUZJRUQQABIZChVET0NVTUVOVF9BQ1RJT05fUkVUUlkQARIdChlET0NVTUVOVF9BQ1RJT05fUkVQUk9DRVNTEAISGgoWRE9DVU1FTlRfQUNUSU9OX0NBTkNFTBADEhoKFkRPQ1VNRU5UX0FDVElPTl9ERUxFVEUQBBIhCh1ET0NVTUVOVF9BQ1RJT05fRURJVF9NRVRBREFUQRAFMpsMCg9Eb2N1bWVudFNlcnZpY2USXAoOQ3JlYXRlRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLkNyZWF0ZURvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuQ3JlYXRlRG9jdW1lbnRSZXNwb25zZSIDkAICEm4KFEJhdGNoQ3JlYXRlRG9jdW1lbnRzEicuZ3JhbmFyeS52MS5CYXRjaENyZWF0ZURvY3VtZW50c1JlcXVlc3QaKC5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVzcG9uc2UiA5ACAhJZCg5VcGxvYWREb2N1bWVudBIhLmdyYW5hcnkudjEuVXBsb2FkRG9jdW1lbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5VcGxvYWREb2N1bWVudFJlc3BvbnNlKAESVgoMQXBwZW5kVXBsb2FkEh8uZ3JhbmFyeS52MS5BcHBlbmRVcGxvYWRSZXF1ZXN0GiAuZ3JhbmFyeS52MS5BcHBlbmRVcGxvYWRSZXNwb25zZSIDkAICElMKC0dldERvY3VtZW50Eh4uZ3JhbmFyeS52MS5HZXREb2N1bWVudFJlcXVlc3QaHy5ncmFuYXJ5LnYxLkdldERvY3VtZW50UmVzcG9uc2UiA5ACARJZCg1MaXN0RG9jdW1lbnRzEiAuZ3JhbmFyeS52MS5MaXN0RG9jdW1lbnRzUmVxdWVzdBohLmdyYW5hcnkudjEuTGlzdERvY3VtZW50c1Jlc3BvbnNlIgOQAgESXAoOVXBkYXRlRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLlVwZGF0ZURvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuVXBkYXRlRG9jdW1lbnRSZXNwb25zZSIDkAICElAKDkRlbGV0ZURvY3VtZW50EiEuZ3JhbmFyeS52MS5EZWxldGVEb2N1bWVudFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJuChRCYXRjaERlbGV0ZURvY3VtZW50cxInLmdyYW5hcnkudjEuQmF0Y2hEZWxldGVEb2N1bWVudHNSZXF1ZXN0GiguZ3JhbmFyeS52MS5CYXRjaERlbGV0ZURvY3VtZW50c1Jlc3BvbnNlIgOQAgISbgoUQmF0Y2hDaGFuZ2VEb2N1bWVudHMSJy5ncmFuYXJ5LnYxLkJhdGNoQ2hhbmdlRG9jdW1lbnRzUmVxdWVzdBooLmdyYW5hcnkudjEuQmF0Y2hDaGFuZ2VEb2N1bWVudHNSZXNwb25zZSIDkAICElwKDkNhbmNlbERvY3VtZW50EiEuZ3JhbmFyeS52MS5DYW5jZWxEb2N1bWVudFJlcXVlc3QaIi5ncmFuYXJ5LnYxLkNhbmNlbERvY3VtZW50UmVzcG9uc2UiA5ACAhJuChRCYXRjaENhbmNlbERvY3VtZW50cxInLmdyYW5hcnkudjEuQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXF1ZXN0GiguZ3JhbmFyeS52MS5CYXRjaENhbmNlbERvY3VtZW50c1Jlc3BvbnNlIgOQAgISZQoRUmVwcm9jZXNzRG9jdW1lbnQSJC5ncmFuYXJ5LnYxLlJlcHJvY2Vzc0RvY3VtZW50UmVxdWVzdBolLmdyYW5hcnkudjEuUmVwcm9jZXNzRG9jdW1lbnRSZXNwb25zZSIDkAICElAKCkxpc3RDaHVua3MSHS5ncmFuYXJ5LnYxLkxpc3RDaHVua3NSZXF1ZXN0Gh4uZ3JhbmFyeS52MS5MaXN0Q2h1bmtzUmVzcG9uc2UiA5ACARJfCg9HZXREb2N1bWVudFRleHQSIi5ncmFuYXJ5LnYxLkdldERvY3VtZW50VGV4dFJlcXVlc3QaIy5ncmFuYXJ5LnYxLkdldERvY3VtZW50VGV4dFJlc3BvbnNlIgOQAgESXwoQRG93bmxvYWREb2N1bWVudBIjLmdyYW5hcnkudjEuRG93bmxvYWREb2N1bWVudFJlcXVlc3QaJC5ncmFuYXJ5LnYxLkRvd25sb2FkRG9jdW1lbnRSZXNwb25zZTABQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_order]);
 
 /**
  * A metadata value with its type, which filters go by: numbers compare as numbers, times
@@ -927,6 +927,29 @@ export type ListDocumentsRequest = Message<"granary.v1.ListDocumentsRequest"> & 
    * @generated from field: string after = 11;
    */
   after: string;
+
+  /**
+   * So many documents of the list are left out before the page, counted from page_token or
+   * after if there is one.
+   *
+   * @generated from field: int32 skip = 12;
+   */
+  skip: number;
+
+  /**
+   * Only documents whose display name has this in it, in upper or lower case; the id of one
+   * that has none.
+   *
+   * @generated from field: string name_contains = 13;
+   */
+  nameContains: string;
+
+  /**
+   * The answer has state_counts.
+   *
+   * @generated from field: bool count = 14;
+   */
+  count: boolean;
 };
 
 /**
@@ -959,6 +982,7 @@ export type ListDocumentsResponse = Message<"granary.v1.ListDocumentsResponse"> 
 
   /**
    * With a batch: all of its documents by state, for example {"READY": 12}.
+   * With count: those that match the request but for its states, on all pages.
    *
    * @generated from field: map<string, int64> state_counts = 4;
    */
@@ -1102,6 +1126,142 @@ export const BatchDeleteDocumentsResponseSchema: GenMessage<BatchDeleteDocuments
   messageDesc(file_granary_v1_document, 23);
 
 /**
+ * Documents that match all of this. An empty filter matches every document.
+ *
+ * @generated from message granary.v1.DocumentFilter
+ */
+export type DocumentFilter = Message<"granary.v1.DocumentFilter"> & {
+  /**
+   * Both as in ListDocumentsRequest.
+   *
+   * @generated from field: repeated granary.v1.DocumentState states = 1;
+   */
+  states: DocumentState[];
+
+  /**
+   * @generated from field: string name_contains = 2;
+   */
+  nameContains: string;
+
+  /**
+   * If set, only those that were there at this revision, such as that of a list which
+   * somebody has looked at.
+   *
+   * @generated from field: int64 revision = 3;
+   */
+  revision: bigint;
+
+  /**
+   * Not these: knowledgeBases/{kb}/documents/{doc}, all of the parent.
+   *
+   * @generated from field: repeated string except_names = 4;
+   */
+  exceptNames: string[];
+};
+
+/**
+ * Describes the message granary.v1.DocumentFilter.
+ * Use `create(DocumentFilterSchema)` to create a new message.
+ */
+export const DocumentFilterSchema: GenMessage<DocumentFilter> = /*@__PURE__*/
+  messageDesc(file_granary_v1_document, 24);
+
+/**
+ * @generated from message granary.v1.BatchChangeDocumentsRequest
+ */
+export type BatchChangeDocumentsRequest = Message<"granary.v1.BatchChangeDocumentsRequest"> & {
+  /**
+   * knowledgeBases/{id} or {id}
+   *
+   * @generated from field: string parent = 1;
+   */
+  parent: string;
+
+  /**
+   * knowledgeBases/{kb}/documents/{doc}, all of the parent. One that is not there is no error.
+   *
+   * @generated from field: repeated string names = 2;
+   */
+  names: string[];
+
+  /**
+   * In the place of names.
+   *
+   * @generated from field: granary.v1.DocumentFilter filter = 3;
+   */
+  filter?: DocumentFilter;
+
+  /**
+   * @generated from field: granary.v1.DocumentAction action = 4;
+   */
+  action: DocumentAction;
+
+  /**
+   * With EDIT_METADATA: values that each document gets.
+   *
+   * @generated from field: map<string, granary.v1.MetadataValue> set_metadata = 5;
+   */
+  setMetadata: { [key: string]: MetadataValue };
+
+  /**
+   * With EDIT_METADATA: keys that each document loses, unless they are set.
+   *
+   * @generated from field: repeated string remove_metadata = 6;
+   */
+  removeMetadata: string[];
+
+  /**
+   * @generated from field: string page_token = 7;
+   */
+  pageToken: string;
+
+  /**
+   * Another for each page.
+   *
+   * @generated from field: string request_id = 8;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.BatchChangeDocumentsRequest.
+ * Use `create(BatchChangeDocumentsRequestSchema)` to create a new message.
+ */
+export const BatchChangeDocumentsRequestSchema: GenMessage<BatchChangeDocumentsRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_document, 25);
+
+/**
+ * @generated from message granary.v1.BatchChangeDocumentsResponse
+ */
+export type BatchChangeDocumentsResponse = Message<"granary.v1.BatchChangeDocumentsResponse"> & {
+  /**
+   * @generated from field: int32 changed_count = 1;
+   */
+  changedCount: number;
+
+  /**
+   * Documents that the action is not for, or that were so already.
+   *
+   * @generated from field: int32 skipped_count = 2;
+   */
+  skippedCount: number;
+
+  /**
+   * Empty when all are done.
+   *
+   * @generated from field: string next_page_token = 3;
+   */
+  nextPageToken: string;
+};
+
+/**
+ * Describes the message granary.v1.BatchChangeDocumentsResponse.
+ * Use `create(BatchChangeDocumentsResponseSchema)` to create a new message.
+ */
+export const BatchChangeDocumentsResponseSchema: GenMessage<BatchChangeDocumentsResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_document, 26);
+
+/**
  * @generated from message granary.v1.CancelDocumentRequest
  */
 export type CancelDocumentRequest = Message<"granary.v1.CancelDocumentRequest"> & {
@@ -1121,7 +1281,7 @@ export type CancelDocumentRequest = Message<"granary.v1.CancelDocumentRequest"> 
  * Use `create(CancelDocumentRequestSchema)` to create a new message.
  */
 export const CancelDocumentRequestSchema: GenMessage<CancelDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 24);
+  messageDesc(file_granary_v1_document, 27);
 
 /**
  * @generated from message granary.v1.CancelDocumentResponse
@@ -1138,7 +1298,7 @@ export type CancelDocumentResponse = Message<"granary.v1.CancelDocumentResponse"
  * Use `create(CancelDocumentResponseSchema)` to create a new message.
  */
 export const CancelDocumentResponseSchema: GenMessage<CancelDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 25);
+  messageDesc(file_granary_v1_document, 28);
 
 /**
  * @generated from message granary.v1.ReprocessDocumentRequest
@@ -1167,7 +1327,7 @@ export type ReprocessDocumentRequest = Message<"granary.v1.ReprocessDocumentRequ
  * Use `create(ReprocessDocumentRequestSchema)` to create a new message.
  */
 export const ReprocessDocumentRequestSchema: GenMessage<ReprocessDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 26);
+  messageDesc(file_granary_v1_document, 29);
 
 /**
  * @generated from message granary.v1.ReprocessDocumentResponse
@@ -1184,7 +1344,7 @@ export type ReprocessDocumentResponse = Message<"granary.v1.ReprocessDocumentRes
  * Use `create(ReprocessDocumentResponseSchema)` to create a new message.
  */
 export const ReprocessDocumentResponseSchema: GenMessage<ReprocessDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 27);
+  messageDesc(file_granary_v1_document, 30);
 
 /**
  * A chunk of a document.
@@ -1247,7 +1407,7 @@ export type Chunk = Message<"granary.v1.Chunk"> & {
  * Use `create(ChunkSchema)` to create a new message.
  */
 export const ChunkSchema: GenMessage<Chunk> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 28);
+  messageDesc(file_granary_v1_document, 31);
 
 /**
  * @generated from message granary.v1.ListChunksRequest
@@ -1309,7 +1469,7 @@ export type ListChunksRequest = Message<"granary.v1.ListChunksRequest"> & {
  * Use `create(ListChunksRequestSchema)` to create a new message.
  */
 export const ListChunksRequestSchema: GenMessage<ListChunksRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 29);
+  messageDesc(file_granary_v1_document, 32);
 
 /**
  * @generated from message granary.v1.ListChunksResponse
@@ -1345,7 +1505,7 @@ export type ListChunksResponse = Message<"granary.v1.ListChunksResponse"> & {
  * Use `create(ListChunksResponseSchema)` to create a new message.
  */
 export const ListChunksResponseSchema: GenMessage<ListChunksResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 30);
+  messageDesc(file_granary_v1_document, 33);
 
 /**
  * @generated from message granary.v1.GetDocumentTextRequest
@@ -1384,7 +1544,7 @@ export type GetDocumentTextRequest = Message<"granary.v1.GetDocumentTextRequest"
  * Use `create(GetDocumentTextRequestSchema)` to create a new message.
  */
 export const GetDocumentTextRequestSchema: GenMessage<GetDocumentTextRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 31);
+  messageDesc(file_granary_v1_document, 34);
 
 /**
  * @generated from message granary.v1.GetDocumentTextResponse
@@ -1420,7 +1580,7 @@ export type GetDocumentTextResponse = Message<"granary.v1.GetDocumentTextRespons
  * Use `create(GetDocumentTextResponseSchema)` to create a new message.
  */
 export const GetDocumentTextResponseSchema: GenMessage<GetDocumentTextResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 32);
+  messageDesc(file_granary_v1_document, 35);
 
 /**
  * @generated from message granary.v1.DownloadDocumentRequest
@@ -1446,7 +1606,7 @@ export type DownloadDocumentRequest = Message<"granary.v1.DownloadDocumentReques
  * Use `create(DownloadDocumentRequestSchema)` to create a new message.
  */
 export const DownloadDocumentRequestSchema: GenMessage<DownloadDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 33);
+  messageDesc(file_granary_v1_document, 36);
 
 /**
  * @generated from message granary.v1.DownloadDocumentResponse
@@ -1484,7 +1644,7 @@ export type DownloadDocumentResponse = Message<"granary.v1.DownloadDocumentRespo
  * Use `create(DownloadDocumentResponseSchema)` to create a new message.
  */
 export const DownloadDocumentResponseSchema: GenMessage<DownloadDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 34);
+  messageDesc(file_granary_v1_document, 37);
 
 /**
  * Where a document version stands.
@@ -1604,6 +1764,57 @@ export enum OnDuplicate {
  */
 export const OnDuplicateSchema: GenEnum<OnDuplicate> = /*@__PURE__*/
   enumDesc(file_granary_v1_document, 1);
+
+/**
+ * What BatchChangeDocuments does.
+ *
+ * @generated from enum granary.v1.DocumentAction
+ */
+export enum DocumentAction {
+  /**
+   * @generated from enum value: DOCUMENT_ACTION_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * ReprocessDocument, for those that failed or were cancelled.
+   *
+   * @generated from enum value: DOCUMENT_ACTION_RETRY = 1;
+   */
+  RETRY = 1,
+
+  /**
+   * ReprocessDocument, for those that are not being processed.
+   *
+   * @generated from enum value: DOCUMENT_ACTION_REPROCESS = 2;
+   */
+  REPROCESS = 2,
+
+  /**
+   * CancelDocument, for those that are not done.
+   *
+   * @generated from enum value: DOCUMENT_ACTION_CANCEL = 3;
+   */
+  CANCEL = 3,
+
+  /**
+   * @generated from enum value: DOCUMENT_ACTION_DELETE = 4;
+   */
+  DELETE = 4,
+
+  /**
+   * Sets and removes metadata values; the others stay.
+   *
+   * @generated from enum value: DOCUMENT_ACTION_EDIT_METADATA = 5;
+   */
+  EDIT_METADATA = 5,
+}
+
+/**
+ * Describes the enum granary.v1.DocumentAction.
+ */
+export const DocumentActionSchema: GenEnum<DocumentAction> = /*@__PURE__*/
+  enumDesc(file_granary_v1_document, 2);
 
 /**
  * Documents of a knowledge base.
@@ -1729,6 +1940,19 @@ export const DocumentService: GenService<{
     methodKind: "unary";
     input: typeof BatchDeleteDocumentsRequestSchema;
     output: typeof BatchDeleteDocumentsResponseSchema;
+  },
+  /**
+   * Processes again, cancels, deletes or changes the metadata of many documents: those that
+   * are named, or all that match a filter. One call does so for up to 500 of them, all or
+   * none; call again with its token for the rest. Errors: INVALID_ARGUMENT when a document
+   * would have more than 64 metadata values; metadata of the error names it.
+   *
+   * @generated from rpc granary.v1.DocumentService.BatchChangeDocuments
+   */
+  batchChangeDocuments: {
+    methodKind: "unary";
+    input: typeof BatchChangeDocumentsRequestSchema;
+    output: typeof BatchChangeDocumentsResponseSchema;
   },
   /**
    * Stops processing. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) when there is nothing to stop.
