@@ -1,6 +1,80 @@
-import type { ReactNode } from "react";
-import { Page } from "../../ui/Page";
+import { Button } from "@mantine/core";
+import { DocumentService } from "@v1/document_pb";
+import type { KnowledgeBase } from "@v1/knowledge_base_pb";
+import { lazy, type ReactNode, Suspense } from "react";
+import { Link } from "wouter";
+import { useMay } from "../../api/caller";
+import { useAddress } from "../../ui/address";
+import { KbPage } from "../../ui/KbPage";
+import { Empty, Loaded, Problem, Waiting } from "../../ui/Loaded";
+import { Adding } from "./Adding";
+import { BulkActions } from "./BulkActions";
+import { DocumentTable } from "./DocumentTable";
+import "./documents.css";
+import { Filters } from "./Filters";
+import { firstRow, useFilter } from "./filter";
+import type { Target } from "./queue";
+import { useRows } from "./rows";
+import { useSelection } from "./selection";
+import { upload } from "./upload";
 
-export default function Documents(_: { kb: string }): ReactNode {
-  return <Page title="Documents" />;
+const Drafts = lazy(() => import("./drafts/Drafts"));
+
+export default function Documents({ kb }: { kb: string }): ReactNode {
+  const [address] = useAddress();
+  const drafts = address.has("drafts") || address.has("draft");
+  return (
+    <KbPage kb={kb}>
+      {(base) => (
+        <Suspense fallback={<Waiting />}>{drafts ? <Drafts kb={kb} /> : <List kb={kb} base={base} />}</Suspense>
+      )}
+    </KbPage>
+  );
+}
+
+function targetOf(kb: string, base: KnowledgeBase): Target {
+  return {
+    key: base.uid,
+    outdates: [DocumentService.method.listDocuments],
+    async send(source, sending) {
+      const { duplicate, document } = await upload(kb, source, sending);
+      return duplicate ? "unchanged" : document?.version === 1n ? "added" : "updated";
+    },
+  };
+}
+
+function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
+  const [address] = useAddress();
+  const filter = useFilter();
+  const { read, lost } = useRows(kb, filter, firstRow(address));
+  const selection = useSelection(read.data?.total ?? 0);
+  const mayEdit = useMay("editor", base);
+  const empty = read.data && !read.data.filter.nameContains && !Object.keys(read.data.counts).length;
+  return (
+    <>
+      {mayEdit && (
+        <Adding target={targetOf(kb, base)} slim={!empty}>
+          <Button variant="default" component={Link} to={`/kbs/${kb}/documents?drafts=1`}>
+            Drafts
+          </Button>
+        </Adding>
+      )}
+      {!empty && <Filters filter={filter} counts={read.data?.counts} />}
+      <Problem error={!read.error && lost} />
+      <Loaded of={read}>
+        {(rows) => (
+          <>
+            {mayEdit && <BulkActions kb={kb} rows={rows} selection={selection} />}
+            {rows.total > 0 ? (
+              <DocumentTable key={rows.filter.key} rows={rows} selection={mayEdit ? selection : undefined} />
+            ) : empty ? (
+              <Empty title="No documents yet">They show here as soon as they are added.</Empty>
+            ) : (
+              <Empty title="No document matches">Choose another state, or a shorter part of the name.</Empty>
+            )}
+          </>
+        )}
+      </Loaded>
+    </>
+  );
 }

@@ -1,0 +1,221 @@
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { dirname } from "node:path";
+import type { Page } from "@playwright/test";
+import { type Caller, expect, looksRight, markup, Server, tabTo, test, whileAway } from "./harness";
+
+const address = "/kbs/notes/documents";
+const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+const row = (page: Page, name: string) => page.getByRole("row").filter({ has: page.getByRole("link", { name }) });
+const choose = (page: Page, name: string, text: string | Buffer) =>
+  page.locator("input[type=file][multiple]").setInputFiles({ name, mimeType: "", buffer: Buffer.from(text) });
+const listed = async (caller: Caller, more = {}) =>
+  (await caller.call("DocumentService/ListDocuments", { parent: "notes", ...more })).documents ?? [];
+const add = (caller: Caller, displayName: string, text = "Tea is free.") =>
+  caller.call("DocumentService/CreateDocument", { spec: { knowledgeBase: "notes", displayName }, text });
+
+async function act(page: Page, action: string): Promise<void> {
+  await button(page, action).click();
+  await page.getByRole("dialog").getByRole("button", { name: action }).click();
+}
+
+/** Drops what is on the disk, as a file manager does. */
+async function drop(page: Page, ...files: string[]): Promise<void> {
+  const browser = await page.context().newCDPSession(page);
+  for (const type of ["dragEnter", "dragOver", "drop"] as const) {
+    await browser.send("Input.dispatchDragEvent", {
+      type,
+      x: 600,
+      y: 240,
+      data: { items: [], files, dragOperationsMask: 1 },
+    });
+  }
+}
+
+test("J1: folders are dropped, updated and kept apart, and a large file arrives whole", async ({
+  page,
+  open,
+  admin,
+}, info) => {
+  const write = (path: string, text: string) => {
+    mkdirSync(dirname(info.outputPath(path)), { recursive: true });
+    writeFileSync(info.outputPath(path), text);
+  };
+  for (const path of ["a/keys.md", "a/docs/tea.md", "a/.git/config", "a/logo.png", "b/keys.md"]) {
+    write(path, `This is ${path}.`);
+  }
+  await admin.kb("notes");
+  await open(address);
+  await expect(page.getByText("No documents yet")).toBeVisible();
+  await looksRight(page, "documents-empty");
+  await drop(page, info.outputPath("a"));
+  await expect(page.getByText("2 added, 2 left out")).toBeVisible();
+  await expect(row(page, "docs/tea.md")).toContainText("ready");
+  // The id that client/sources/testdata/names.json has for all clients.
+  await expect(page.getByRole("link", { name: "keys.md" })).toHaveAttribute("href", /keys\.md-16af9751$/);
+
+  write("a/keys.md", "Keys change each month.");
+  await page.locator("input[webkitdirectory]").setInputFiles(info.outputPath("a"));
+  await expect(page.getByText("1 updated, 1 unchanged")).toBeVisible();
+  await drop(page, info.outputPath("b"));
+  await expect(row(page, "keys.md")).toHaveCount(2);
+
+  const large = Buffer.alloc(9 << 20, "\0\x01\x02");
+  writeFileSync(info.outputPath("large.bin"), large);
+  await drop(page, info.outputPath("large.bin"));
+  await expect(row(page, "large.bin")).toContainText("9.4 MB");
+  expect(await listed(admin, { sha256: [createHash("sha256").update(large).digest("hex")] })).toHaveLength(1);
+});
+
+test("J1, J3: documents are filtered, labelled, retried and deleted by keyboard", async ({
+  page,
+  open,
+  admin,
+  server,
+}) => {
+  await admin.kb("notes", {
+    "keys.md": "# Signing keys\n\nThey change.",
+    "broken.docx": "PK\x03\x04 no",
+    "blank.txt": " ",
+  });
+  await add(admin, markup);
+  await open(address);
+  await tabTo(button(page, "ready 2"), "Enter");
+  await expect(row(page, "broken.docx")).toBeHidden();
+  await tabTo(page.getByLabel("Select keys.md"), "Space");
+  await tabTo(button(page, "Edit metadata"), "Enter");
+  await page.reload();
+  await expect(page.getByRole("dialog")).toContainText("Edit metadata: 1 document");
+  await tabTo(page.getByLabel("Key", { exact: true }));
+  for (const text of ["year", "N", "2027"]) {
+    await page.keyboard.type(text);
+    await page.keyboard.press("Tab");
+  }
+  await looksRight(page, "documents-metadata");
+  await tabTo(button(page, "Save"), "Enter");
+  await expect(row(page, "keys.md")).toContainText("year: 2027");
+  expect((await listed(admin))[0].typedMetadata).toEqual({ year: { number: 2027 } });
+
+  await button(page, "all 4").click();
+  await expect(row(page, "broken.docx")).toContainText("failed");
+  await page.getByLabel("Select all that match").check();
+  await act(page, "Retry");
+  await expect(page.getByText("1 document queued again, 3 left unchanged.")).toBeVisible();
+  await page.getByLabel("Select all that match").check();
+  await page.getByLabel("Select keys.md").uncheck();
+  await looksRight(page, "documents");
+  await tabTo(button(page, "Delete"), "Enter");
+  await add(admin, "late.txt");
+  await expect(row(page, "late.txt")).toBeVisible();
+  await tabTo(page.getByRole("dialog").getByRole("button", { name: "Delete" }), "Enter");
+  await expect(page.getByRole("table").getByRole("link")).toHaveText(["late.txt", "keys.md"]);
+
+  await open(`${address}?q=KEY&all=1&do=delete`, { tenant: server.caller(admin.tenant, "viewer") });
+  await expect(page.getByRole("table").getByRole("link")).toHaveText(["keys.md"]);
+  await expect(page.getByRole("checkbox").or(button(page, "Choose files")).or(button(page, "Delete"))).toHaveCount(0);
+});
+
+test("J1: uploads and live states go on when the server is back", async ({ page, open, admin, server }) => {
+  await admin.kb("notes", { "keys.md": "Keys change." });
+  await open(address);
+  await expect(button(page, "ready 1")).toBeVisible();
+  await whileAway(page, server, () => choose(page, "meanwhile.txt", "Sent while it was away."));
+  await expect(button(page, "ready 2")).toBeVisible();
+  await add(admin, "later.txt");
+  await expect(row(page, "later.txt")).toContainText("ready");
+});
+
+test("J1: URLs are added, and a document says why it waits and until when", async ({ page, open }) => {
+  const site = createServer(({ url }, answer) => {
+    answer.writeHead(url === "/busy" ? 503 : 200, { "Content-Type": "text/plain" }).end("Soup on Friday.");
+  }).listen(0, "127.0.0.1");
+  await once(site, "listening");
+  const { port } = site.address() as AddressInfo;
+  const server = new Server({ fetch: { allow_networks: ["127.0.0.1/32"], ports: [port] } }, ["--tier", "starter"]);
+  try {
+    const tenant = (await server.start()).caller("small");
+    await tenant.kb("notes");
+    await open(`${address}?do=urls`, { tenant });
+    await page.getByLabel("Addresses").fill("soup");
+    await button(page, "Add").click();
+    await expect(page.getByText("soup does not begin with https://")).toBeVisible();
+    await looksRight(page, "documents-urls");
+    await page.getByLabel("Addresses").fill(`http://127.0.0.1:${port}/soup\nhttp://127.0.0.1:${port}/busy`);
+    await button(page, "Add").click();
+    await expect(row(page, "/soup")).toContainText("ready");
+    await expect(row(page, "/busy")).toContainText(/Next try in .*503/);
+    await page.getByLabel("Select all that match").check();
+    await act(page, "Cancel processing");
+    await expect(row(page, "/busy")).toContainText("cancelled");
+
+    for (let n = 0; n < 250; n++) {
+      await add(tenant, `barn-${n}.txt`, `Die Ernte liegt in der Scheune ${n}.`);
+    }
+    await page.getByRole("button", { name: /^processing/ }).click();
+    await expect(page.getByText(/Goes on in .*vector operations are used up/).first()).toBeVisible();
+    await looksRight(page, "documents-waiting");
+  } finally {
+    await server.remove();
+    site.close();
+  }
+});
+
+test("J1, J3: a draft shows its chunks, and is added as it was shown", async ({ page, open, admin }) => {
+  await admin.kb("notes");
+  await open(address);
+  await tabTo(page.getByRole("link", { name: "Drafts" }), "Enter");
+  await tabTo(button(page, "New draft"), "Enter");
+  await page.getByLabel("Name").fill(markup);
+  await page.keyboard.press("Enter");
+  const sentences = Array.from({ length: 8 }, (_, n) => `Room ${n} has a table, a lamp and a window.`);
+  await choose(page, "rooms.txt", `${sentences.join(" ")} ${markup}`);
+  await expect(page.getByRole("article")).toHaveCount(1);
+  await choose(page, "broken.docx", "PK\x03\x04 no");
+  await page.getByLabel("Words a chunk aims at").fill("30");
+  await page.getByLabel("Words at most").fill("40");
+  await page.keyboard.press("Enter");
+  await expect(page.getByText("1 unreadable")).toBeVisible();
+  await page.reload();
+  await expect(page.getByRole("article").nth(2)).toBeVisible();
+  const chunkCount = await page.getByRole("article").count();
+  await looksRight(page, "documents-draft");
+  await tabTo(button(page, "Remove broken.docx"), "Enter");
+  await expect(page.getByText("broken.docx")).toBeHidden();
+  expect(await listed(admin)).toEqual([]);
+  await tabTo(button(page, "Add to knowledge base"), "Enter");
+  await expect(row(page, "rooms.txt")).toContainText("ready");
+  expect(await listed(admin)).toMatchObject([{ chunkCount }]);
+
+  await admin.call("DraftService/CreateDraft", { parent: "notes", draftId: "may" });
+  await page.getByRole("link", { name: "Drafts" }).click();
+  await expect(page.getByRole("link", { name: "may" })).toBeVisible();
+  await looksRight(page, "documents-drafts");
+  await page.getByRole("link", { name: "may" }).click();
+  await act(page, "Discard");
+  await expect(row(page, "rooms.txt")).toBeVisible();
+  expect(await admin.call("DraftService/ListDrafts", { parent: "notes" })).toEqual({});
+});
+
+test("J1: a long list jumps to its end, keeps its place, and is deleted at once", async ({ page, open, admin }) => {
+  await admin.kb("notes", { "first.txt": "The oldest." });
+  for (let n = 0; n < 600; n += 20) {
+    await Promise.all(Array.from({ length: 20 }, (_, i) => add(admin, `note-${n + i}.txt`, " ")));
+  }
+  await open(address);
+  await tabTo(page.getByRole("region", { name: "List" }), "End");
+  await expect(row(page, "first.txt")).toBeInViewport();
+  expect(await page.getByRole("row").count()).toBeLessThan(40);
+  await expect(page).toHaveURL(/at=59\d/);
+  await page.reload();
+  await expect(page.locator("[aria-rowindex='600'] a")).toBeInViewport();
+  await page.getByLabel("Find by name").fill("NOTE");
+  await expect(button(page, "all 600")).toBeVisible();
+  await page.getByLabel("Select all that match").check();
+  await act(page, "Delete");
+  await expect(page.getByText("600 documents deleted.")).toBeVisible();
+  await open(`${address}?at=590`);
+  await expect(page.getByRole("table").getByRole("link")).toHaveText(["first.txt"]);
+});

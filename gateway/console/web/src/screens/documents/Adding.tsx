@@ -1,0 +1,98 @@
+import { Button, Group, Paper, Progress, Text, Textarea } from "@mantine/core";
+import { type ReactNode, useState } from "react";
+import { useValue } from "../../api/value";
+import { useAddress } from "../../ui/address";
+import { Dialog } from "../../ui/Dialog";
+import { count } from "../../ui/format";
+import { DropZone } from "./DropZone";
+import { outcomes, type Queue, queueOf, type Tally, type Target } from "./queue";
+import { nameOf } from "./upload";
+
+/** Takes files, folders and URLs, and tells what became of them. */
+export function Adding({ target, slim, children }: { target: Target; slim: boolean; children?: ReactNode }): ReactNode {
+  const [address, change] = useAddress();
+  const queue = queueOf(target);
+  return (
+    <>
+      <DropZone slim={slim} onPick={({ files, leftOut }) => queue.add(files, leftOut)}>
+        <Button variant="default" onClick={() => change({ do: "urls" }, { replace: true })}>
+          Add URLs
+        </Button>
+        {children}
+      </DropZone>
+      <Report queue={queue} />
+      {address.get("do") === "urls" && <Urls queue={queue} onClose={() => change({ do: "" }, { replace: true })} />}
+    </>
+  );
+}
+
+function Urls({ queue, onClose }: { queue: Queue; onClose(): void }): ReactNode {
+  const [wrong, setWrong] = useState<string>();
+  function add(form: FormData): void {
+    const urls = [...new Set(String(form.get("urls")).split(/\s+/).filter(Boolean))];
+    const other = urls.find((url) => !/^https?:\/\/./i.test(url));
+    setWrong(other);
+    if (!other) {
+      queue.add(urls.map((url) => ({ url })));
+      onClose();
+    }
+  }
+  return (
+    <Dialog title="Add URLs" action="Add" change={{ isPending: false, error: null }} onSubmit={add} onClose={onClose}>
+      <Textarea
+        name="urls"
+        label="Addresses"
+        description="One a line. The server fetches each page, and follows none of its links."
+        placeholder="https://example.com/handbook"
+        rows={5}
+        required
+        data-autofocus
+        error={wrong && `${wrong} does not begin with https:// or http://`}
+      />
+    </Dialog>
+  );
+}
+
+const refusalsShown = 20;
+
+function Report({ queue }: { queue: Queue }): ReactNode {
+  const tally = useValue(queue.shown);
+  const { busy, refused, waiting, sent, total } = tally;
+  if (!total && !tally.leftOut) {
+    return null;
+  }
+  return (
+    <Paper px="md" py="xs" component="section" aria-label="Uploads">
+      <Group gap="xs">
+        <Text size="sm" flex={1} role="status" aria-busy={busy}>
+          {busy ? `Sending ${count(Math.min(total, Math.floor(sent) + 1))} of ${count(total)}` : summary(tally)}
+        </Text>
+        {!busy && refused.length + waiting.length > 0 && (
+          <Button size="xs" variant="light" onClick={() => queue.retry()}>
+            Send the rest
+          </Button>
+        )}
+        <Button size="xs" variant="default" onClick={() => (busy ? queue.stop() : queue.dismiss())}>
+          {busy ? "Stop" : "Dismiss"}
+        </Button>
+      </Group>
+      {busy && <Progress size="sm" mt={6} aria-label="Sent" value={Math.round((100 * sent) / total)} />}
+      <Text size="xs" c="red" className="written">
+        {refused
+          .slice(0, refusalsShown)
+          .map(({ source, error }) => `${nameOf(source)}: ${error.message.replace(`${error.reason}: `, "")}\n`)}
+        {refused.length > refusalsShown && `and ${count(refused.length - refusalsShown)} more`}
+      </Text>
+    </Paper>
+  );
+}
+
+function summary(tally: Tally): string {
+  const parts: [number, string][] = [
+    ...outcomes.map((outcome): [number, string] => [tally[outcome], outcome]),
+    [tally.refused.length, "refused"],
+    [tally.waiting.length, "not sent"],
+    [tally.leftOut, "left out (hidden, or of a type that cannot be read)"],
+  ];
+  return parts.flatMap(([n, what]) => (n ? `${count(n)} ${what}` : [])).join(", ");
+}

@@ -1,0 +1,62 @@
+import { Button, Group, Text } from "@mantine/core";
+import { type ReactNode, useState } from "react";
+import { useAddress } from "../../ui/address";
+import { count } from "../../ui/format";
+import { actions } from "./actions";
+import { BulkDialog } from "./BulkDialog";
+import { useFilter } from "./filter";
+import type { Rows } from "./rows";
+import { mostMarked, type Selection } from "./selection";
+
+/** The line above the list: how many there are, what can be done with those selected, and what came of it. */
+export function BulkActions({ kb, rows, selection }: { kb: string; rows: Rows; selection: Selection }): ReactNode {
+  const [address, change] = useAddress();
+  const [outcome, setOutcome] = useState({ list: "", text: "" });
+  // The rows of the filter before stay until the new ones are there. Nothing is asked about those.
+  const current = useFilter().key === rows.filter.key;
+  const asked = current && actions.find(({ id }) => id === address.get("do"));
+  const told = outcome.list === rows.filter.key && outcome.text;
+  return (
+    <>
+      <Group gap={6} mih={rows.total ? 30 : 0} my={-6}>
+        <Text size="sm" mr="auto" role="status" c={selection.size || told ? undefined : "dimmed"}>
+          {selection.size
+            ? `${count(selection.size)} selected`
+            : told || (rows.total > 0 && "Select documents to retry, cancel, delete or label them.")}
+          {selection.marked.length >= mostMarked && ". For more, narrow the list and select all of it."}
+        </Text>
+        {selection.size > 0 && (
+          <Group gap={6}>
+            {actions.map(({ id, label, danger }) => (
+              <Button
+                key={id}
+                size="xs"
+                variant="default"
+                c={danger && "red"}
+                onClick={() => change({ do: id }, { replace: true })}
+              >
+                {label}
+              </Button>
+            ))}
+            <Button size="xs" variant="subtle" onClick={() => selection.setAll(false)}>
+              Select none
+            </Button>
+          </Group>
+        )}
+      </Group>
+      {asked && (selection.all || selection.size > 0) && (
+        <BulkDialog
+          kb={kb}
+          action={asked}
+          rows={rows}
+          selection={selection}
+          onClose={() => change({ do: "" }, { replace: true })}
+          onDone={(text) => {
+            setOutcome({ list: rows.filter.key, text });
+            selection.setAll(false);
+          }}
+        />
+      )}
+    </>
+  );
+}

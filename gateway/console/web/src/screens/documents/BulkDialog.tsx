@@ -1,0 +1,75 @@
+import { Progress, Text } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { DocumentAction, DocumentService } from "@v1/document_pb";
+import { type ReactNode, useEffect, useRef, useState } from "react";
+import { api, readAgain } from "../../api/calls";
+import { Dialog } from "../../ui/Dialog";
+import { count } from "../../ui/format";
+import type { Action } from "./actions";
+import { MetadataFields, metadataEdit } from "./MetadataFields";
+import type { Rows } from "./rows";
+import type { Selection } from "./selection";
+
+interface Props {
+  kb: string;
+  action: Action;
+  rows: Rows;
+  selection: Selection;
+  onClose(): void;
+  onDone(outcome: string): void;
+}
+
+function requestFor({ kb, action, rows, selection }: Props) {
+  const names = selection.marked.map((id) => `knowledgeBases/${kb}/documents/${id}`);
+  const { states, nameContains } = rows.filter;
+  const filter = { states, nameContains, revision: rows.revision, exceptNames: names };
+  return { parent: kb, action: action.value, ...(selection.all ? { filter } : { names }) };
+}
+
+/** Asks, and then does it page by page. After an error it goes on where it was; closing stops it. */
+export function BulkDialog(props: Props): ReactNode {
+  const { action, onClose, onDone } = props;
+  // Documents that come while the question stands are not part of it.
+  const [{ request, size }] = useState({ request: requestFor(props), size: props.selection.size });
+  const [reached, setReached] = useState({ changed: 0, skipped: 0, pageToken: "" });
+  const { current: closed } = useRef(new AbortController());
+  useEffect(() => () => closed.abort(), [closed]);
+  const edits = action.value === DocumentAction.EDIT_METADATA;
+  const run = useMutation({
+    async mutationFn(form: FormData) {
+      // An edit may have been corrected since, and does no harm twice.
+      let { changed, skipped, pageToken } = edits ? { changed: 0, skipped: 0, pageToken: "" } : reached;
+      do {
+        const page = await api(DocumentService).batchChangeDocuments({ ...request, ...metadataEdit(form), pageToken });
+        changed += page.changedCount;
+        skipped += page.skippedCount;
+        pageToken = page.nextPageToken;
+        setReached({ changed, skipped, pageToken });
+      } while (pageToken && !closed.signal.aborted);
+      return `${count(changed, "document")} ${action.done}${skipped ? `, ${count(skipped)} left unchanged` : ""}.`;
+    },
+    onSettled: () => void readAgain(DocumentService.method.listDocuments),
+  });
+  const done = reached.changed + reached.skipped;
+  return (
+    <Dialog
+      title={`${action.label}: ${count(size, "document")}`}
+      action={edits ? "Save" : action.label}
+      danger={action.danger}
+      change={run}
+      onSubmit={(form) => run.mutate(form, { onSuccess: onDone })}
+      onClose={onClose}
+    >
+      <Text size="sm">{action.about}</Text>
+      {edits && <MetadataFields />}
+      {reached.pageToken && (
+        <div>
+          <Progress aria-label="Done" value={Math.min(100, Math.round((100 * done) / size))} />
+          <Text size="xs" c="dimmed" mt={4}>
+            {count(done)} done. If you close this, the rest stay as they are.
+          </Text>
+        </div>
+      )}
+    </Dialog>
+  );
+}

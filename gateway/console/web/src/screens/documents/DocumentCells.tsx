@@ -1,0 +1,85 @@
+import { Anchor, Checkbox, Progress, Text } from "@mantine/core";
+import { type Document, DocumentState } from "@v1/document_pb";
+import type { ReactNode } from "react";
+import { Link } from "wouter";
+import { documentPath } from "../../ui/address";
+import { bytes, count, idOf, words } from "../../ui/format";
+import { StateBadge } from "../../ui/StateBadge";
+import { When } from "../../ui/When";
+import { pending } from "./filter";
+import type { Selection } from "./selection";
+
+export function DocumentCells({ document, selection }: { document: Document; selection?: Selection }): ReactNode {
+  const id = idOf(document.name);
+  const name = document.displayName || id;
+  const failed = document.state === DocumentState.FAILED;
+  return (
+    <>
+      {selection && (
+        <td>
+          <Checkbox
+            radius="sm"
+            aria-label={`Select ${name}`}
+            checked={selection.has(id)}
+            disabled={!selection.mayToggle(id)}
+            onChange={() => selection.toggle(id)}
+          />
+        </td>
+      )}
+      <td className="name">
+        <Anchor component={Link} to={documentPath(document.name)} title={name} size="sm" fw={500} truncate>
+          {name}
+        </Anchor>
+        <Text size="xs" c={failed ? "red" : "dimmed"} className="remark" title={document.error?.message}>
+          {failed ? document.error?.message : (whyItWaits(document) ?? facts(document))}
+        </Text>
+      </td>
+      <td className="state">
+        <StateBadge state={DocumentState[document.state] ?? ""} />
+        {pending(document.state) && document.progress > 0 && (
+          <Progress size="xs" mt={4} color="blue" aria-label="Done" value={Math.round(100 * document.progress)} />
+        )}
+      </td>
+      <td className="figure">{document.chunkCount ? count(document.chunkCount) : "–"}</td>
+      <td className="figure">{document.sizeBytes ? bytes(document.sizeBytes) : "–"}</td>
+      <td className="figure changed">
+        <When time={document.updateTime} />
+      </td>
+    </>
+  );
+}
+
+const waits: Record<string, string> = {
+  VECTOR_OPERATION_LIMIT: "This minute's vector operations are used up.",
+  CONCURRENCY_LIMIT: "Waits until another is done: as many as your limit allows are being processed.",
+  STORE_FULL: "Waits until there is room on the server's disk.",
+};
+
+/** The time stands first, since a long reason is cut. */
+function whyItWaits({ state, waitReason, waitUntil, error }: Document): ReactNode {
+  if (!pending(state)) {
+    return undefined;
+  }
+  const why = waits[waitReason] ?? error?.message ?? (waitReason && `Waits for a service: ${words(waitReason)}.`);
+  const until = waitReason ? waitUntil : error?.retryTime;
+  if (!until) {
+    return why || (state === DocumentState.QUEUED ? "Waits for its turn." : undefined);
+  }
+  return (
+    <>
+      {waits[waitReason] ? "Goes on" : "Next try"} <When time={until} />: {why}
+    </>
+  );
+}
+
+function facts({ version, pages, metadata, warnings, title }: Document): string {
+  const values = Object.entries(metadata).map(([key, value]) => `${key}: ${value}`);
+  const all = [
+    version > 1 && `version ${version}`,
+    pages && count(pages, "page"),
+    ...values.sort(),
+    ...warnings,
+    title,
+  ];
+  return all.filter(Boolean).join(" · ");
+}

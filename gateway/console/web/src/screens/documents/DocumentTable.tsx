@@ -1,0 +1,85 @@
+import { Checkbox, Paper } from "@mantine/core";
+import { useMediaQuery, useThrottledCallback } from "@mantine/hooks";
+import { useVirtualizer } from "@tanstack/react-virtual";
+import { type ReactNode, useEffect, useRef } from "react";
+import { useAddress } from "../../ui/address";
+import { DocumentCells } from "./DocumentCells";
+import { firstRow } from "./filter";
+import type { Rows } from "./rows";
+import type { Selection } from "./selection";
+
+interface Props {
+  rows: Rows;
+  /** Unset for whom may change nothing. */
+  selection?: Selection;
+}
+
+/** Only rows that are seen are in the page. All are equally high, so the scroll bar can go anywhere without reading what is between. */
+export function DocumentTable(props: Props): ReactNode {
+  const narrow = useMediaQuery("(max-width: 48em)", false, { getInitialValueInEffect: false });
+  const height = narrow ? 84 : 56;
+  return <Scrolling key={height} height={height} {...props} />;
+}
+
+function Scrolling({ rows, selection, height }: Props & { height: number }): ReactNode {
+  const [address, change] = useAddress();
+  const box = useRef<HTMLDivElement>(null);
+  const list = useVirtualizer({
+    count: rows.total,
+    getScrollElement: () => box.current,
+    estimateSize: () => height,
+    initialOffset: Math.min(firstRow(address), rows.total - 1) * height,
+    overscan: 8,
+  });
+  const items = list.getVirtualItems();
+  const notePlace = useThrottledCallback(() => {
+    if (box.current) {
+      change({ at: Math.floor(box.current.scrollTop / height) || "" }, { replace: true });
+    }
+  }, 350);
+  // The address may name a place that the list does not have, or no longer.
+  const astray = Math.abs(firstRow(address) - (list.range?.startIndex ?? 0)) > 1 || firstRow(address) >= rows.total;
+  useEffect(() => void (astray && notePlace()), [astray, notePlace]);
+  return (
+    <Paper ref={box} className="documents" component="section" aria-label="List" tabIndex={0} onScroll={notePlace}>
+      <table aria-label="Documents" aria-rowcount={rows.total + 1}>
+        <Head selection={selection} />
+        <tbody style={{ height: list.getTotalSize(), paddingTop: items[0]?.start }}>
+          {items.map(({ index }) => {
+            const document = rows.documents[index - rows.skip];
+            return (
+              <tr key={document?.name ?? index} aria-rowindex={index + 2} style={{ height }}>
+                {document ? <DocumentCells document={document} selection={selection} /> : <td className="unread" />}
+              </tr>
+            );
+          })}
+        </tbody>
+      </table>
+    </Paper>
+  );
+}
+
+function Head({ selection }: Pick<Props, "selection">): ReactNode {
+  return (
+    <thead>
+      <tr aria-rowindex={1}>
+        {selection && (
+          <td>
+            <Checkbox
+              radius="sm"
+              aria-label="Select all that match"
+              checked={selection.all}
+              indeterminate={selection.marked.length > 0}
+              onChange={() => selection.setAll(!selection.all)}
+            />
+          </td>
+        )}
+        <th className="name">Name</th>
+        <th className="state">State</th>
+        <th className="figure">Chunks</th>
+        <th className="figure">Size</th>
+        <th className="figure changed">Changed</th>
+      </tr>
+    </thead>
+  );
+}

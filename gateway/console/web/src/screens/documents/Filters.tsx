@@ -1,0 +1,64 @@
+import { Button, Group, NativeSelect, TextInput } from "@mantine/core";
+import { useDebouncedCallback } from "@mantine/hooks";
+import { type ReactNode, useEffect, useState } from "react";
+import { type Changes, useAddress } from "../../ui/address";
+import { count } from "../../ui/format";
+import { stateColour } from "../../ui/StateBadge";
+import { type Counts, countIn, type Filter, groups } from "./filter";
+import { nothingSelected } from "./selection";
+
+const orders = [
+  { value: "", label: "Newest first" },
+  { value: "oldest", label: "Oldest first" },
+];
+
+export function Filters({ filter, counts }: { filter: Filter; counts?: Counts }): ReactNode {
+  const [, change] = useAddress();
+  // What was selected in one list must not be acted on from another.
+  const show = (changes: Changes, replace = false) => change({ ...nothingSelected, at: "", ...changes }, { replace });
+  const [typed, setTyped] = useState(filter.nameContains);
+  useEffect(() => setTyped(filter.nameContains), [filter.nameContains]);
+  const find = useDebouncedCallback((q: string) => show({ q }, true), 300);
+  return (
+    <Group justify="space-between" gap="xs">
+      <Group gap={6} role="group" aria-label="States">
+        {groups.map((group) => {
+          const documents = counts && countIn(group, counts);
+          return (
+            <Button
+              key={group.id}
+              size="xs"
+              radius="xl"
+              color={group.id && documents ? stateColour(group.id) : "gray"}
+              variant={group === filter.group ? "filled" : documents ? "light" : "subtle"}
+              aria-pressed={group === filter.group}
+              onClick={() => show({ state: group.id })}
+            >
+              {group.label} {documents !== undefined && count(documents)}
+            </Button>
+          );
+        })}
+      </Group>
+      <Group gap="xs" wrap="nowrap" w={{ base: "100%", md: 400 }}>
+        <TextInput
+          type="search"
+          flex={1}
+          aria-label="Find by name"
+          placeholder="Find by name"
+          maxLength={1024}
+          value={typed}
+          onChange={({ target }) => {
+            setTyped(target.value);
+            find(target.value);
+          }}
+        />
+        <NativeSelect
+          aria-label="Order"
+          data={orders}
+          value={filter.oldestFirst ? "oldest" : ""}
+          onChange={({ target }) => show({ order: target.value })}
+        />
+      </Group>
+    </Group>
+  );
+}

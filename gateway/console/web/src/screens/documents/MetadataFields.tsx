@@ -1,0 +1,78 @@
+import { timestampFromDate } from "@bufbuild/protobuf/wkt";
+import { Button, Group, NativeSelect, TextInput } from "@mantine/core";
+import type { MetadataValue } from "@v1/document_pb";
+import { type ReactNode, useState } from "react";
+
+const kinds = [
+  { value: "text", label: "Text" },
+  { value: "number", label: "Number" },
+  { value: "date", label: "Date" },
+  { value: "boolean", label: "True or false" },
+  { value: "remove", label: "Remove it" },
+];
+
+/** Lines of key, type and value, for a form that `metadataEdit` reads. */
+export function MetadataFields(): ReactNode {
+  const [lines, setLines] = useState([1]);
+  return (
+    <>
+      {lines.map((line) => (
+        <Line key={line} first={line === 1} />
+      ))}
+      <Button size="xs" variant="subtle" mr="auto" onClick={() => setLines([...lines, lines.length + 1])}>
+        Another key
+      </Button>
+    </>
+  );
+}
+
+function Line({ first }: { first: boolean }): ReactNode {
+  const [kind, setKind] = useState("text");
+  return (
+    <Group gap="xs" grow>
+      <TextInput name="key" label="Key" maxLength={64} required={first} withAsterisk={false} data-autofocus />
+      <NativeSelect name="kind" label="Type" data={kinds} onChange={({ target }) => setKind(target.value)} />
+      {kind === "remove" ? (
+        <input type="hidden" name="value" />
+      ) : kind === "boolean" ? (
+        <NativeSelect name="value" label="Value" data={["true", "false"]} />
+      ) : (
+        <TextInput
+          name="value"
+          label="Value"
+          type={kind}
+          step="any"
+          maxLength={1024}
+          required={kind !== "text"}
+          withAsterisk={false}
+        />
+      )}
+    </Group>
+  );
+}
+
+export function metadataEdit(form: FormData) {
+  const at = (name: string, line: number) => String(form.getAll(name)[line]);
+  const lines = form
+    .getAll("key")
+    .map((key, line) => ({ key: String(key).trim(), kind: at("kind", line), text: at("value", line) }))
+    .filter(({ key }) => key);
+  const set = lines.filter(({ kind }) => kind !== "remove");
+  return {
+    setMetadata: Object.fromEntries(set.map(({ key, kind, text }) => [key, { value: typed(kind, text) }])),
+    removeMetadata: lines.filter(({ kind }) => kind === "remove").map(({ key }) => key),
+  };
+}
+
+function typed(kind: string, text: string): MetadataValue["value"] {
+  switch (kind) {
+    case "number":
+      return { case: "number", value: Number(text) };
+    case "date":
+      return { case: "time", value: timestampFromDate(new Date(text)) };
+    case "boolean":
+      return { case: "boolean", value: text === "true" };
+    default:
+      return { case: "text", value: text };
+  }
+}

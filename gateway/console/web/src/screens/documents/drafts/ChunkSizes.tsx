@@ -1,0 +1,49 @@
+import { Button, Group, TextInput } from "@mantine/core";
+import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import type { ReactNode } from "react";
+import { useRead } from "../../../api/calls";
+import { type Changes, useAddress } from "../../../ui/address";
+
+const fields = [
+  { name: "targetWords", label: "Words a chunk aims at", min: 20, max: 1000 },
+  { name: "maxWords", label: "Words at most", min: 20, max: 2000 },
+  { name: "overlapSentences", label: "Sentences repeated", min: 0, max: 5 },
+] as const;
+
+/** The sizes that the address names; nothing if all are the knowledge base's. */
+export function useChunking(): Partial<Record<(typeof fields)[number]["name"], number>> | undefined {
+  const [address] = useAddress();
+  const set = fields.filter(({ name }) => /^\d{1,6}$/.test(address.get(name) ?? ""));
+  return set.length ? Object.fromEntries(set.map(({ name }) => [name, Number(address.get(name))])) : undefined;
+}
+
+export function ChunkSizes({ kb }: { kb: string }): ReactNode {
+  const [, change] = useAddress();
+  const tried = useChunking();
+  const read = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }, { refetchOnMount: false });
+  const usual = read.data?.knowledgeBase?.effectiveConfig?.config?.chunking;
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        change(Object.fromEntries(new FormData(event.currentTarget)) as Changes, { replace: true });
+      }}
+    >
+      <Group gap="xs" align="end">
+        {fields.map((field) => (
+          <TextInput
+            key={field.name}
+            {...field}
+            type="number"
+            w={172}
+            defaultValue={tried?.[field.name]}
+            placeholder={usual?.[field.name]?.toString()}
+          />
+        ))}
+        <Button type="submit" variant="light">
+          Use these sizes
+        </Button>
+      </Group>
+    </form>
+  );
+}

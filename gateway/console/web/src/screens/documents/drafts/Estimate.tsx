@@ -1,0 +1,27 @@
+import { Alert, Text } from "@mantine/core";
+import type { EstimateDraftResponse } from "@v1/draft_pb";
+import type { ReactNode } from "react";
+import { bytes, count, took } from "../../../ui/format";
+
+/** What adding a draft would come to. */
+export function Estimate({ of }: { of: EstimateDraftResponse }): ReactNode {
+  const parts = [
+    count(of.newCount, "new document"),
+    of.changedCount && `${count(of.changedCount)} changed`,
+    of.unchangedCount && `${count(of.unchangedCount)} unchanged`,
+    of.failedCount && `${count(of.failedCount)} unreadable`,
+    count(of.chunkCount, "chunk"),
+    of.storageBytes < 0 ? `${bytes(-of.storageBytes)} less` : bytes(of.storageBytes),
+    count(of.vectorOperations, "vector operation"),
+    of.processingTime && `ready in about ${took(of.processingTime)}`,
+    of.pendingCount && `${count(of.pendingCount)} more being read`,
+  ];
+  return (
+    <>
+      <Text size="sm" role="status">
+        <b>It comes to</b> {parts.filter(Boolean).join(" · ")}
+      </Text>
+      {of.refused && <Alert color="red">It cannot be added: {of.refusalMessage}</Alert>}
+    </>
+  );
+}

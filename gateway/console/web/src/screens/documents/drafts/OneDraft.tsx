@@ -1,0 +1,115 @@
+import { Button, Flex, Text } from "@mantine/core";
+import { keepPreviousData } from "@tanstack/react-query";
+import { type Draft, DraftService } from "@v1/draft_pb";
+import type { ReactNode } from "react";
+import { useLocation } from "wouter";
+import { api, useChange, useRead } from "../../../api/calls";
+import { useValue } from "../../../api/value";
+import { useAddress } from "../../../ui/address";
+import { Dialog } from "../../../ui/Dialog";
+import { idOf } from "../../../ui/format";
+import { Loaded, Problem } from "../../../ui/Loaded";
+import { Section } from "../../../ui/Page";
+import { When } from "../../../ui/When";
+import { Adding } from "../Adding";
+import { queueOf, type Target } from "../queue";
+import { partTimeoutMs, requestFor } from "../upload";
+import { ChunkSizes, useChunking } from "./ChunkSizes";
+import { Estimate } from "./Estimate";
+import { Preview } from "./Preview";
+import { Sources } from "./Sources";
+
+const { commitDraft, deleteDraft, estimateDraft, getDraft, previewDraft } = DraftService.method;
+
+function targetOf(kb: string, draft: string): Target {
+  return {
+    key: draft,
+    outdates: [getDraft, estimateDraft, previewDraft],
+    async send(source, sending) {
+      const request = { parent: draft, ...(await requestFor(kb, source, sending)) };
+      const options = { signal: sending.signal, timeoutMs: partTimeoutMs };
+      return (await api(DraftService).addDraftSource(request, options)).replaced ? "updated" : "added";
+    },
+  };
+}
+
+export function OneDraft({ kb, name }: { kb: string; name: string }): ReactNode {
+  const read = useRead(getDraft, { name }, { gcTime: 0 });
+  return <Loaded of={read}>{({ draft }) => draft && <Desk kb={kb} draft={draft} />}</Loaded>;
+}
+
+function Desk({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
+  const { name, sources } = draft;
+  const [address, change] = useAddress();
+  const [, navigate] = useLocation();
+  const target = targetOf(kb, name);
+  const { busy } = useValue(queueOf(target).shown);
+  const chunking = useChunking();
+  const commit = useChange(commitDraft);
+  const discard = useChange(deleteDraft);
+  const thenLeave = { onSuccess: () => navigate(`/kbs/${kb}/documents`, { replace: true }) };
+  const actions = (
+    <>
+      <Button variant="default" onClick={() => change({ do: "discard" }, { replace: true })}>
+        Discard
+      </Button>
+      <Button
+        disabled={busy || !sources.length}
+        loading={commit.isPending}
+        onClick={() => commit.mutate({ name, chunking }, thenLeave)}
+      >
+        Add to knowledge base
+      </Button>
+    </>
+  );
+  const about = (
+    <>
+      Searches find nothing of it yet. It ends <When time={draft.expireTime} />.
+    </>
+  );
+  return (
+    <Section title={draft.displayName || "Draft"} about={about} actions={actions}>
+      <Problem error={commit.error} />
+      <Adding target={target} slim={sources.length > 0} />
+      {sources.length > 0 && <Trial kb={kb} draft={draft} />}
+      {address.get("do") === "discard" && (
+        <Dialog
+          title="Discard this draft?"
+          action="Discard"
+          danger
+          change={discard}
+          onSubmit={() => discard.mutate({ name }, thenLeave)}
+          onClose={() => change({ do: "" }, { replace: true })}
+        >
+          <Text size="sm">Its sources are deleted. The knowledge base stays as it is.</Text>
+        </Dialog>
+      )}
+    </Section>
+  );
+}
+
+/** What the sources come to with the sizes that are being tried. */
+function Trial({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
+  const [address] = useAddress();
+  const estimate = useRead(
+    estimateDraft,
+    { name: draft.name, chunking: useChunking() },
+    {
+      placeholderData: keepPreviousData,
+      refetchInterval: ({ state }) => (state.data?.pendingCount && !state.error ? 5000 : false),
+    },
+  );
+  const estimated = new Map(estimate.data?.sources.map((source) => [source.name, source]));
+  const sources = draft.sources.map((source) => estimated.get(source.name) ?? source);
+  const shown = sources.find(({ name }) => idOf(name) === address.get("source")) ?? sources[0];
+  return (
+    <>
+      <ChunkSizes kb={kb} />
+      <Loaded of={estimate}>{(figures) => <Estimate of={figures} />}</Loaded>
+      <Flex gap="md" direction={{ base: "column", sm: "row" }} align={{ sm: "start" }}>
+        <Sources sources={sources} shown={shown} />
+        {shown && !estimate.error && <Preview source={shown} />}
+      </Flex>
+    </>
+  );
+}

@@ -1,0 +1,55 @@
+import { errorOf, Unavailable } from "@granary/errors";
+import { Button, Paper, Stack, Text } from "@mantine/core";
+import { useInfiniteQuery } from "@tanstack/react-query";
+import { DraftService, type DraftSource, type PreviewDraftResponse } from "@v1/draft_pb";
+import type { ReactNode } from "react";
+import { api } from "../../../api/calls";
+import { away } from "../../../api/connection";
+import { count } from "../../../ui/format";
+import { Empty, Loaded } from "../../../ui/Loaded";
+import { useChunking } from "./ChunkSizes";
+import { labelOf } from "./Sources";
+
+/** The chunks that a source would be cut into. */
+export function Preview({ source }: { source: DraftSource }): ReactNode {
+  const request = { name: source.name, chunking: useChunking(), pageSize: 30 };
+  const read = useInfiniteQuery({
+    queryKey: [DraftService.method.previewDraft.name, request],
+    queryFn: ({ pageParam, signal }) =>
+      api(DraftService).previewDraft({ ...request, pageToken: pageParam }, { signal }),
+    initialPageParam: "",
+    getNextPageParam: (page) => page.nextPageToken || undefined,
+    retry: (_, error) => errorOf(error).reason === "DRAFT_READING" || (error instanceof Unavailable && away.get()),
+  });
+  return (
+    <Stack component="section" aria-label={`Chunks of ${labelOf(source)}`} gap="xs" flex={1} miw={0}>
+      {source.warnings.length > 0 && (
+        <Text size="sm" c="yellow">
+          {source.warnings.join(" · ")}
+        </Text>
+      )}
+      <Loaded of={read}>{({ pages }) => pages.map((page) => <Chunks key={page.nextPageToken} page={page} />)}</Loaded>
+      {read.hasNextPage && (
+        <Button variant="default" loading={read.isFetchingNextPage} onClick={() => read.fetchNextPage()}>
+          More chunks
+        </Button>
+      )}
+    </Stack>
+  );
+}
+
+function Chunks({ page }: { page: PreviewDraftResponse }): ReactNode {
+  if (!page.chunkCount) {
+    return <Empty title="There is no text in it" />;
+  }
+  return page.chunks.map((chunk, index) => (
+    <Paper key={chunk.ordinal} component="article" p="sm" className="written">
+      <Text size="xs" c="dimmed" mb={4}>
+        Chunk {count(chunk.ordinal + 1)} of {count(page.chunkCount)} · {count(page.wordCounts[index] ?? 0, "word")}
+        {chunk.page > 0 && ` · page ${chunk.page}`}
+        {chunk.headings.length > 0 && ` · ${chunk.headings.join(" › ")}`}
+      </Text>
+      <Text size="sm">{chunk.text}</Text>
+    </Paper>
+  ));
+}

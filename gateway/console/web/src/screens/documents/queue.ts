@@ -1,0 +1,152 @@
+import { errorOf, type GranaryError, NotFound, PermissionDenied, Unauthenticated, Unavailable } from "@granary/errors";
+import { readAgain } from "../../api/calls";
+import { away, whenBack } from "../../api/connection";
+import { session } from "../../api/session";
+import { Value } from "../../api/value";
+import type { Sending, Source } from "./upload";
+
+export const outcomes = ["added", "updated", "unchanged"] as const;
+type Outcome = (typeof outcomes)[number];
+
+/** Where sources go: a knowledge base or a draft. */
+export interface Target {
+  key: string;
+  send(source: Source, sending: Sending): Promise<Outcome>;
+  /** Methods that are read again when all is sent. */
+  outdates: { name: string }[];
+}
+
+/** What became of the sources since the queue was last empty. */
+export interface Tally extends Record<Outcome, number> {
+  total: number;
+  /** With the shares of those that are under way. */
+  sent: number;
+  leftOut: number;
+  refused: { source: Source; error: GranaryError }[];
+  /** Neither sent nor refused. */
+  waiting: Source[];
+  busy: boolean;
+}
+
+const atOnce = 3;
+const fresh = (): Tally => ({
+  total: 0,
+  sent: 0,
+  added: 0,
+  updated: 0,
+  unchanged: 0,
+  leftOut: 0,
+  refused: [],
+  waiting: [],
+  busy: false,
+});
+
+/** Sends sources, a few at a time. It is outside of React, so that it goes on while other screens are shown. */
+export class Queue {
+  readonly shown = new Value(fresh());
+  private tally = fresh();
+  private workers = 0;
+  private stopping = new AbortController();
+
+  constructor(private readonly target: Target) {}
+
+  add(sources: Source[], leftOut = 0): void {
+    if (!this.workers) {
+      this.tally = fresh();
+      this.stopping = new AbortController();
+    }
+    this.tally.waiting = this.tally.waiting.concat(sources);
+    this.tally.total += sources.length;
+    this.tally.leftOut += leftOut;
+    for (let more = Math.min(atOnce - this.workers, sources.length); more > 0; more--) {
+      void this.work();
+    }
+    this.show();
+  }
+
+  /** Sends what was refused or not sent. */
+  retry(): void {
+    this.add([...this.tally.refused.map(({ source }) => source), ...this.tally.waiting]);
+  }
+
+  stop(): void {
+    this.stopping.abort();
+  }
+
+  dismiss(): void {
+    this.add([]);
+  }
+
+  private show(): void {
+    this.shown.set({ ...this.tally, busy: this.workers > 0 });
+  }
+
+  private async work(): Promise<void> {
+    this.workers++;
+    while (this.tally.waiting.length && !this.stopping.signal.aborted) {
+      await this.send(this.tally.waiting.shift() as Source);
+    }
+    if (--this.workers === 0) {
+      this.show();
+      void readAgain(...this.target.outdates);
+    }
+  }
+
+  private async send(source: Source): Promise<void> {
+    const { signal } = this.stopping;
+    let counted = 0;
+    const onProgress = (share: number): void => {
+      this.tally.sent += share - counted;
+      counted = share;
+      this.show();
+    };
+    try {
+      const outcome = await this.target.send(source, { signal, onProgress });
+      this.tally[outcome]++;
+    } catch (thrown) {
+      const error = errorOf(thrown);
+      if (signal.aborted || (error instanceof Unavailable && away.get())) {
+        this.tally.waiting.unshift(source);
+        onProgress(0);
+        return signal.aborted ? undefined : whenBack();
+      }
+      this.tally.refused.push({ source, error });
+      if (meetsAll(error)) {
+        this.stop();
+      }
+    }
+    onProgress(1);
+  }
+}
+
+/** The next sources would be refused alike, and each would cost a call. */
+function meetsAll(error: GranaryError): boolean {
+  return (
+    [NotFound, PermissionDenied, Unauthenticated, Unavailable].some((kind) => error instanceof kind) ||
+    ["API_CALL_LIMIT", "DOCUMENT_LIMIT", "STORE_FULL", "TOO_MANY"].includes(error.reason)
+  );
+}
+
+const queues = new Map<string, Queue>();
+
+export function queueOf(target: Target): Queue {
+  const queue = queues.get(target.key) ?? new Queue(target);
+  queues.set(target.key, queue);
+  return queue;
+}
+
+addEventListener("beforeunload", (event) => {
+  if ([...queues.values()].some((queue) => queue.shown.get().busy)) {
+    event.preventDefault();
+  }
+});
+
+// Nothing of one person is sent for, or shown to, the next.
+session.subscribe(() => {
+  if (!session.get().tenant) {
+    for (const queue of queues.values()) {
+      queue.stop();
+    }
+    queues.clear();
+  }
+});

@@ -1,0 +1,84 @@
+import { keepPreviousData, type UseQueryResult, useQuery } from "@tanstack/react-query";
+import { type Document, DocumentService } from "@v1/document_pb";
+import { ListOrder } from "@v1/order_pb";
+import { useEffect, useRef } from "react";
+import { api, queries } from "../../api/calls";
+import { useReadSoon, useWatch, type Watched } from "../../api/watch";
+import { type Counts, countIn, type Filter, pending } from "./filter";
+
+/** The part of a list around what is seen. It is one answer, so its rows and counts agree. */
+export interface Rows {
+  filter: Filter;
+  skip: number;
+  documents: Document[];
+  counts: Counts;
+  total: number;
+  revision: bigint;
+}
+
+/** Another part is read each time the list has moved by so many rows. */
+const stride = 100;
+const { listDocuments } = DocumentService.method;
+
+async function readRows(kb: string, filter: Filter, skip: number, signal: AbortSignal): Promise<Rows> {
+  const { states, nameContains } = filter;
+  const order = filter.oldestFirst ? ListOrder.OLDEST_FIRST : ListOrder.NEWEST_FIRST;
+  const request = { parent: kb, states, nameContains, order, skip, pageSize: 2 * stride, count: true };
+  const { documents, stateCounts: counts, revision } = await api(DocumentService).listDocuments(request, { signal });
+  return { filter, skip, documents, counts, revision, total: countIn(filter.group, counts) };
+}
+
+/** Rows follow the events at once, which costs no call. Counts, and which rows there are, are read again soon after. */
+export function useRows(kb: string, filter: Filter, at: number): { read: UseQueryResult<Rows>; lost: unknown } {
+  const skip = Math.max(0, at - (at % stride) - stride / 2);
+  const queryKey = [listDocuments.name, kb, filter.key, skip];
+  const read = useQuery({
+    queryKey,
+    queryFn: ({ signal }) => readRows(kb, filter, skip, signal),
+    placeholderData: keepPreviousData,
+    gcTime: 0,
+  });
+  const readSoon = useReadSoon(listDocuments);
+  const heard = useRef(0n);
+  const revision = read.data?.revision;
+  const lost = useWatch(kb, (item) => {
+    if (item.case === "event" || item.case === "heartbeat") {
+      heard.current = item.value.revision;
+    }
+    // That a document begins to wait is in no event, and an answer that is under way may not have it.
+    const waits = item.case === "progress" && item.value.waitReason && read.isFetching;
+    if (waits || (revision !== undefined && revision < heard.current)) {
+      readSoon();
+    }
+    queries.setQueryData<Rows>(queryKey, (rows) => rows && withItem(rows, item));
+  });
+  useEffect(() => {
+    if (revision !== undefined && revision < heard.current) {
+      readSoon();
+    }
+  }, [revision, readSoon]);
+  return { read, lost };
+}
+
+/** The rows after what was heard; nothing if it changes none. */
+function withItem(rows: Rows, item: Watched): Rows | undefined {
+  if (item.case !== "event" && item.case !== "progress") {
+    return undefined;
+  }
+  const index = rows.documents.findIndex(({ name }) => name === item.value.document);
+  const was = rows.documents[index];
+  if (!was || !item.value.state) {
+    return undefined;
+  }
+  const changed = (now: Partial<Document>) => ({ ...rows, documents: rows.documents.with(index, { ...was, ...now }) });
+  if (item.case === "progress") {
+    const { version, state, fraction: progress, waitReason, waitUntil } = item.value;
+    const current = version === was.version && pending(was.state);
+    return current ? changed({ state, progress, waitReason, waitUntil }) : undefined;
+  }
+  const { revision, version, state, error, time: updateTime, details } = item.value;
+  const chunkCount = Number(details.chunks ?? was.chunkCount);
+  return revision > rows.revision
+    ? changed({ version, state, error, updateTime, chunkCount, progress: 0, waitReason: "" })
+    : undefined;
+}
