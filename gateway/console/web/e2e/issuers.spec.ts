@@ -80,6 +80,22 @@ test("J1: a token that has ended is renewed once for all tabs, also after its is
   expect(staff.events).toEqual(["refresh_token"]);
 });
 
+test("J1: a page that watches events goes on when its token ends", async ({ page }) => {
+  const admin = server.caller("acme");
+  await admin.kb("first-steps", { "early.md": "Before the token ended." });
+  staff.tokenSeconds = 8;
+  await page.goto(`${server.url}/console/start`);
+  await signIn(page, "Acme");
+  await expect(page.getByRole("group", { name: "early.md" })).toBeVisible();
+  await untilTokenEnds(page);
+  await admin.call("DocumentService/CreateDocument", {
+    spec: { knowledgeBase: "first-steps", displayName: "late.md" },
+    text: "After it.",
+  });
+  await expect(page.getByRole("group", { name: "late.md" })).toContainText("ready");
+  await expect(page.getByRole("alert")).toBeHidden();
+});
+
 test("J1: a session that was ended at the issuer ends with its token", async ({ page }) => {
   staff.tokenSeconds = 8;
   await page.goto(question());

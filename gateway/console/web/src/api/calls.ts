@@ -27,7 +27,8 @@ const credential: Interceptor = (next) => async (request) => {
   const token = await tokenOf(kind);
   request.header.set("Authorization", `Bearer ${token}`);
   try {
-    return await next(request);
+    const response = await next(request);
+    return response.stream ? { ...response, message: untilTokenEnds(response.message, kind, token) } : response;
   } catch (thrown) {
     const error = errorOf(thrown);
     if (error instanceof Unavailable) {
@@ -38,6 +39,21 @@ const credential: Interceptor = (next) => async (request) => {
     throw thrown;
   }
 };
+
+/** A stream ends with its token. If that can be renewed, readers go on as after a lost connection. */
+async function* untilTokenEnds<T>(messages: AsyncIterable<T>, kind: Kind, token: string): AsyncGenerator<T> {
+  try {
+    yield* messages;
+  } catch (thrown) {
+    if (errorOf(thrown) instanceof Unauthenticated) {
+      if ((await tokenOf(kind)) !== token) {
+        throw new Unavailable("The sign-in was renewed.", { reason: "UNAVAILABLE" });
+      }
+      refused(kind, token);
+    }
+    throw thrown;
+  }
+}
 
 /** Repeats what did not get through, under one key, and throws the client's typed errors. */
 export const transport = new Repeating(

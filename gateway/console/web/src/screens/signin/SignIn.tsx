@@ -63,7 +63,7 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
             <TokenFile onFiles={enter.mutate}>
               {ways.data?.development ? (
                 <>
-                  Or drop <Code>dev-token</Code> here, and <Code>dev-operator-token</Code> for the cluster. Both are in
+                  Or drop the file <Code>{needs === "tenant" ? "dev-token" : "dev-operator-token"}</Code> here. It is in
                   this server's data folder, usually <Code>./data</Code>.
                 </>
               ) : (

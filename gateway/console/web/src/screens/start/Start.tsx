@@ -1,6 +1,100 @@
-import type { ReactNode } from "react";
-import { Page } from "../../ui/Page";
+import { NotFound } from "@granary/errors";
+import { Anchor, Box, Paper } from "@mantine/core";
+import type { WhoAmIResponse } from "@v1/access_pb";
+import { AccessService } from "@v1/access_pb";
+import { DocumentService } from "@v1/document_pb";
+import { ListOrder } from "@v1/order_pb";
+import { lazy, type ReactNode, Suspense } from "react";
+import { Link } from "wouter";
+import { useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { Empty, Loaded, Problem, Waiting } from "../../ui/Loaded";
+import { Page, Section } from "../../ui/Page";
+import { Add, type Place } from "./Add";
 
+// What a new server does not show yet is not part of the first screen's weight.
+const Processing = lazy(() => import("./Processing"));
+const Question = lazy(() => import("./Question"));
+const Connect = lazy(() => import("./Connect"));
+
+/** The first minute. How far it has come follows from the server's documents and the address, so a reload loses nothing. */
 export default function Start(): ReactNode {
-  return <Page title="Start" />;
+  const caller = useRead(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
+  const place = caller.data && placeFor(caller.data);
+  return (
+    <Box maw={920} mx="auto">
+      <Page title="Get started" about="From a document to an answer that cites it, in three steps.">
+        <Loaded of={caller}>
+          {() =>
+            place ? (
+              <Steps place={place} />
+            ) : (
+              <Empty title="Your role cannot make a knowledge base">
+                <Anchor component={Link} to="/kbs" inherit>
+                  Open one that you have access to
+                </Anchor>
+              </Empty>
+            )
+          }
+        </Loaded>
+      </Page>
+    </Box>
+  );
+}
+
+/** A knowledge base of its own keeps the sample out of real ones. Ids are unique in the tenant, not in a workspace. */
+function placeFor({ grants }: WhoAmIResponse): Place | undefined {
+  const [workspace] = grants
+    .filter((g) => g.role !== "viewer" && !g.knowledgeBase)
+    .map((g) => g.workspace)
+    .sort();
+  return workspace === undefined
+    ? undefined
+    : { workspace, kb: `first-steps-${workspace}`.slice(0, 63).replace(/-+$/, "") };
+}
+
+function Steps({ place }: { place: Place }): ReactNode {
+  const { kb } = place;
+  const query = useAddress()[0].get("q") ?? "";
+  const newest = useRead(DocumentService.method.listDocuments, {
+    parent: kb,
+    pageSize: 5,
+    order: ListOrder.NEWEST_FIRST,
+  });
+  const unmade = newest.error instanceof NotFound;
+  const documents = (!unmade && newest.data?.documents) || [];
+  const searchable = documents.filter((d) => d.chunkCount > 0 && (d.searchableVersion > 0 || d.keywordSearchable));
+  const askable = searchable.length > 0 || (!unmade && Boolean(newest.data?.nextPageToken));
+  return (
+    <>
+      <Problem error={!unmade && newest.error} retry={newest.refetch} />
+      <Step
+        title="1. Add a document"
+        about={`It goes into the knowledge base ${kb}, which is made for trying things out.`}
+      >
+        <Add place={place} documents={documents} />
+        <Suspense>{documents.length > 0 && <Processing kb={kb} documents={documents} />}</Suspense>
+      </Step>
+      <Step
+        title="2. Ask a question"
+        about="Granary finds passages by meaning and by words. Each one links to its place in the document."
+      >
+        {askable && <Question kb={kb} query={query} documents={searchable} />}
+      </Step>
+      <Step title="3. Connect your tools" about="A key, and the lines that let a program or an assistant ask the same.">
+        {askable && query && <Connect kb={kb} query={query} />}
+      </Step>
+    </>
+  );
+}
+
+/** One without content is still to come. */
+function Step({ children, ...head }: { title: string; about: string; children: ReactNode }): ReactNode {
+  return (
+    <Paper p="md" bg={children ? undefined : "transparent"} c={children ? undefined : "dimmed"}>
+      <Section {...head}>
+        <Suspense fallback={<Waiting />}>{children}</Suspense>
+      </Section>
+    </Paper>
+  );
 }

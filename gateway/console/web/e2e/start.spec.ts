@@ -1,0 +1,213 @@
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Page } from "@playwright/test";
+import { test as base, binary, Caller, env, expect, looksRight, markup, root, tabTo, whileAway } from "./harness";
+
+const test = base.extend<{ link: string }>({
+  /** What a new development server shows on its terminal, which script(1) gives it. */
+  link: async ({ browserName: _ }, use) => {
+    const data = mkdtempSync(join(tmpdir(), "granary-console-"));
+    const serve = 'exec "$PROGRAM" serve --dev --data "$DATA" --listen 127.0.0.1:0 --metrics none';
+    const flags = process.platform === "linux" ? ["-qc", serve, "/dev/null"] : ["-q", "/dev/null", "sh", "-c", serve];
+    const terminal = spawn("script", flags, {
+      cwd: root,
+      env: { ...env, SHELL: "/bin/sh", PROGRAM: binary, DATA: data },
+    });
+    const closed = once(terminal, "close");
+    let shown = "";
+    terminal.stdout.on("data", (text) => {
+      shown += text;
+    });
+    try {
+      const pattern = /http\S+#link=(\w+)(?=\s)/;
+      await expect.poll(() => shown).toMatch(pattern);
+      const [link = "", code = ""] = pattern.exec(shown) ?? [];
+      await use(link);
+      expect(shown.split(code), "the log does not repeat the code").toHaveLength(2);
+      expect(shown).not.toContain("eyJ");
+    } finally {
+      terminal.stdin.end("\x03");
+      await closed;
+      rmSync(data, { recursive: true, force: true });
+    }
+  },
+});
+
+const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+const firstHit = (page: Page) => page.getByRole("article", { name: "Hit 1" });
+const clipboard = (page: Page) => page.evaluate(() => navigator.clipboard.readText());
+const run = (command: string) =>
+  JSON.parse(execFileSync("sh", ["-c", command], { encoding: "utf8", stdio: "pipe", env: { ...env, no_proxy: "*" } }));
+const file = (name: string, text: string) => ({
+  name,
+  mimeType: "application/octet-stream",
+  buffer: Buffer.from(text),
+});
+
+async function copied(page: Page, label: string): Promise<string> {
+  await button(page, `Copy ${label}`).click();
+  await expect(button(page, `Copy ${label}`)).toHaveText("Copied");
+  return clipboard(page);
+}
+
+test("J1, J3: a mouse alone gets from a new server's terminal to a cited answer and a curl that works", async ({
+  page,
+  link,
+}) => {
+  await page.goto(link);
+  await expect(button(page, "Take the sample")).toBeVisible();
+  await expect(page).toHaveURL(/\/console\/start$/);
+  await looksRight(page, "start-new");
+  await button(page, "Take the sample").click();
+  await expect(page.getByText("Found by words and by meaning")).toBeVisible();
+  const suggestions = page.getByRole("group", { name: "Suggestions" }).getByRole("button");
+  for (const [i, answer] of ["money back", "generator", "clogged", "48 euros"].entries()) {
+    await suggestions.nth(i).click();
+    await expect(firstHit(page)).toContainText(answer);
+    await expect(page.getByText("Nothing seems to answer")).toBeHidden();
+  }
+  await button(page, "Make a key").click();
+  const key = new Caller({ url: new URL(link).origin }, await copied(page, "Your key"));
+  expect((await key.call("AccessService/WhoAmI")).grants).toMatchObject([
+    { role: "viewer", knowledgeBase: "first-steps" },
+  ]);
+  await looksRight(page, "start-done");
+
+  await firstHit(page).getByRole("link").click();
+  await expect(page).toHaveURL(/\/kbs\/first-steps\/documents\/field-station.*chunk=/);
+  await expect(page.locator("mark", { hasText: "48 euros" }).first()).toBeVisible();
+  await page.goBack();
+  expect(run(await copied(page, "Command")).hits[0].text).toContain("48 euros");
+
+  await page.getByRole("link", { name: "Cluster", exact: true }).click();
+  await expect(page.getByRole("heading", { name: "Cluster", level: 1 })).toBeVisible();
+  await button(page, "Sign out").click();
+  await page.goto(link);
+  await expect(page.getByRole("alert")).toContainText("This link was used already");
+});
+
+test("J1: the first minute by keyboard, over an outage and a reload", async ({ page, open, server }) => {
+  await open("/start");
+  await tabTo(button(page, "Take the sample"));
+  await whileAway(page, server, () => page.keyboard.press("Enter"));
+  await tabTo(page.getByRole("textbox", { name: "Question" }));
+  const question = `When's the "boat" $(leaving)? ${markup}`;
+  await page.keyboard.insertText(question);
+  await page.keyboard.press("Enter");
+  await tabTo(button(page, "Make a key"), "Enter");
+  await tabTo(button(page, "Copy Your key"));
+  await tabTo(button(page, "Copy Command"), "Enter");
+  await expect(button(page, "Copy Command")).toHaveText("Copied");
+  expect(run(await clipboard(page)).hits[0].text).toContain("Tuesdays");
+  await tabTo(button(page, "Cursor"), "Enter");
+
+  await page.reload();
+  await expect(page.getByRole("textbox", { name: "Question" })).toHaveValue(question);
+  await expect(firstHit(page)).toContainText("Tuesdays");
+  await expect(page.getByText('"Authorization": "Bearer YOUR_KEY"')).toBeVisible();
+});
+
+test("J1: dropped files are followed live, say why they fail, and suggest what to ask", async ({
+  page,
+  open,
+  admin,
+}) => {
+  await open("/start");
+  const name = "<img src=x>.md";
+  await page
+    .getByText("Drop files or folders here")
+    .drop({ files: [file("torn.pdf", "%PDF-1.7 torn"), file(name, "# Parking\n\nBicycles stand in the yard.")] });
+  await expect(page.getByRole("group", { name: "torn.pdf" })).toContainText("failed");
+  await expect(page.getByRole("group", { name })).toContainText("ready");
+  await button(page, "Parking").click();
+  await expect(firstHit(page)).toContainText("Bicycles");
+  await admin.call("DocumentService/CreateDocument", {
+    spec: { knowledgeBase: "first-steps", displayName: "other.txt" },
+    text: markup,
+  });
+  await expect(page.getByRole("group", { name: "other.txt" })).toContainText("ready");
+  await button(page, "Dify").click();
+  await looksRight(page, "start-own");
+});
+
+test("J1: the lines for other tools reach the knowledge base", async ({ page, open, admin }) => {
+  await admin.kb("first-steps", { "parking.md": "Bicycles stand in the yard." });
+  await open("/start?q=bicycles&tool=Dify");
+  await button(page, "Make a key").click();
+  const key = await copied(page, "Your key");
+  const dify = await page.request.post(`${await copied(page, "API Endpoint")}/retrieval`, {
+    headers: { Authorization: `Bearer ${await copied(page, "API Key")}` },
+    data: {
+      knowledge_id: await copied(page, "External Knowledge ID"),
+      query: "bicycles",
+      retrieval_setting: { top_k: 1 },
+    },
+  });
+  expect(await dify.text()).toContain("yard");
+
+  const search = {
+    jsonrpc: "2.0",
+    id: 2,
+    method: "tools/call",
+    params: { name: "search", arguments: { query: "bicycles" } },
+  };
+  await button(page, "Cursor").click();
+  const cursor = JSON.parse(await copied(page, "Configuration")).mcpServers.granary;
+  const headers = { ...cursor.headers, Accept: "application/json, text/event-stream" };
+  expect(await (await page.request.post(cursor.url, { headers, data: search })).text()).toContain("parking.md");
+
+  await button(page, "Claude Desktop").click();
+  const desktop = JSON.parse(await copied(page, "Configuration")).mcpServers.granary;
+  const program = spawn(binary, desktop.args, { env: desktop.env });
+  try {
+    const answers = createInterface(program.stdout);
+    const params = { protocolVersion: "2025-06-18", capabilities: {}, clientInfo: { name: "test", version: "1" } };
+    program.stdin.write(`${JSON.stringify({ jsonrpc: "2.0", id: 1, method: "initialize", params })}\n`);
+    await once(answers, "line");
+    program.stdin.write(`${JSON.stringify(search)}\n`);
+    expect(String(await once(answers, "line"))).toContain("parking.md");
+  } finally {
+    program.kill();
+  }
+
+  for (const tool of await page.getByRole("group", { name: "Tool" }).getByRole("button").all()) {
+    await tool.click();
+    await expect(page.locator("pre", { hasText: key })).toHaveCount(2);
+    await expect(page.locator("pre", { hasText: admin.server.url })).toHaveCount(1);
+  }
+});
+
+test("J1: the first minute offers what a role may do", async ({ page, open, server, admin }) => {
+  await admin.call("AccessService/CreateWorkspace", { workspaceId: "legal" });
+  const { secret } = await admin.call("AccessService/CreateApiKey", {
+    grants: [{ role: "editor", workspace: "legal" }],
+  });
+  await open("/start?q=boat", { tenant: new Caller(server, secret) });
+  await button(page, "Take the sample").click();
+  await expect(page.getByText("Ask an admin for a key that may view first-steps-legal")).toBeVisible();
+  await open("/start", { tenant: server.caller(admin.tenant, "viewer") });
+  await expect(page.getByText("Your role cannot make a knowledge base")).toBeVisible();
+});
+
+for (const [screen, ready] of [
+  ["sign-in", "Choose a file"],
+  ["first minute", "Take the sample"],
+] as const) {
+  test(`J1: the ${screen} comes in under 200 KB with a cold cache`, async ({ page, open }) => {
+    const sizes: Promise<number>[] = [];
+    page.on("requestfinished", (request) =>
+      sizes.push(request.sizes().then((s) => s.responseHeadersSize + s.responseBodySize)),
+    );
+    await open("/", screen === "sign-in" ? {} : undefined);
+    await expect(button(page, ready)).toBeVisible();
+    await page.waitForLoadState("networkidle");
+    const total = (await Promise.all(sizes)).reduce((sum, size) => sum + size);
+    console.log(`${screen}: ${total} bytes in ${sizes.length} answers`);
+    expect(total, "the scripts were counted").toBeGreaterThan(50_000);
+    expect(total).toBeLessThan(200_000);
+  });
+}

@@ -1,0 +1,99 @@
+import { AlreadyExists, errorOf, InvalidArgument } from "@granary/errors";
+import { Alert, Button, Text } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { type Document, DocumentService } from "@v1/document_pb";
+import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import { type ReactNode, useState } from "react";
+import { api, readAgain } from "../../api/calls";
+import { count } from "../../ui/format";
+import { DropZone } from "../documents/DropZone";
+import type { Picked } from "../documents/picked";
+import { upload } from "../documents/upload";
+import { isSample, sample } from "./sample";
+
+/** The knowledge base of the first minute. It is made with its first document. */
+export interface Place {
+  kb: string;
+  workspace: string;
+}
+
+export function Add({ place, documents }: { place: Place; documents: Document[] }): ReactNode {
+  const [status, setStatus] = useState("");
+  const [problems, setProblems] = useState<string[]>([]);
+  const onProblem = (problem: string): void => setProblems((before) => [...before, problem]);
+  const add = useMutation({
+    scope: { id: "first documents" }, // a second drop waits for the first
+    mutationFn: (files: Picked[]) => addAll(place, files, setStatus, onProblem),
+    onMutate: () => setProblems([]),
+    onError: (error) => onProblem(sentence(error)),
+    onSettled: () => setStatus(""),
+  });
+  return (
+    <>
+      <DropZone slim={documents.length > 0} onPick={({ files }) => add.mutate(files)}>
+        {!documents.some(isSample) && (
+          <Button variant="light" disabled={add.isPending} onClick={() => add.mutate([sample])}>
+            Take the sample
+          </Button>
+        )}
+      </DropZone>
+      {add.isPending && (
+        <Text size="sm" role="status" className="written">
+          {status || "Sending…"}
+        </Text>
+      )}
+      {problems.length > 0 && (
+        <Alert color="red" className="written">
+          {problems.join("\n")}
+        </Alert>
+      )}
+    </>
+  );
+}
+
+async function addAll(
+  place: Place,
+  files: Picked[],
+  onStatus: (text: string) => void,
+  onProblem: (text: string) => void,
+): Promise<void> {
+  if (files.length === 0) {
+    return onProblem("There is no file with text in what you picked.");
+  }
+  await make(place);
+  for (const [i, picked] of files.entries()) {
+    const sending = `Sending ${picked.path} (${i + 1} of ${files.length})`;
+    onStatus(sending);
+    try {
+      await upload(place.kb, picked, { onProgress: (share) => onStatus(`${sending}: ${Math.round(100 * share)}%`) });
+    } catch (error) {
+      onProblem(`${picked.path}: ${sentence(error)}`);
+      const left = files.length - i - 1;
+      if (left > 0 && !(error instanceof InvalidArgument)) {
+        // It is not this file's fault, so the others would fare no better.
+        onProblem(`Not sent: ${count(left, "more file")}.`);
+        break;
+      }
+    }
+    // Once the list has a document, it follows the events.
+    if (i === 0 && files.length > 1) {
+      void readAgain(DocumentService.method.listDocuments);
+    }
+  }
+  await readAgain(DocumentService.method.listDocuments, KnowledgeBaseService.method.listKnowledgeBases);
+}
+
+async function make({ kb, workspace }: Place): Promise<void> {
+  try {
+    await api(KnowledgeBaseService).createKnowledgeBase({ knowledgeBaseId: kb, workspace, displayName: "First steps" });
+  } catch (error) {
+    if (!(error instanceof AlreadyExists)) {
+      throw error;
+    }
+  }
+}
+
+function sentence(error: unknown): string {
+  const { message, reason } = errorOf(error);
+  return message.replace(`${reason}: `, "");
+}

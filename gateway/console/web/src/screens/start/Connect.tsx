@@ -1,0 +1,97 @@
+import { Anchor, Button, Divider, Group, Text } from "@mantine/core";
+import { AccessService } from "@v1/access_pb";
+import type { ReactNode } from "react";
+import { Link } from "wouter";
+import { useMay } from "../../api/caller";
+import { useChange } from "../../api/calls";
+import { serverUrl } from "../../api/connection";
+import { session } from "../../api/session";
+import { useValue, Value } from "../../api/value";
+import { useAddress } from "../../ui/address";
+import { Copyable } from "../../ui/Copyable";
+import { Problem } from "../../ui/Loaded";
+import { curl, tools } from "./tools";
+
+const placeholder = "YOUR_KEY";
+
+/** The server tells a key once. It outlasts a look at a citation, but is never stored, nor left for the next user. */
+const madeKey = new Value("");
+session.subscribe(() => madeKey.set(""));
+
+export default function Connect({ kb, query }: { kb: string; query: string }): ReactNode {
+  const [address, go] = useAddress();
+  const key = useValue(madeKey);
+  const tool = tools.find(({ name }) => name === address.get("tool")) ?? curl;
+  return (
+    <>
+      {key ? <MadeKey kb={kb} secret={key} /> : <MakeKey kb={kb} />}
+      <Divider />
+      <Group gap={4} role="group" aria-label="Tool">
+        {tools.map(({ name }) => (
+          <Button
+            key={name}
+            size="xs"
+            px={8}
+            variant={name === tool.name ? "filled" : "default"}
+            aria-pressed={name === tool.name}
+            onClick={() => go({ tool: name }, { replace: true })}
+          >
+            {name}
+          </Button>
+        ))}
+      </Group>
+      <Text size="sm" c="dimmed">
+        {tool.where}
+      </Text>
+      {Object.entries(tool.lines({ kb, query, key: key || placeholder })).map(([label, text]) => (
+        <Copyable key={label} label={label} text={text} />
+      ))}
+      <Anchor href={`${serverUrl}/docs`} target="_blank" size="sm">
+        All calls of the API
+      </Anchor>
+    </>
+  );
+}
+
+function MakeKey({ kb }: { kb: string }): ReactNode {
+  const make = useChange(AccessService.method.createApiKey, AccessService.method.listApiKeys);
+  if (!useMay("admin")) {
+    return (
+      <Text size="sm">
+        Ask an admin for a key that may view {kb}, and put it in place of {placeholder}.
+      </Text>
+    );
+  }
+  const request = { displayName: "First steps", grants: [{ role: "viewer", knowledgeBase: kb }] };
+  return (
+    <>
+      <Group gap="sm">
+        <Button
+          loading={make.isPending}
+          onClick={() => make.mutate(request, { onSuccess: ({ secret }) => madeKey.set(secret) })}
+        >
+          Make a key
+        </Button>
+        <Text size="sm" c="dimmed">
+          It can only read {kb}, and is filled in below.
+        </Text>
+      </Group>
+      <Problem error={make.error} />
+    </>
+  );
+}
+
+function MadeKey({ kb, secret }: { kb: string; secret: string }): ReactNode {
+  return (
+    <>
+      <Copyable label="Your key" text={secret} />
+      <Text size="sm" c="dimmed" role="status">
+        Copy it now: after a reload it cannot be shown again. It can read {kb} until you revoke it under{" "}
+        <Anchor component={Link} to="/access" inherit underline="always">
+          Access
+        </Anchor>
+        .
+      </Text>
+    </>
+  );
+}

@@ -1,0 +1,81 @@
+import { Anchor, Group, Progress, Stack, Text } from "@mantine/core";
+import { type Document, DocumentService, DocumentState } from "@v1/document_pb";
+import type { Progress as Advance } from "@v1/event_pb";
+import { type ReactNode, useState } from "react";
+import { Link } from "wouter";
+import { useReadSoon, useWatch } from "../../api/watch";
+import { documentPath } from "../../ui/address";
+import { bytes, count, idOf, words } from "../../ui/format";
+import { Problem } from "../../ui/Loaded";
+import { StateBadge } from "../../ui/StateBadge";
+
+const meanings: Partial<Record<DocumentState, string>> = {
+  [DocumentState.QUEUED]: "Waiting for its turn",
+  [DocumentState.PARSING]: "Reading its text",
+  [DocumentState.CHUNKING]: "Cutting it into chunks",
+  [DocumentState.EMBEDDING]: "Found by its words already, and soon by meaning",
+  [DocumentState.INDEXING]: "Writing the index",
+  [DocumentState.READY]: "Found by words and by meaning",
+  [DocumentState.READY_EMPTY]: "There is no text in it. Try another file",
+};
+
+/** The newest documents, live on their way to being found. */
+export default function Processing({ kb, documents }: { kb: string; documents: Document[] }): ReactNode {
+  const [advances, setAdvances] = useState<Record<string, Advance>>({});
+  const readSoon = useReadSoon(DocumentService.method.listDocuments);
+  const error = useWatch(kb, (item) => {
+    if (item.case === "progress") {
+      setAdvances((before) => ({ ...before, [item.value.document]: item.value }));
+    } else if (item.case !== "heartbeat") {
+      readSoon();
+    }
+  });
+  return (
+    <Stack gap="sm">
+      <Problem error={error} />
+      {documents.map((document) => (
+        <Row key={document.name} document={document} advance={advances[document.name]} />
+      ))}
+      {documents.length > 1 && (
+        <Anchor component={Link} to={`/kbs/${kb}/documents`} size="sm">
+          All documents of {kb}
+        </Anchor>
+      )}
+    </Stack>
+  );
+}
+
+function Row({ document, advance }: { document: Document; advance?: Advance }): ReactNode {
+  const newer = advance?.version === document.version && advance.state >= document.state;
+  const { state, fraction, waitReason } = newer ? advance : { ...document, fraction: document.progress };
+  const name = document.displayName || idOf(document.name);
+  const facts = [
+    bytes(document.sizeBytes),
+    document.chunkCount > 0 && count(document.chunkCount, "chunk"),
+    document.error?.message || (waitReason ? `Waiting: ${words(waitReason)}` : meanings[state]),
+  ];
+  return (
+    <Stack gap={4} role="group" aria-label={name} aria-live="polite">
+      <Group justify="space-between" wrap="nowrap">
+        <Anchor component={Link} to={documentPath(document.name)} size="sm" fw={600} className="written">
+          {name}
+        </Anchor>
+        <StateBadge state={DocumentState[state]} />
+      </Group>
+      {state <= DocumentState.READY && (
+        <Progress size="sm" aria-label="Processed" value={percentDone(state, fraction)} />
+      )}
+      <Text size="xs" c={document.error ? "red" : "dimmed"} className="written">
+        {facts.filter(Boolean).join(" · ")}
+      </Text>
+    </Stack>
+  );
+}
+
+/** Embedding takes most of the time, so it gets most of the bar. */
+function percentDone(state: DocumentState, fraction: number): number {
+  if (state === DocumentState.EMBEDDING) {
+    return Math.round(25 + 70 * fraction);
+  }
+  return state < DocumentState.EMBEDDING ? 5 * state : 100;
+}

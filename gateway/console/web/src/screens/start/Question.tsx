@@ -1,0 +1,110 @@
+import { Alert, Anchor, Button, Group, Text, TextInput } from "@mantine/core";
+import { useDidUpdate } from "@mantine/hooks";
+import { type Document, DocumentService } from "@v1/document_pb";
+import { SearchService } from "@v1/search_pb";
+import { type ReactNode, useState } from "react";
+import { Link } from "wouter";
+import { useRead } from "../../api/calls";
+import { queryOf, useAddress } from "../../ui/address";
+import { Empty, Loaded } from "../../ui/Loaded";
+import { HitList } from "../ask/HitList";
+import { isSample, sampleQuestions } from "./sample";
+
+interface Props {
+  kb: string;
+  query: string;
+  /** The newest that searches see. */
+  documents: Document[];
+}
+
+export default function Question({ kb, query, documents }: Props): ReactNode {
+  const [, go] = useAddress();
+  const [typed, setTyped] = useState(query);
+  useDidUpdate(() => setTyped(query), [query]);
+  const suggestions = useSuggestions(documents[0]);
+  return (
+    <>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          go({ q: typed.trim() });
+        }}
+      >
+        <Group gap="xs">
+          <TextInput
+            flex={1}
+            aria-label="Question"
+            placeholder="In your own words"
+            maxLength={2000}
+            value={typed}
+            onChange={(event) => setTyped(event.target.value)}
+          />
+          <Button type="submit">Ask</Button>
+        </Group>
+      </form>
+      {suggestions.length > 0 && (
+        <Group gap={6} role="group" aria-label="Suggestions">
+          <Text size="sm" c="dimmed">
+            Try
+          </Text>
+          {suggestions.map((q) => (
+            <Button
+              key={q}
+              size="xs"
+              radius="xl"
+              maw="100%"
+              variant={q === query ? "light" : "default"}
+              onClick={() => go({ q })}
+            >
+              {q}
+            </Button>
+          ))}
+        </Group>
+      )}
+      {query && <Found kb={kb} query={query} documents={documents} />}
+    </>
+  );
+}
+
+/** What can be asked without a keyboard. Of a user's document: its headings, or how its chunks begin. */
+function useSuggestions(document?: Document): string[] {
+  const own = document !== undefined && !isSample(document);
+  const { data } = useRead(
+    DocumentService.method.listChunks,
+    { parent: document?.name, pageSize: 12 },
+    { enabled: own },
+  );
+  if (document && !own) {
+    return sampleQuestions;
+  }
+  const topics = data?.chunks.map(({ headings, text }) => firstWords(headings.at(-1) || text));
+  return [...new Set(topics)].filter(Boolean).slice(0, 3);
+}
+
+function firstWords(text: string): string {
+  return /^.{1,44}(?=\s|$)|^.{1,22}/u.exec(text.trim())?.[0] ?? "";
+}
+
+function Found({ kb, query, documents }: Props): ReactNode {
+  // Naming the revision also has the question asked again when a document has come further.
+  const minRevision = BigInt(Math.max(0, ...documents.map(({ revision }) => Number(revision))));
+  const found = useRead(SearchService.method.search, { knowledgeBase: kb, query, minRevision, retrieval: { topN: 2 } });
+  return (
+    <Loaded of={found}>
+      {({ hits, doubtful }) => (
+        <>
+          {hits.length === 0 && <Empty title="Nothing was found">Try other words.</Empty>}
+          {hits.length > 0 && doubtful && (
+            <Alert color="yellow" role="status">
+              Nothing seems to answer this. These come nearest.
+            </Alert>
+          )}
+          <HitList hits={hits} />
+          <Anchor component={Link} to={`/kbs/${kb}/ask${queryOf({ q: query })}`} size="sm">
+            More hits, and how they were found
+          </Anchor>
+        </>
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,19 @@
+import type { Document } from "@v1/document_pb";
+import type { Picked } from "../documents/picked";
+import text from "./sample.md?raw";
+
+const path = "field-station-handbook.md";
+
+export const sample: Picked = { path, file: new File([text], path) };
+
+/** In other words than the text's, by an exact code, and in another language. */
+export const sampleQuestions = [
+  "Do I get a refund if I cancel?",
+  "What do I do when the electricity is gone?",
+  "What is error E-47?",
+  "¿Cuánto cuesta una noche?",
+];
+
+export function isSample(document: Document): boolean {
+  return document.displayName === path;
+}

@@ -1,0 +1,112 @@
+import { serverUrl } from "../../api/connection";
+import { shellQuoted } from "../../ui/format";
+
+export interface Filling {
+  kb: string;
+  query: string;
+  key: string;
+}
+
+/** A tool of docs/connect.md: where its lines go, and the lines by their labels. */
+export interface Tool {
+  name: string;
+  where: string;
+  lines(filling: Filling): Record<string, string>;
+}
+
+const quoted = JSON.stringify; // a string of JSON is one of Python and of YAML, too
+const mcpUrl = `${serverUrl}/mcp`;
+const mcpServers = (granary: object): string => JSON.stringify({ mcpServers: { granary } }, null, 2);
+const header = (key: string): string => shellQuoted(`Authorization: Bearer ${key}`);
+
+export const curl: Tool = {
+  name: "curl",
+  where: "In a terminal.",
+  lines: ({ kb, query, key }) => ({
+    Command: `curl -H ${header(key)} \\
+  -d ${shellQuoted(JSON.stringify({ knowledgeBase: kb, query }))} \\
+  ${shellQuoted(`${serverUrl}/granary.v1.SearchService/Search`)}`,
+  }),
+};
+
+export const tools: Tool[] = [
+  curl,
+  {
+    name: "Python",
+    where: "With the package granary-client, from clients/python in Granary's repository.",
+    lines: ({ kb, query, key }) => ({
+      Program: `from granary_client import Granary
+
+kb = Granary(${quoted(serverUrl)}, ${quoted(key)}).kb(${quoted(kb)})
+for hit in kb.search(${quoted(query)}):
+    print(hit.citation, hit.text)`,
+    }),
+  },
+  {
+    name: "TypeScript",
+    where: "With the package granary-client, which npm installs from Granary's repository.",
+    lines: ({ kb, query, key }) => ({
+      Program: `import { Granary } from "granary-client";
+
+const granary = new Granary({ server: ${quoted(serverUrl)}, token: ${quoted(key)} });
+const { hits } = await granary.kb(${quoted(kb)}).search(${quoted(query)});
+for (const hit of hits) console.log(hit.citation, hit.text);`,
+    }),
+  },
+  {
+    name: "OpenAI SDK",
+    where: "With OpenAI's package for Python. A knowledge base is a vector store.",
+    lines: ({ kb, query, key }) => ({
+      Program: `from openai import OpenAI
+
+client = OpenAI(base_url=${quoted(`${serverUrl}/v1`)}, api_key=${quoted(key)})
+print(client.vector_stores.search(${quoted(`vs_${kb}`)}, query=${quoted(query)}).data)`,
+    }),
+  },
+  {
+    name: "Claude Code",
+    where: "In a terminal.",
+    lines: ({ key }) => ({
+      Command: `claude mcp add --transport http granary ${shellQuoted(mcpUrl)} --header ${header(key)}`,
+    }),
+  },
+  {
+    name: "Claude Desktop",
+    where: "Under Settings → Developer → Edit Config. Give the whole path of the program granary as the command.",
+    lines: ({ key }) => ({
+      Configuration: mcpServers({
+        command: "granary",
+        args: ["mcp", "--server", serverUrl],
+        env: { GRANARY_TOKEN: key },
+      }),
+    }),
+  },
+  {
+    name: "Cursor",
+    where: "In ~/.cursor/mcp.json.",
+    lines: ({ key }) => ({ Configuration: mcpServers({ url: mcpUrl, headers: { Authorization: `Bearer ${key}` } }) }),
+  },
+  {
+    name: "Open WebUI",
+    where: "Under Admin Settings → External Tools, add a server of the type MCP (Streamable HTTP).",
+    lines: ({ key }) => ({ URL: mcpUrl, Bearer: key }),
+  },
+  {
+    name: "LibreChat",
+    where: "In librechat.yaml. For this the server needs a language model that writes answers.",
+    lines: ({ kb, key }) => ({
+      Configuration: `endpoints:
+  custom:
+    - name: Granary
+      apiKey: ${quoted(key)}
+      baseURL: ${quoted(`${serverUrl}/v1`)}
+      models: {default: [${quoted(kb)}], fetch: true}
+      titleConvo: false`,
+    }),
+  },
+  {
+    name: "Dify",
+    where: "Under Knowledge → External Knowledge API, add an API. Then connect to an external knowledge base.",
+    lines: ({ kb, key }) => ({ "API Endpoint": `${serverUrl}/dify`, "API Key": key, "External Knowledge ID": kb }),
+  },
+];
