@@ -56,12 +56,13 @@ test("J1: an API key signs in until it is revoked", async ({ page, server, admin
   await page.getByLabel("Token or API key").fill(secret);
   await page.getByRole("button", { name: "Sign in" }).click();
   await expect(page.getByText(`· ${admin.tenant}`)).toBeVisible();
+  await page.goto(`${server.url}/health`); // or a late call of the page would meet the refusal first
   await admin.call("AccessService/RevokeApiKey", { name: apiKey.name });
   const call = { headers: { Authorization: `Bearer ${secret}` }, data: {} };
   await expect
     .poll(async () => (await page.request.post(`${server.url}/granary.v1.AccessService/WhoAmI`, call)).status())
     .toBe(401);
-  await page.reload();
+  await page.goto(`${server.url}/console/kbs`);
   await expect(page.getByRole("alert")).toContainText("Your sign-in has ended");
   await expect(page).toHaveURL(/\/kbs$/);
 });
