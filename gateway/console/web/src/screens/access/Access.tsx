@@ -1,6 +1,48 @@
+import { AccessService } from "@v1/access_pb";
 import type { ReactNode } from "react";
+import { Redirect } from "wouter";
+import { useMay } from "../../api/caller";
+import { useRead } from "../../api/calls";
+import { Empty, Loaded } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
+import { TabLinks } from "../../ui/TabLinks";
+import { Audit } from "./Audit";
+import { Keys } from "./Keys";
+import { Roles } from "./Roles";
+import { Usage } from "./Usage";
+import { Webhooks } from "./Webhooks";
+import { Workspaces } from "./Workspaces";
 
-export default function Access(_: { tab?: string }): ReactNode {
-  return <Page title="Access" />;
+export default function Access({ tab }: { tab?: string }): ReactNode {
+  const caller = useRead(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
+  const admin = useMay("admin");
+  const all = [
+    { to: "/access/keys", label: "Keys", Content: Keys, offered: admin },
+    { to: "/access/roles", label: "Roles", Content: Roles, offered: true },
+    { to: "/access/workspaces", label: "Workspaces", Content: Workspaces, offered: true },
+    { to: "/access/usage", label: "Usage", Content: Usage, offered: true },
+    { to: "/access/audit", label: "Audit", Content: Audit, offered: admin },
+    { to: "/access/webhooks", label: "Webhooks", Content: Webhooks, offered: useMay("editor") },
+  ];
+  const current = all.find(({ to }) => to === `/access/${tab}`);
+  return (
+    <Page title="Access and proof" about="Who may do what, and what was done.">
+      <Loaded of={caller}>
+        {() =>
+          current ? (
+            <>
+              <TabLinks label="Access and proof" tabs={all.filter(({ offered }) => offered)} />
+              {current.offered ? (
+                <current.Content />
+              ) : (
+                <Empty title="Your role does not show this">An admin of the tenant can give you another.</Empty>
+              )}
+            </>
+          ) : (
+            <Redirect to={admin ? "/access/keys" : "/access/roles"} replace />
+          )
+        }
+      </Loaded>
+    </Page>
+  );
 }

@@ -1,0 +1,16 @@
+import { expect, type Locator, type Page } from "@playwright/test";
+
+export function button(within: Page | Locator, name: string): Locator {
+  return within.getByRole("button", { name, exact: true });
+}
+
+/** The rows of a table, without its headings. */
+export function rows(page: Page, table: string): Locator {
+  return page.getByRole("table", { name: table }).locator("tbody tr");
+}
+
+/** Presses a button of the open dialog, and waits until that has closed. */
+export async function confirm(page: Page, action: string): Promise<void> {
+  await button(page.getByRole("dialog"), action).press("Enter");
+  await expect(page.getByRole("dialog")).toBeHidden();
+}

@@ -1,0 +1,120 @@
+import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import { Alert, Badge, Button, NativeSelect, TextInput } from "@mantine/core";
+import { AccessService, type ApiKey } from "@v1/access_pb";
+import { type ReactNode, useState } from "react";
+import { useCaller } from "../../api/caller";
+import { useRead } from "../../api/calls";
+import { typed, useAsked } from "../../ui/asked";
+import { CallDialog } from "../../ui/CallDialog";
+import { idOf } from "../../ui/format";
+import { Empty, Loaded } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { Aside, type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
+import { When } from "../../ui/When";
+import { Grants, grantIn, PlaceFields, RoleField } from "./grants";
+import { Secret } from "./Secret";
+
+const { listApiKeys, createApiKey, revokeApiKey } = AccessService.method;
+
+const lifetimes = [
+  ...[7, 30, 90, 365].map((days) => ({ value: String(days), label: `in ${days} days` })),
+  { value: "0", label: "never" },
+];
+
+const nameOf = (key: ApiKey): string => key.displayName || idOf(key.name);
+
+const columns: Columns<ApiKey> = {
+  Key: (key) => (
+    <>
+      <b>{nameOf(key)}</b>
+      <Aside>{idOf(key.name)}</Aside>
+    </>
+  ),
+  Role: (key) => <Grants grants={key.grants} />,
+  Made: (key) => (
+    <>
+      <When time={key.createTime} />
+      <Aside>by {key.createdBy}</Aside>
+    </>
+  ),
+  "Last used": (key) => <When time={key.lastUsedTime} />,
+  Expires: ({ expireTime }) =>
+    expireTime && timestampMs(expireTime) < Date.now() ? (
+      <Badge color="red">expired</Badge>
+    ) : (
+      <When time={expireTime} />
+    ),
+};
+
+export function Keys(): ReactNode {
+  const list = useRead(listApiKeys, { pageToken: usePageToken() });
+  const { dialog, about, open } = useAsked();
+  const [secret, setSecret] = useState("");
+  const chosen = list.data?.apiKeys.find(({ name }) => idOf(name) === about);
+  return (
+    <Section
+      title="API keys"
+      about="For programs. A key outlives the roles of whoever made it."
+      actions={<Button onClick={() => open("new")}>New key</Button>}
+    >
+      {secret && <Secret label="API key" text={secret} onDone={() => setSecret("")} />}
+      <Loaded of={list}>
+        {({ apiKeys }) => (
+          <Records
+            label="API keys"
+            rows={apiKeys}
+            keyOf={(key) => key.name}
+            columns={columns}
+            actions={(key) => (
+              <RowAction verb="Revoke" of={nameOf(key)} onClick={() => open("revoke", idOf(key.name))} />
+            )}
+          >
+            <Empty title="No keys">Make one for each program, so that you can revoke it alone.</Empty>
+          </Records>
+        )}
+      </Loaded>
+      <Pager next={list.data?.nextPageToken} />
+      {dialog === "new" && <NewKey onMade={setSecret} />}
+      {dialog === "revoke" && chosen && <Revoke apiKey={chosen} />}
+    </Section>
+  );
+}
+
+function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
+  return (
+    <CallDialog
+      title="New API key"
+      action="Make key"
+      method={createApiKey}
+      outdates={listApiKeys}
+      onDone={({ secret }) => onMade(secret)}
+      request={(form) => {
+        const days = Number(form.get("days"));
+        const expireTime = days ? timestampFromMs(Date.now() + days * 86_400_000) : undefined;
+        return { displayName: typed(form, "name"), grants: [grantIn(form)], expireTime };
+      }}
+    >
+      <TextInput name="name" label="Name" description="What it is for" required maxLength={200} data-autofocus />
+      <RoleField />
+      <PlaceFields />
+      <NativeSelect name="days" label="Expires" data={lifetimes} defaultValue="90" />
+    </CallDialog>
+  );
+}
+
+function Revoke({ apiKey }: { apiKey: ApiKey }): ReactNode {
+  const own = useCaller()?.apiKey === apiKey.name;
+  return (
+    <CallDialog
+      title={`Revoke ${nameOf(apiKey)}?`}
+      says="Programs that use this key are refused within a second. There is no way back."
+      action="Revoke key"
+      danger
+      method={revokeApiKey}
+      request={() => ({ name: apiKey.name })}
+      outdates={listApiKeys}
+    >
+      {own && <Alert color="yellow">You are signed in with this key, and will be signed out.</Alert>}
+    </CallDialog>
+  );
+}

@@ -1,0 +1,20 @@
+import { Alert, Button } from "@mantine/core";
+import type { ReactNode } from "react";
+import { Copyable } from "../../ui/Copyable";
+
+/** The button that asked for it may be far down a list. */
+function bringIntoView(box: HTMLElement | null): void {
+  box?.scrollIntoView({ block: "nearest" });
+}
+
+/** What the server tells once. It is in neither the address nor the browser's storage. */
+export function Secret({ label, text, onDone }: { label: string; text: string; onDone(): void }): ReactNode {
+  return (
+    <Alert key={text} ref={bringIntoView} color="yellow" title="Copy it now: it is not shown again">
+      <Copyable label={label} text={text} />
+      <Button mt="sm" size="xs" variant="default" onClick={onDone}>
+        I have saved it
+      </Button>
+    </Alert>
+  );
+}

@@ -1,0 +1,72 @@
+import { Badge, Button } from "@mantine/core";
+import { type Recount, TenantService } from "@v1/tenant_pb";
+import type { ReactNode } from "react";
+import { useMay } from "../../api/caller";
+import { useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { bytes, count, idOf, words } from "../../ui/format";
+import { LimitBars } from "../../ui/LimitBars";
+import { Loaded } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { type Columns, Records } from "../../ui/Records";
+
+const amount = ({ metric }: Recount, n: bigint): string => (metric.endsWith("_bytes") ? bytes(n) : count(n));
+
+const columns: Columns<Recount> = {
+  Of: ({ knowledgeBase }) => <b>{idOf(knowledgeBase) || "the whole tenant"}</b>,
+  What: ({ metric }) => words(metric),
+  Counter: (row) => amount(row, row.counter),
+  Recount: (row) => amount(row, row.recount),
+  Result: ({ note, drift }) =>
+    note || (drift ? <Badge color="red">differs by {count(drift)}</Badge> : <Badge>agrees</Badge>),
+};
+
+export function Usage(): ReactNode {
+  const tenant = useRead(TenantService.method.getTenant, {}).data?.tenant;
+  return (
+    <>
+      <Section
+        title="Limits"
+        about={tenant && `Tier ${tenant.tier}. A file may have up to ${bytes(tenant.limits?.fileBytes ?? 0)}.`}
+      >
+        <LimitBars />
+      </Section>
+      {useMay("viewer") && <Recounts />}
+    </>
+  );
+}
+
+/** Only when asked for: the server looks at every source. */
+function Recounts(): ReactNode {
+  const [address, change] = useAddress();
+  const enabled = address.has("recount");
+  const read = useRead(TenantService.method.recountUsage, {}, { enabled });
+  return (
+    <Section
+      title="By knowledge base"
+      about="Counts what is stored, and compares it with the counters that the limits go by."
+      actions={
+        <Button
+          variant="default"
+          loading={read.isFetching}
+          onClick={() => (enabled ? read.refetch() : change({ recount: 1 }))}
+        >
+          Count now
+        </Button>
+      }
+    >
+      {enabled && (
+        <Loaded of={read}>
+          {({ recounts }) => (
+            <Records
+              label="Recount"
+              rows={recounts}
+              keyOf={(row) => row.knowledgeBase + row.metric}
+              columns={columns}
+            />
+          )}
+        </Loaded>
+      )}
+    </Section>
+  );
+}

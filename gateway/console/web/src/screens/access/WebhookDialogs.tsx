@@ -1,0 +1,132 @@
+import { Checkbox, Fieldset, NativeSelect, Stack, TextInput } from "@mantine/core";
+import { type Webhook, WebhookService } from "@v1/webhook_pb";
+import type { ReactNode } from "react";
+import { useAddress } from "../../ui/address";
+import { typed, useAsked } from "../../ui/asked";
+import { CallDialog } from "../../ui/CallDialog";
+import { idOf } from "../../ui/format";
+
+const { listWebhooks, createWebhook, updateWebhook, deleteWebhook, rotateWebhookSecret } = WebhookService.method;
+
+const eventTypes = [
+  ...["added", "ready", "failed", "cancelled", "updated", "deleted"].map((what) => `document.${what}`),
+  ...["created", "updated", "deleted"].map((what) => `knowledge_base.${what}`),
+];
+
+const overlaps = [
+  { value: "86400", label: "in a day" },
+  { value: "604800", label: "in a week" },
+  { value: "0", label: "at once" },
+];
+
+export function webhookName(hook: Webhook): string {
+  return hook.displayName || idOf(hook.name);
+}
+
+export function WebhookDialogs({ hook, onSecret }: { hook?: Webhook; onSecret(secret: string): void }): ReactNode {
+  const { dialog } = useAsked();
+  const [, change] = useAddress();
+  return (
+    <>
+      {dialog === "new" && (
+        <CallDialog
+          title="New webhook"
+          action="Make webhook"
+          method={createWebhook}
+          outdates={listWebhooks}
+          request={(form) => ({ webhook: webhookIn(form) })}
+          onDone={({ webhook, secret }) => {
+            onSecret(secret);
+            change({ webhook: webhook && idOf(webhook.name) }, { replace: true });
+          }}
+        >
+          <Fields />
+        </CallDialog>
+      )}
+      {dialog === "edit" && hook && <Edit hook={hook} />}
+      {dialog === "rotate" && hook && (
+        <CallDialog
+          title={`New secret for ${webhookName(hook)}`}
+          says="Messages are signed with both secrets until the former one ends."
+          action="Make secret"
+          method={rotateWebhookSecret}
+          outdates={listWebhooks}
+          onDone={({ secret }) => onSecret(secret)}
+          request={(form) => ({ name: hook.name, keepFormer: { seconds: BigInt(typed(form, "keep")) } })}
+        >
+          <NativeSelect name="keep" label="The former one ends" data={overlaps} />
+        </CallDialog>
+      )}
+      {dialog === "delete" && hook && (
+        <CallDialog
+          title={`Delete ${webhookName(hook)}?`}
+          says="What it was not told yet is dropped. There is no way back."
+          action="Delete webhook"
+          danger
+          method={deleteWebhook}
+          outdates={listWebhooks}
+          request={() => ({ name: hook.name })}
+        />
+      )}
+    </>
+  );
+}
+
+function Edit({ hook }: { hook: Webhook }): ReactNode {
+  return (
+    <CallDialog
+      title={`Edit ${webhookName(hook)}`}
+      action="Save"
+      method={updateWebhook}
+      outdates={listWebhooks}
+      request={(form) => ({
+        webhook: { ...webhookIn(form), name: hook.name, disabled: form.has("off") },
+        updateMask: { paths: ["url", "display_name", "event_types", "knowledge_bases", "disabled"] },
+      })}
+    >
+      <Fields hook={hook} />
+      <Checkbox name="off" label="Switched off" defaultChecked={hook.disabled} />
+    </CallDialog>
+  );
+}
+
+function Fields({ hook }: { hook?: Webhook }): ReactNode {
+  const heard = hook?.eventTypes ?? [];
+  return (
+    <>
+      <TextInput
+        name="url"
+        type="url"
+        label="Address"
+        placeholder="https://example.com/hooks"
+        required
+        maxLength={2048}
+        defaultValue={hook?.url}
+        data-autofocus
+      />
+      <TextInput name="name" label="Name" maxLength={200} defaultValue={hook?.displayName} />
+      <TextInput
+        name="kbs"
+        label="Knowledge bases"
+        description="Their ids, with commas between. Empty: all."
+        defaultValue={hook?.knowledgeBases.map(idOf).join(", ")}
+      />
+      <Fieldset legend="Events (none chosen: all)">
+        <Stack gap={8}>
+          {[...new Set([...eventTypes, ...heard])].map((type) => (
+            <Checkbox key={type} name="event" value={type} label={type} defaultChecked={heard.includes(type)} />
+          ))}
+        </Stack>
+      </Fieldset>
+    </>
+  );
+}
+
+function webhookIn(form: FormData): Pick<Webhook, "url" | "displayName" | "eventTypes" | "knowledgeBases"> {
+  return {
+    url: typed(form, "url"),
+    displayName: typed(form, "name"),
+    eventTypes: form.getAll("event").map(String),
+    knowledgeBases: typed(form, "kbs").match(/[^\s,]+/g) ?? [],
+  };
+}

@@ -1,0 +1,77 @@
+import { Badge, NativeSelect, TextInput } from "@mantine/core";
+import { type AccessGrant, AccessService } from "@v1/access_pb";
+import { type ReactNode, useState } from "react";
+import { useCaller, useMay } from "../../api/caller";
+import { useRead } from "../../api/calls";
+import { typed } from "../../ui/asked";
+import { idOf } from "../../ui/format";
+import { Problem } from "../../ui/Loaded";
+
+type Place = Pick<AccessGrant, "workspace" | "knowledgeBase">;
+
+/** Of the ids of workspaces and knowledge bases. */
+export const idRule = {
+  pattern: "[a-z]([a-z0-9\\-]*[a-z0-9])?",
+  maxLength: 63,
+  title: "Small letters, digits and hyphens, beginning with a letter",
+};
+
+const roles = [
+  { value: "viewer", label: "viewer: reads and searches" },
+  { value: "editor", label: "editor: also changes documents" },
+  { value: "admin", label: "admin: also gives access" },
+];
+
+export function placeOf(grant?: Place): string {
+  if (grant?.knowledgeBase) {
+    return `knowledge base ${grant.knowledgeBase}`;
+  }
+  return grant?.workspace ? `workspace ${grant.workspace}` : "the whole tenant";
+}
+
+export function Grants({ grants }: { grants: AccessGrant[] }): ReactNode {
+  const distinct = new Map(grants.map((grant) => [grant.role + placeOf(grant), grant]));
+  return [...distinct].map(([key, grant]) => (
+    <div key={key}>
+      <Badge color={grant.role === "admin" ? "violet" : "gray"}>{grant.role}</Badge> in {placeOf(grant)}
+    </div>
+  ));
+}
+
+export function RoleField(): ReactNode {
+  return <NativeSelect name="role" label="Role" data={roles} />;
+}
+
+/** Where a role holds, among the places of which the caller is an admin. */
+export function PlaceFields(): ReactNode {
+  const everywhere = useMay("admin");
+  const own = useCaller()?.grants.filter(({ role }) => role === "admin") ?? [];
+  const [scope, setScope] = useState(everywhere ? "tenant" : "kb");
+  const all = useRead(AccessService.method.listWorkspaces, { pageSize: 1000 }, { enabled: scope === "workspace" });
+  const workspaces = all.data?.workspaces
+    .map(({ name }) => idOf(name))
+    .filter((id) => everywhere || own.some(({ workspace }) => workspace === id));
+  const scopes = [
+    { value: "tenant", label: "the whole tenant", disabled: !everywhere },
+    { value: "workspace", label: "one workspace", disabled: own.every(({ knowledgeBase }) => knowledgeBase) },
+    { value: "kb", label: "one knowledge base" },
+  ];
+  return (
+    <>
+      <NativeSelect label="Holds in" data={scopes} value={scope} onChange={({ target }) => setScope(target.value)} />
+      {scope === "workspace" && <NativeSelect name="workspace" label="Workspace" required data={workspaces} />}
+      {scope === "kb" && (
+        <TextInput name="kb" label="Knowledge base" description="Its id. It need not exist yet." required {...idRule} />
+      )}
+      <Problem error={all.error} />
+    </>
+  );
+}
+
+export function placeIn(form: FormData): Place {
+  return { workspace: typed(form, "workspace"), knowledgeBase: typed(form, "kb") };
+}
+
+export function grantIn(form: FormData): Place & { role: string } {
+  return { role: typed(form, "role"), ...placeIn(form) };
+}

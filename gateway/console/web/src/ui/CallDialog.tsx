@@ -1,0 +1,41 @@
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { Text } from "@mantine/core";
+import type { ReactNode } from "react";
+import { useChange } from "../api/calls";
+import { useAsked } from "./asked";
+import { Dialog } from "./Dialog";
+
+interface Props<I extends DescMessage, O extends DescMessage> {
+  title: string;
+  action: string;
+  /** What will happen. */
+  says?: string;
+  danger?: boolean;
+  disabled?: boolean;
+  method: DescMethodUnary<I, O>;
+  request(form: FormData): NoInfer<MessageInitShape<I>>;
+  outdates: { name: string };
+  onDone?(answer: MessageShape<O>): void;
+  children?: ReactNode;
+}
+
+/** A dialog of useAsked that makes one call, and closes when that is done. */
+export function CallDialog<I extends DescMessage, O extends DescMessage>(props: Props<I, O>): ReactNode {
+  const { method, request, outdates, onDone, says, children, ...dialog } = props;
+  const change = useChange(method, outdates);
+  const { close } = useAsked();
+  function submit(form: FormData): void {
+    // onDone is called also when the dialog was closed meanwhile: the answer may have a secret that is told once.
+    change.mutateAsync(request(form), { onSuccess: close }).then(onDone, () => "the dialog shows it");
+  }
+  return (
+    <Dialog {...dialog} change={change} onClose={close} onSubmit={submit}>
+      {says && (
+        <Text size="sm" className="written">
+          {says}
+        </Text>
+      )}
+      {children}
+    </Dialog>
+  );
+}
