@@ -1,6 +1,79 @@
+import { Alert, Badge } from "@mantine/core";
+import { HealthState } from "@v1/cluster_pb";
 import type { ReactNode } from "react";
+import { Redirect } from "wouter";
+import { useAddress } from "../../ui/address";
+import { count, words } from "../../ui/format";
+import { Loaded } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
+import { TabLinks } from "../../ui/TabLinks";
+import { When } from "../../ui/When";
+import { Breakers } from "./Breakers";
+import { DeadLetters } from "./DeadLetters";
+import { Generations } from "./Generations";
+import { type ClusterMap, useClusterMap } from "./map";
+import { NodeMap } from "./NodeMap";
+import { Scaling } from "./Scaling";
 
-export default function Cluster(_: { tab?: string }): ReactNode {
-  return <Page title="Cluster" />;
+const tabs = [
+  { to: "/cluster", label: "Map", Content: NodeMap },
+  { to: "/cluster/dead-letters", label: "Dead letters", Content: DeadLetters },
+  { to: "/cluster/breakers", label: "Breakers", Content: Breakers },
+  { to: "/cluster/generations", label: "Generations", Content: Generations },
+  { to: "/cluster/scaling", label: "Scaling", Content: Scaling },
+];
+
+const healthColours = {
+  [HealthState.UNSPECIFIED]: "gray",
+  [HealthState.OK]: "teal",
+  [HealthState.DEGRADED]: "yellow",
+  [HealthState.UNAVAILABLE]: "red",
+};
+
+/** The map shows these itself. A box that came and went with them would shake it while it moves. */
+const onTheMap = ["PARTITIONS_MOVING", "HANDOVERS_PENDING"];
+
+export default function Cluster({ tab }: { tab?: string }): ReactNode {
+  const [address] = useAddress();
+  const read = useClusterMap(address.get("tenant") ?? "", tab ? 3000 : 1000);
+  const current = tabs.find(({ to }) => to === (tab ? `/cluster/${tab}` : "/cluster"));
+  if (!current) {
+    return <Redirect to="/cluster" replace />;
+  }
+  const health = read.failureCount === 0 ? read.data?.health : undefined;
+  const problems = health?.problems.filter(({ reason }) => !onTheMap.includes(reason)) ?? [];
+  return (
+    <Page
+      title="Cluster"
+      about={read.data && summary(read.data)}
+      actions={
+        health && (
+          <Badge size="lg" role="status" color={healthColours[health.state]}>
+            {health.state === HealthState.OK ? "healthy" : words(HealthState[health.state])}
+          </Badge>
+        )
+      }
+    >
+      <TabLinks label="Cluster" tabs={tabs} />
+      {health && problems.length > 0 && (
+        <Alert color={healthColours[health.state]}>
+          {problems.map(({ message }) => (
+            <div key={message}>{message}</div>
+          ))}
+        </Alert>
+      )}
+      <Loaded of={read}>{(map) => <current.Content map={map} />}</Loaded>
+    </Page>
+  );
+}
+
+function summary({ view, health }: ClusterMap): ReactNode {
+  if (!view) {
+    return "One server, which owns everything.";
+  }
+  return (
+    <>
+      {count(health?.activeMembers ?? 0, "member")} · last change <When time={view.commitTime} />
+    </>
+  );
 }

@@ -1,0 +1,161 @@
+import type { RequestListener } from "node:http";
+import { json } from "node:stream/consumers";
+import { setTimeout } from "node:timers/promises";
+import { test as base, expect, looksRight, markup, tabTo, whileAway } from "./harness";
+import { Cluster } from "./harness/cluster";
+import { button, confirm, rows } from "./harness/controls";
+import { withNeighbour } from "./harness/neighbour";
+
+const bases = ["handbook", "contracts", "support", "recipes", "minutes", "manuals", "research", "sales", "wiki"];
+
+const test = base.extend<{ cluster: Cluster }>({
+  // With somebody who keeps using its knowledge bases: a call is what loads one on its next owner.
+  cluster: async ({ browserName: _ }, use) => {
+    const cluster = new Cluster();
+    try {
+      await cluster.start();
+      const user = cluster.caller("dev-token");
+      await Promise.all(bases.map((id) => user.kb(id)));
+      let ended = false;
+      const using = (async () => {
+        while (!ended) {
+          await Promise.allSettled([
+            setTimeout(1000),
+            ...bases.map((name) => user.call("KnowledgeBaseService/GetKnowledgeBase", { name })),
+          ]);
+        }
+      })();
+      await use(cluster);
+      ended = true;
+      await using;
+    } finally {
+      await cluster.remove();
+    }
+  },
+});
+
+test("each node shows the map, which follows a relocation, a drain and a crash (J1, J3)", async ({
+  page,
+  open,
+  cluster,
+}) => {
+  const card = (name: string) => page.getByRole("article", { name });
+  const owned = (name: string) => card(name).getByRole("button", { name: "dev/" });
+  for (const [index, node] of [...cluster.nodes.entries()].reverse()) {
+    await open("/", { operator: cluster.caller("dev-operator-token", node) });
+    await expect(card(`n${index + 1}`)).toContainText("shows this page");
+  }
+  await expect(page.getByRole("button", { name: "Drain" })).toHaveCount(3);
+  await looksRight(page, "cluster-map");
+  await page.getByRole("link", { name: "Scaling" }).click();
+  await expect(card("Processing")).toContainText("Serving3");
+  await looksRight(page, "cluster-scaling");
+  await page.goBack();
+  await button(page, "Rebalance").click();
+  await expect(page.getByText("Nothing would move now").or(rows(page, "Moves"))).toBeVisible();
+  await confirm(page, "Cancel");
+
+  await tabTo(button(page, "dev/handbook"), "Enter");
+  await tabTo(button(page, "Relocate a tenant"), "Enter");
+  await page.reload();
+  await page.getByLabel("To node").selectOption("n2");
+  await confirm(page, "Relocate");
+  await expect(owned("n2")).toHaveCount(bases.length);
+  await expect(rows(page, "Owner")).toContainText("n2relocated");
+  await button(page, "Send home: dev").click();
+  await looksRight(page, "cluster-relocated");
+  await confirm(page, "Send home");
+  await expect(owned("n3")).not.toHaveCount(0);
+
+  await page.emulateMedia({ reducedMotion: "no-preference" });
+  await tabTo(button(page, "Drain: n3"), "Enter");
+  const glided = page.waitForFunction(() =>
+    [...document.querySelectorAll(".grain")].some((chip) => chip.getAnimations().length),
+  );
+  await confirm(page, "Drain node");
+  await glided;
+  await expect(card("n3")).toContainText(/left.*Share0 %/);
+  await expect(owned("n1").or(owned("n2"))).toHaveCount(bases.length);
+
+  process.kill(Number(cluster.nodes[1]?.pid), "SIGKILL");
+  await expect(card("n2")).toContainText(/dead|does not answer/);
+  // It is started again, and takes a share.
+  await expect(card("n2")).toContainText(/live.*started.*Share[45]\d %/);
+});
+
+test("a single server shows what it has, and offers no moves (J1, J3)", async ({ page, open, admin, server }) => {
+  await open(`/cluster?tenant=${admin.tenant}`);
+  await expect(page.getByText("One server, which owns everything.")).toBeVisible();
+  await whileAway(page, server);
+  await admin.kb("handbook");
+  await expect(button(page, `${admin.tenant}/handbook`)).toBeVisible();
+  await expect(page.getByRole("button", { name: /Drain|Relocate|Rebalance/ })).toHaveCount(0);
+  await looksRight(page, "cluster-alone");
+  await tabTo(page.getByRole("link", { name: "Scaling" }), "Enter");
+  await expect(page.getByText("A single server has no plan")).toBeVisible();
+});
+
+test("a document that was given up is listed and processed again (J1)", async ({ page, open }) => {
+  const crashes = 5;
+  let fetches = 0;
+  const site: RequestListener = (_, response) =>
+    ++fetches > crashes && response.setHeader("Content-Type", "text/plain").end("The office opens at nine.");
+  await withNeighbour(site, async (server, url) => {
+    const admin = server.caller("acme");
+    await admin.kb("handbook");
+    const { document } = await admin.call("DocumentService/CreateDocument", {
+      spec: { knowledgeBase: "handbook", displayName: markup },
+      url,
+    });
+    const state = async () => (await admin.call("DocumentService/GetDocument", { name: document.name })).document.state;
+    for (let crash = 1; crash <= crashes; crash++) {
+      await expect.poll(() => fetches).toBe(crash);
+      await server.kill();
+      await server.start();
+    }
+    await expect.poll(state).toMatch(/FAILED/);
+    await open("/cluster/dead-letters", { operator: server.operator() });
+    await expect(rows(page, "Dead letters")).toContainText("quarantined");
+    await looksRight(page, "cluster-dead-letters");
+    await tabTo(button(page, `Retry: ${markup}`), "Enter");
+    await page.reload();
+    await confirm(page, "Process again");
+    await expect(page.getByText("No document was given up")).toBeVisible();
+    await expect.poll(state).toMatch(/READY/);
+  });
+});
+
+test("a model that fails shows as a breaker, and holds a generation up until it is back (J1)", async ({
+  page,
+  open,
+}) => {
+  let status = 200;
+  const model: RequestListener = async (request, response) => {
+    const { input } = (await json(request)) as { input: string[] };
+    const data = input.map((text, index) => ({ index, embedding: [text.length, 1, 2, 3, 4, 5, 6, 7] }));
+    response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify({ data }));
+  };
+  const config = (url: string) => ({ embedding: { provider: "openai", url, model: "small", dims: 8 } });
+  await withNeighbour(
+    model,
+    async (server) => {
+      const admin = server.caller("acme");
+      await admin.kb("handbook", {
+        "rooms.md": Array.from({ length: 60 }, (_, i) => `Room ${i} opens at nine.`).join(" "),
+      });
+      status = 503;
+      const knowledgeBase = { name: "handbook", config: { chunking: { targetWords: 40 } } };
+      await admin.call("KnowledgeBaseService/UpdateKnowledgeBase", { knowledgeBase, updateMask: "config" });
+      await admin.call("KnowledgeBaseService/RebuildKnowledgeBase", { name: "handbook" });
+      await open("/cluster/breakers", { operator: server.operator() });
+      await expect(rows(page, "Breakers")).toContainText([/embedding.*open/]);
+      await looksRight(page, "cluster-breakers");
+      await page.getByRole("link", { name: "Generations" }).click();
+      await expect(rows(page, "Generations")).toContainText(/acme\/handbook.*building.*1 of 1 document to go/);
+      await looksRight(page, "cluster-generations");
+      status = 200;
+      await expect(page.getByText("Nothing is being built")).toBeVisible();
+    },
+    config,
+  );
+});

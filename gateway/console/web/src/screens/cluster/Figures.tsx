@@ -1,0 +1,15 @@
+import type { ReactNode } from "react";
+
+/** A few values side by side, each below its name. */
+export function Figures({ figures }: { figures: Record<string, ReactNode> }): ReactNode {
+  return (
+    <dl className="cluster-figures">
+      {Object.entries(figures).map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}

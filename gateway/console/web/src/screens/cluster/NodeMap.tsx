@@ -1,0 +1,110 @@
+import { Button, Text } from "@mantine/core";
+import type { ClusterView, ViewOverride } from "@v1/cluster_pb";
+import type { ReactNode } from "react";
+import { useAsked } from "../../ui/asked";
+import { idOf } from "../../ui/format";
+import { Section } from "../../ui/Page";
+import { type Columns, Records, RowAction } from "../../ui/Records";
+import { useGliding } from "./gliding";
+import { Lookup } from "./Lookup";
+import { MoveDialogs } from "./MoveDialogs";
+import { type ClusterMap, isMoving, liveNodes, nodesOf } from "./map";
+import { NodeCard } from "./NodeCard";
+import "./cluster.css";
+
+const colours = ["teal", "blue", "violet", "orange", "green", "yellow"];
+const colourOf = (index: number): string => `var(--mantine-color-${colours[index % colours.length]}-text)`;
+
+export function NodeMap({ map }: { map: ClusterMap }): ReactNode {
+  const { open } = useAsked();
+  const board = useGliding();
+  const partitions = Math.max(
+    1,
+    nodesOf(map).reduce((sum, node) => sum + node.partitions, 0),
+  );
+  const several = liveNodes(map).length > 1;
+  return (
+    <>
+      <Section
+        title="Who owns what"
+        about="Each node with the tenants and knowledge bases that it has in memory now."
+        actions={
+          several && (
+            <>
+              <Button variant="default" onClick={() => open("rebalance")}>
+                Rebalance
+              </Button>
+              <Button variant="default" onClick={() => open("relocate")}>
+                Relocate a tenant
+              </Button>
+            </>
+          )
+        }
+      >
+        {map.view && <Shares map={map} />}
+        <div className="nodes" ref={board}>
+          {map.nodes.map(
+            (mapped, index) =>
+              mapped.node && (
+                <NodeCard
+                  key={mapped.node.name}
+                  node={mapped.node}
+                  work={mapped}
+                  colour={colourOf(index)}
+                  share={mapped.node.partitions / partitions}
+                  mayDrain={several && !isMoving(map)}
+                />
+              ),
+          )}
+        </div>
+      </Section>
+      <Lookup view={map.view} />
+      {map.view && <Relocated view={map.view} />}
+      {map.view && <MoveDialogs map={map} />}
+    </>
+  );
+}
+
+function Shares({ map }: { map: ClusterMap }): ReactNode {
+  const step = map.view?.round ? `: step ${map.view.round} of ${map.view.roundCount}` : "";
+  return (
+    <div>
+      {/* The cards say the same in figures. */}
+      <div className="shares" aria-hidden>
+        {nodesOf(map).map(({ name, partitions }, index) => (
+          <div key={name} style={{ flexGrow: partitions, background: colourOf(index) }}>
+            {partitions > 0 && idOf(name)}
+          </div>
+        ))}
+      </div>
+      <Text size="xs" c="dimmed" mt={4} role="status">
+        {isMoving(map) ? `Changing hands${step}` : "Shares of the partitions. Nothing changes hands."}
+      </Text>
+    </div>
+  );
+}
+
+const relocatedColumns: Columns<ViewOverride> = {
+  Tenant: ({ tenant }) => <b>{idOf(tenant)}</b>,
+  Node: ({ node }) => idOf(node),
+  Moved: ({ automatic }) => (automatic ? "for load, until there is room at home" : "by an operator"),
+};
+
+function Relocated({ view }: { view: ClusterView }): ReactNode {
+  const { open } = useAsked();
+  return (
+    view.overrides.length > 0 && (
+      <Section title="Relocated tenants" about="They live on one node, whatever their partitions say.">
+        <Records
+          label="Relocated tenants"
+          rows={view.overrides}
+          keyOf={({ tenant }) => tenant}
+          columns={relocatedColumns}
+          actions={({ tenant }) => (
+            <RowAction verb="Send home" of={idOf(tenant)} onClick={() => open("home", idOf(tenant))} />
+          )}
+        />
+      </Section>
+    )
+  );
+}

@@ -1,0 +1,94 @@
+import { Alert, Badge, Group, Paper, Stack, Text, Title } from "@mantine/core";
+import { ClusterService } from "@v1/cluster_pb";
+import { type ScalingDecision, ScalingGroup } from "@v1/scaling_pb";
+import type { ReactNode } from "react";
+import { useRead } from "../../api/calls";
+import { count, idOf, took } from "../../ui/format";
+import { Empty, Loaded } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { Aside } from "../../ui/Records";
+import { Figures } from "./Figures";
+import type { ClusterMap } from "./map";
+
+const groups = {
+  [ScalingGroup.UNSPECIFIED]: "",
+  [ScalingGroup.API]: "API",
+  [ScalingGroup.PROCESSING]: "Processing",
+  [ScalingGroup.VECTOR_SEARCH]: "Vector search",
+};
+
+export function Scaling({ map }: { map: ClusterMap }): ReactNode {
+  return (
+    <Section
+      title="Scaling plan"
+      about="How many instances each part should have. Load is in fully used instances. The plan changes nothing by itself."
+    >
+      {map.view ? (
+        <Plan />
+      ) : (
+        <Empty title="A single server has no plan">
+          Nodes that share a PostgreSQL are a cluster, which can grow and shrink.
+        </Empty>
+      )}
+    </Section>
+  );
+}
+
+function Plan(): ReactNode {
+  const plan = useRead(ClusterService.method.getScalingPlan, {}, { refetchInterval: 15_000 });
+  return (
+    <Loaded of={plan}>
+      {({ decisions, unreachableNodes }) => (
+        <>
+          {unreachableNodes.length > 0 && (
+            <Alert color="yellow">
+              No answer from {unreachableNodes.map(idOf).join(", ")}. Nothing should leave until there is one.
+            </Alert>
+          )}
+          <div className="cards">
+            {decisions.map((decision) => (
+              <Decision key={decision.group} decision={decision} />
+            ))}
+          </div>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function Decision({ decision }: { decision: ScalingDecision }): ReactNode {
+  const { group, instances, targetInstances: target } = decision;
+  const figures = {
+    Serving: decision.readyInstances,
+    Load: decision.load ? decision.load.toFixed(2) : "–",
+    "In 15 min": decision.forecast ? decision.expectedLoad.toFixed(2) : "–",
+    ...(group === ScalingGroup.PROCESSING
+      ? { Queued: count(decision.queueLength) }
+      : { Latency: decision.latency ? took(decision.latency) : "–" }),
+  };
+  return (
+    <Paper component="article" aria-label={groups[group]} p="md">
+      <Stack gap="sm">
+        <Group justify="space-between">
+          <Title order={3}>{groups[group]}</Title>
+          {target === instances ? (
+            <Badge>stay at {target}</Badge>
+          ) : (
+            <Badge color="yellow">
+              {target > instances ? "grow" : "shrink"} to {target}
+            </Badge>
+          )}
+        </Group>
+        <Figures figures={figures} />
+        {decision.reasons.map(({ message }) => (
+          <Text key={message} size="sm">
+            {message}
+          </Text>
+        ))}
+        {decision.sharedWith > 0 && (
+          <Aside>The same nodes as {groups[decision.sharedWith]}: the larger target counts.</Aside>
+        )}
+      </Stack>
+    </Paper>
+  );
+}

@@ -1,0 +1,40 @@
+import { keepPreviousData, type UseQueryResult } from "@tanstack/react-query";
+import { ClusterService, type GetClusterMapResponse, type Node, NodeState } from "@v1/cluster_pb";
+import { useRead } from "../../api/calls";
+import { idOf } from "../../ui/format";
+
+export const { getClusterMap } = ClusterService.method;
+
+export type ClusterMap = GetClusterMapResponse;
+
+/** Of the ids of tenants. */
+export const tenantRule = { pattern: "[a-z0-9]([a-z0-9\\-]*[a-z0-9])?", maxLength: 63, title: "The id of a tenant" };
+
+export function nodesOf(map: ClusterMap): Node[] {
+  return map.nodes.flatMap(({ node }) => node ?? []);
+}
+
+export function liveNodes(map: ClusterMap): string[] {
+  return nodesOf(map)
+    .filter(({ state }) => state === NodeState.LIVE)
+    .map(({ name }) => idOf(name));
+}
+
+export function isMoving(map: ClusterMap): boolean {
+  return nodesOf(map).some(
+    ({ state, pendingHandovers }) =>
+      state === NodeState.JOINING || state === NodeState.DRAINING || pendingHandovers > 0,
+  );
+}
+
+/** Kept up to date while the page can be seen; more closely while something changes hands. */
+export function useClusterMap(tenant: string, everyMs: number): UseQueryResult<ClusterMap> {
+  return useRead(
+    getClusterMap,
+    { tenant },
+    {
+      placeholderData: keepPreviousData,
+      refetchInterval: ({ state }) => (state.data && isMoving(state.data) ? everyMs / 5 : everyMs),
+    },
+  );
+}
