@@ -1,6 +1,45 @@
+import { Stack } from "@mantine/core";
+import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
-import { Page } from "../../ui/Page";
+import { Redirect } from "wouter";
+import { useCaller, useMay } from "../../api/caller";
+import { KbPage } from "../../ui/KbPage";
+import { Waiting } from "../../ui/Loaded";
+import { TabLinks } from "../../ui/TabLinks";
+import { FeedbackList } from "./FeedbackList";
+import { Overview } from "./Overview";
+import { Questions } from "./Questions";
+import { Runs } from "./Runs";
+import { Unanswered } from "./Unanswered";
+import "./quality.css";
 
-export default function Quality(_: { kb: string; tab?: string }): ReactNode {
-  return <Page title="Quality" />;
+const parts = [
+  { id: "", label: "Overview", Part: Overview },
+  { id: "feedback", label: "Feedback", Part: FeedbackList },
+  { id: "unanswered", label: "Unanswered", Part: Unanswered },
+  { id: "questions", label: "Test questions", Part: Questions },
+  { id: "runs", label: "Test runs", Part: Runs },
+];
+
+export default function Quality({ kb, tab = "" }: { kb: string; tab?: string }): ReactNode {
+  return <KbPage kb={kb}>{(base) => <Parts kb={kb} base={base} tab={tab} />}</KbPage>;
+}
+
+/** All but the overview has what people asked, which is for editors. */
+function Parts({ kb, base, tab }: { kb: string; base: KnowledgeBase; tab: string }): ReactNode {
+  const caller = useCaller();
+  const editor = useMay("editor", base);
+  const home = `/kbs/${kb}/quality`;
+  const shown = parts.find(({ id }) => id === tab && (editor || !id));
+  if (!shown) {
+    return caller ? <Redirect to={home} replace /> : <Waiting />;
+  }
+  return (
+    <Stack className="quality" gap="lg">
+      {editor && (
+        <TabLinks label="Quality" tabs={parts.map(({ id, label }) => ({ label, to: id ? `${home}/${id}` : home }))} />
+      )}
+      <shown.Part kb={kb} />
+    </Stack>
+  );
 }

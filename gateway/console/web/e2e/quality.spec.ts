@@ -1,0 +1,135 @@
+import type { Page } from "@playwright/test";
+import { type Caller, expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+
+const knowledgeBase = "office";
+const documents = {
+  "hours.txt": "The office is open from nine to five.",
+  "parking.txt": "Bicycles stand in the yard behind the office.",
+};
+const byWords = { mode: "SEARCH_MODE_KEYWORD" };
+
+const say = (who: Caller, feedback: object) => who.call("SearchService/GiveFeedback", { knowledgeBase, feedback });
+const press = (page: Page, name: string, role: "button" | "link" = "button") =>
+  tabTo(page.getByRole(role, { name, exact: true }).last(), "Enter");
+const row = (page: Page, name: string | RegExp) => page.getByRole("row", { name });
+
+test("C8 J1: use, content and unanswered questions; a viewer sees no questions", async ({
+  page,
+  server,
+  admin,
+  open,
+}) => {
+  await admin.kb(knowledgeBase, { ...documents, "broken.png": Buffer.from("89504e470d0a1a0a0000", "hex") });
+  await open("/kbs/office/quality");
+  await expect(page.getByText("No searches in this time")).toBeVisible();
+  for (const query of ["office open", "bicycles", "yard", "Zebras?", "zebras"]) {
+    await admin.call("SearchService/Search", { knowledgeBase, query, retrieval: byWords });
+  }
+  await say(admin, { query: markup, kind: "FEEDBACK_KIND_MISSING" });
+  await press(page, "Refresh");
+  await expect(page.getByRole("definition")).toHaveText(["5", "40%", /s$/, "1.0 of 5"]);
+  await expect(row(page, /^ready 2 2 /)).toBeVisible();
+  await expect(page.getByText("Searches find nothing of 1 document.")).toBeVisible();
+  await tabTo(page.getByLabel("Period"), "ArrowDown");
+  await page.reload();
+  await expect(page.locator("canvas")).toHaveCount(2);
+  await looksRight(page, "quality");
+  await page.getByRole("img", { name: "Searches over time" }).hover();
+  await expect(page.getByText(/^Day .*: 0 · 0$/)).toBeVisible();
+  await tabTo(page.getByText("As a table").first(), "Enter");
+  await expect(page.getByRole("figure").getByRole("row")).toHaveCount(31);
+  await expect(row(page, / 5 2$/)).toBeVisible();
+
+  await press(page, "Unanswered", "link");
+  await expect(page.getByRole("listitem")).toContainText(["Zebras?2 searches", `${markup}1 report`]);
+  await looksRight(page, "quality-unanswered");
+  await press(page, `Dismiss ${markup}`);
+  await page.reload();
+  await expect(page.getByRole("dialog")).toContainText(markup);
+  await looksRight(page, "quality-dismiss");
+  await press(page, "Dismiss");
+  await expect(page.getByRole("listitem")).toHaveCount(1);
+  await press(page, "Make a test question", "link");
+  await expect(page.getByRole("textbox", { name: "Question" })).toHaveValue("Zebras?");
+  await press(page, "Save");
+  await expect(page.getByRole("alert")).toContainText("needs a document");
+
+  await open("/kbs/office/quality/unanswered", { tenant: server.caller(admin.tenant, "viewer") });
+  await expect(page.getByRole("heading", { name: "Index health" })).toBeVisible();
+  await expect(page.getByRole("link", { name: "Unanswered" })).toBeHidden();
+});
+
+test("C6 J1: feedback becomes test questions, which are edited and deleted", async ({ page, admin, open }) => {
+  await admin.kb(knowledgeBase, documents);
+  await say(admin, { query: "Where do bikes go?", document: "parking.txt", chunk: 0, kind: "FEEDBACK_KIND_RIGHT" });
+  await say(admin, { query: markup, comment: markup, document: "hours.txt", rating: 4 });
+  await say(admin, { query: "Is there lunch?", document: "hours.txt", kind: "FEEDBACK_KIND_WRONG" });
+  await open("/kbs/office/quality/feedback");
+  await expect(page.getByText("3.3 of 5")).toBeVisible();
+  await looksRight(page, "quality-feedback");
+  await tabTo(page.getByLabel("Kind"), "ArrowDown");
+  await page.reload();
+  await expect(page.getByRole("listitem")).toHaveText([/bikes/]);
+
+  await press(page, "Test questions", "link");
+  await press(page, `Add ${markup}`);
+  const set = page.getByRole("region", { name: "Test questions" }).getByRole("listitem");
+  await expect(set).toHaveCount(1);
+  await looksRight(page, "quality-questions");
+  await press(page, "Add all");
+  await press(page, "Edit Where do bikes go?");
+  await page.reload();
+  await tabTo(page.getByLabel("Find by name"), "z");
+  await expect(page.getByText("No document found.")).toBeVisible();
+  await page.keyboard.press("Backspace");
+  await tabTo(page.getByLabel("hours.txt"), "Space");
+  await tabTo(page.getByLabel("Phrase"));
+  await looksRight(page, "quality-question");
+  await page.keyboard.type("the yard\n");
+  await expect(page.getByRole("dialog")).toBeHidden();
+  await press(page, `Delete ${markup}`);
+  await looksRight(page, "quality-delete");
+  await press(page, "Delete");
+  await expect(set).toHaveText([/Expects “the yard” in hours.txt or parking.txt/]);
+});
+
+test("C6 J1: runs by setting and by revision, one of them through a restart", async ({ page, server, admin, open }) => {
+  await admin.kb(knowledgeBase, documents);
+  const questions = [
+    { query: "When is the office open?", documents: [{ id: "hours.txt" }] },
+    { query: "bike parking", documents: [{ id: "parking.txt" }] },
+    { query: "What is for lunch?", phrase: "soup" },
+  ];
+  await admin.call("QualityService/SetTestQuestions", {
+    knowledgeBase,
+    questions: [...questions, { query: "cycling", phrase: "yard" }],
+  });
+  const run = (retrieval = {}) => admin.call("QualityService/CreateTestRun", { knowledgeBase, retrieval });
+  await run();
+  await run(byWords);
+  await admin.call("DocumentService/CreateDocument", { spec: { knowledgeBase }, text: "There is soup for lunch." });
+  await admin.processed(knowledgeBase);
+  await run();
+
+  await open("/kbs/office/quality/runs");
+  await press(page, "New run");
+  await page.reload();
+  await tabTo(page.getByLabel("Mode"), "End");
+  await tabTo(page.getByLabel("Note"));
+  await page.keyboard.insertText(markup);
+  await looksRight(page, "quality-new-run");
+  await whileAway(page, server, () => page.keyboard.press("Enter"));
+  await expect(page.getByRole("heading", { name: `Run 4: ${markup}` })).toBeVisible();
+  await expect(row(page, /^cycling \d worse not found$/)).toBeVisible();
+  await tabTo(page.getByLabel("Compare with"), "End");
+  await page.reload();
+  await expect(row(page, "What is for lunch? not found better 1")).toBeVisible();
+  await looksRight(page, "quality-run");
+
+  await press(page, "All runs");
+  await expect(page.locator("canvas")).toHaveCount(2);
+  await looksRight(page, "quality-runs");
+  await tabTo(page.getByLabel("Only the setting"), "End");
+  await page.reload();
+  await expect(row(page, /^Run \d/)).toHaveText([/^Run 3Hybrid.*100%/, /^Run 1Hybrid.*75%/]);
+});

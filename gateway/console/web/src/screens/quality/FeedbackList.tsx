@@ -1,0 +1,97 @@
+import { Badge, Button, Group, NativeSelect, Text } from "@mantine/core";
+import { type Feedback, FeedbackKind, SearchService } from "@v1/search_pb";
+import type { ReactNode } from "react";
+import { useRead } from "../../api/calls";
+import { documentPath, useAddress } from "../../ui/address";
+import { words } from "../../ui/format";
+import { Empty, Loaded } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { When } from "../../ui/When";
+import { AskLink, Row, Rows, TextLink } from "./parts";
+import { Ratings, ratingColour } from "./Ratings";
+
+const kinds = [
+  { value: "", label: "All feedback", kind: FeedbackKind.UNSPECIFIED },
+  { value: "right", label: "Right", kind: FeedbackKind.RIGHT },
+  { value: "wrong", label: "Wrong", kind: FeedbackKind.WRONG },
+  { value: "missing", label: "Missing", kind: FeedbackKind.MISSING },
+];
+
+export function FeedbackList({ kb }: { kb: string }): ReactNode {
+  const [address, change] = useAddress();
+  const says = kinds.find(({ value }) => value === address.get("says"));
+  const pageToken = address.get("page") ?? "";
+  const read = useRead(SearchService.method.listFeedback, {
+    knowledgeBase: kb,
+    kind: says?.kind,
+    pageSize: 25,
+    pageToken,
+  });
+  const next = read.data?.nextPageToken;
+  const filter = (
+    <NativeSelect
+      aria-label="Kind"
+      data={kinds.map(({ value, label }) => ({ value, label }))}
+      value={says?.value ?? ""}
+      onChange={(event) => change({ says: event.target.value, page: "" })}
+    />
+  );
+  return (
+    <Section title="Feedback" about="What people said of answers, the newest first." actions={filter}>
+      <Ratings kb={kb} />
+      <Loaded of={read}>
+        {({ feedback }) =>
+          feedback.length ? (
+            <Rows>
+              {feedback.map((said) => (
+                <Said key={said.id} kb={kb} said={said} />
+              ))}
+            </Rows>
+          ) : (
+            <Empty title={says ? "No feedback of this kind" : "No feedback yet"}>
+              <TextLink to={`/kbs/${kb}/ask`}>Ask a question</TextLink>, and say which hits are right or wrong.
+            </Empty>
+          )
+        }
+      </Loaded>
+      <Group gap="xs">
+        {pageToken && (
+          <Button variant="default" onClick={() => change({ page: "" })}>
+            Newest
+          </Button>
+        )}
+        {next && (
+          <Button variant="default" onClick={() => change({ page: next })}>
+            Older
+          </Button>
+        )}
+      </Group>
+    </Section>
+  );
+}
+
+function Said({ kb, said }: { kb: string; said: Feedback }): ReactNode {
+  const about = (
+    <>
+      {said.principal} · <When time={said.createTime} />
+      {said.document && " · of "}
+      {said.document && (
+        <TextLink to={documentPath(said.document, { chunk: said.chunk })}>
+          this {said.chunk === undefined ? "document" : "hit"}
+        </TextLink>
+      )}
+    </>
+  );
+  const rating = (
+    <Badge color={ratingColour(said.rating)}>
+      {said.kind ? `${words(FeedbackKind[said.kind])} · ` : ""}
+      {said.rating} of 5
+    </Badge>
+  );
+  return (
+    <Row about={about} aside={rating}>
+      {said.query.trim() ? <AskLink kb={kb} query={said.query} /> : <Text size="sm">Without a question</Text>}
+      {said.comment && <Text size="sm">{said.comment}</Text>}
+    </Row>
+  );
+}

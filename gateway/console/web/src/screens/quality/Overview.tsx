@@ -1,0 +1,159 @@
+import { timestampDate } from "@bufbuild/protobuf/wkt";
+import { Button, NativeSelect } from "@mantine/core";
+import { DocumentState } from "@v1/document_pb";
+import { type IndexHealth, QualityService, type SearchCount, type StateCount } from "@v1/quality_pb";
+import type { ReactNode } from "react";
+import { useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { bytes, count, took } from "../../ui/format";
+import { Empty, Loaded } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { Plot } from "../../ui/Plot";
+import { StateBadge } from "../../ui/StateBadge";
+import { Figures, Numbers, percent, TextLink } from "./parts";
+import { meanRating } from "./Ratings";
+
+const periods = [
+  { value: "", label: "Last 48 hours" },
+  { value: "days", label: "Last 30 days" },
+];
+const hour = new Intl.DateTimeFormat("en", { weekday: "short", hour: "numeric", minute: "numeric", hourCycle: "h23" });
+const day = new Intl.DateTimeFormat("en", { day: "numeric", month: "short", timeZone: "UTC" });
+
+export function Overview({ kb }: { kb: string }): ReactNode {
+  const read = useRead(QualityService.method.getAnalytics, { knowledgeBase: kb });
+  const [address, change] = useAddress();
+  const daily = address.get("by") === "days";
+  const actions = (
+    <>
+      <NativeSelect
+        aria-label="Period"
+        data={periods}
+        value={daily ? "days" : ""}
+        onChange={(event) => change({ by: event.target.value })}
+      />
+      <Button variant="default" onClick={() => read.refetch()}>
+        Refresh
+      </Button>
+    </>
+  );
+  return (
+    <Loaded of={read}>
+      {({ days, hours, ratings, states, index }) => (
+        <>
+          <Section title="Use" actions={actions}>
+            <Use kb={kb} counts={daily ? days : hours} daily={daily} ratings={ratings} />
+          </Section>
+          <div className="quality-pair">
+            <Content kb={kb} states={states} />
+            {index && <Index health={index} />}
+          </div>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function Use({
+  kb,
+  counts,
+  daily,
+  ratings,
+}: {
+  kb: string;
+  counts: SearchCount[];
+  daily: boolean;
+  ratings: number[];
+}): ReactNode {
+  const sum = (values: number[]): number => values.reduce((a, b) => a + b, 0);
+  const searches = counts.map((c) => Number(c.searches));
+  const unanswered = counts.map((c) => Number(c.unanswered));
+  const times = counts.map(({ meanLatency: t }) => (t ? Number(t.seconds) * 1000 + t.nanos / 1e6 : null));
+  const all = sum(searches);
+  const axis = {
+    over: daily ? "Day (UTC)" : "Hour",
+    steps: counts.map(({ startTime }) => (daily ? day : hour).format(startTime && timestampDate(startTime))),
+  };
+  const figures = {
+    Searches: count(all),
+    "No good answer": all ? percent(sum(unanswered) / all) : "–",
+    "Mean time": all ? took(sum(searches.map((n, i) => n * (times[i] ?? 0))) / all) : "–",
+    "Rating, all time": meanRating(ratings),
+  };
+  return (
+    <>
+      <Figures of={figures} />
+      {all ? (
+        <div className="quality-pair">
+          <Plot
+            title="Searches over time"
+            {...axis}
+            bars
+            format={count}
+            series={[
+              { label: "All", values: searches },
+              { label: "No good answer", values: unanswered },
+            ]}
+          />
+          <Plot title="Time to answer" {...axis} format={took} series={[{ label: "Mean", values: times }]} />
+        </div>
+      ) : (
+        <Empty title="No searches in this time">
+          <TextLink to={`/kbs/${kb}/ask`}>Ask a question</TextLink>, and it is counted here.
+        </Empty>
+      )}
+    </>
+  );
+}
+
+function Content({ kb, states }: { kb: string; states: StateCount[] }): ReactNode {
+  const body = states.map((s) => [
+    <StateBadge key={s.state} state={DocumentState[s.state] ?? ""} />,
+    count(s.documents),
+    count(s.chunks),
+    bytes(s.sourceBytes),
+  ]);
+  return (
+    <Section title="Content" about="Documents, and the chunks that searches see of them.">
+      {states.length ? (
+        <Numbers head={["State", "Documents", "Chunks", "Size"]} body={body} />
+      ) : (
+        <Empty title="No documents yet">
+          <TextLink to={`/kbs/${kb}/documents`}>Add some</TextLink>
+        </Empty>
+      )}
+    </Section>
+  );
+}
+
+function Index({ health }: { health: IndexHealth }): ReactNode {
+  const memory = `${bytes(health.memoryBytes)} in ${count(health.segments, "segment")}`;
+  const body = [
+    ["Found by meaning and words", count(health.embeddedChunks, "chunk")],
+    ["Found by words only", count(health.keywordOnlyChunks, "chunk")],
+    ["Not found", count(health.unsearchableDocuments, "document")],
+    ["In memory", health.loaded ? memory : "with the next search"],
+    ["Removed, not merged away yet", count(health.deadChunks, "chunk")],
+    [
+      "Embedding model",
+      <span key="model" className="written">
+        {health.model}
+      </span>,
+    ],
+  ];
+  return (
+    <Section title="Index health" about={verdict(health)}>
+      <Numbers head={["Index", "Now"]} body={body} />
+    </Section>
+  );
+}
+
+function verdict({ unsearchableDocuments, keywordOnlyChunks, embeddedChunks }: IndexHealth): string {
+  if (unsearchableDocuments) {
+    return `Searches find nothing of ${count(unsearchableDocuments, "document")}.`;
+  }
+  if (keywordOnlyChunks) {
+    return "Some chunks have no vectors yet.";
+  }
+  return embeddedChunks ? "Every document is found, by meaning and by words." : "The index is empty.";
+}

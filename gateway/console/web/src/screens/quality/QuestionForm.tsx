@@ -1,0 +1,121 @@
+import { Checkbox, Fieldset, Stack, Text, TextInput } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { keepPreviousData } from "@tanstack/react-query";
+import { DocumentService } from "@v1/document_pb";
+import { QualityService, type TestQuestion } from "@v1/quality_pb";
+import { type ReactNode, useState } from "react";
+import { useChange, useRead } from "../../api/calls";
+import { Dialog } from "../../ui/Dialog";
+import { idOf } from "../../ui/format";
+import { Problem } from "../../ui/Loaded";
+
+const { listTestQuestions, suggestTestQuestions, setTestQuestions } = QualityService.method;
+
+interface Expected {
+  id: string;
+  displayName: string;
+  deleted?: boolean;
+}
+
+export function nameOf({ id, displayName, deleted }: Expected): string {
+  return deleted ? `${id} (deleted)` : displayName || id;
+}
+
+interface Props {
+  kb: string;
+  /** Without it a new one is made, which begins with `query`. */
+  question?: TestQuestion;
+  query: string;
+  onClose(): void;
+}
+
+export function QuestionForm({ kb, question, query, onClose }: Props): ReactNode {
+  const set = useChange(setTestQuestions, listTestQuestions, suggestTestQuestions);
+  const [chosen, setChosen] = useState<Expected[]>(question?.documents ?? []);
+  const save = (form: FormData): void => {
+    const written = {
+      id: question?.id,
+      query: String(form.get("query")),
+      phrase: String(form.get("phrase")),
+      documents: chosen.map(({ id }) => ({ id })),
+    };
+    set.mutate({ knowledgeBase: kb, questions: [written] }, { onSuccess: onClose });
+  };
+  return (
+    <Dialog
+      title={question ? "Edit test question" : "New test question"}
+      action="Save"
+      change={set}
+      onSubmit={save}
+      onClose={onClose}
+    >
+      <TextInput
+        name="query"
+        label="Question"
+        required
+        maxLength={1024}
+        defaultValue={question?.query ?? query}
+        data-autofocus
+      />
+      <DocumentChoice kb={kb} chosen={chosen} onChange={setChosen} />
+      <TextInput
+        name="phrase"
+        label="Phrase of the answer"
+        description="A hit counts only if it has these words in a row. Useful in long documents."
+        maxLength={512}
+        defaultValue={question?.phrase}
+      />
+    </Dialog>
+  );
+}
+
+function DocumentChoice({
+  kb,
+  chosen,
+  onChange,
+}: {
+  kb: string;
+  chosen: Expected[];
+  onChange(chosen: Expected[]): void;
+}): ReactNode {
+  const [typed, setTyped] = useState("");
+  const [nameContains] = useDebouncedValue(typed, 300);
+  const read = useRead(
+    DocumentService.method.listDocuments,
+    { parent: kb, nameContains, pageSize: 6 },
+    { placeholderData: keepPreviousData },
+  );
+  const found = (read.data?.documents ?? []).map(({ name, displayName }) => ({ id: idOf(name), displayName }));
+  const has = (list: Expected[], { id }: Expected): boolean => list.some((other) => other.id === id);
+  return (
+    <Fieldset legend="Documents that answer it" p="sm">
+      <Stack gap="xs">
+        <TextInput
+          size="xs"
+          aria-label="Find by name"
+          placeholder="Find by name"
+          value={typed}
+          onChange={(event) => setTyped(event.target.value)}
+          onKeyDown={(event) => event.key === "Enter" && event.preventDefault()}
+        />
+        {[...chosen.filter((d) => !has(found, d)), ...found].map((d) => (
+          <Checkbox
+            key={d.id}
+            className="written"
+            label={nameOf(d)}
+            checked={has(chosen, d)}
+            onChange={(event) =>
+              onChange(event.target.checked ? [...chosen, d] : chosen.filter(({ id }) => id !== d.id))
+            }
+          />
+        ))}
+        {read.data && (read.data.nextPageToken || !found.length) && (
+          <Text size="xs" c="dimmed">
+            {found.length ? "There are more: type a part of the name." : "No document found."}
+          </Text>
+        )}
+        <Problem error={read.error} />
+      </Stack>
+    </Fieldset>
+  );
+}

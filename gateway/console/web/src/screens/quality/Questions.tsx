@@ -1,0 +1,138 @@
+import { Button, Text } from "@mantine/core";
+import { QualityService, type TestQuestion } from "@v1/quality_pb";
+import type { ReactNode } from "react";
+import { Link } from "wouter";
+import { useChange, useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { Dialog } from "../../ui/Dialog";
+import { Empty, Loaded, Problem } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { AskLink, Row, Rows, TextLink } from "./parts";
+import { nameOf, QuestionForm } from "./QuestionForm";
+
+const { listTestQuestions, suggestTestQuestions, setTestQuestions, deleteTestQuestions } = QualityService.method;
+
+export function Questions({ kb }: { kb: string }): ReactNode {
+  const read = useRead(listTestQuestions, { knowledgeBase: kb });
+  const [address, change] = useAddress();
+  const questions = read.data?.questions ?? [];
+  const [edited, deleted] = ["edit", "delete"].map((name) => questions.find(({ id }) => id === address.get(name)));
+  const close = (): void => change({ edit: "", q: "", delete: "" }, { replace: true });
+  const actions = (
+    <>
+      <Button variant="default" onClick={() => change({ edit: "new" })}>
+        New question
+      </Button>
+      {questions.length > 0 && (
+        <Button component={Link} to={`/kbs/${kb}/quality/runs?new=run`}>
+          Run them
+        </Button>
+      )}
+    </>
+  );
+  return (
+    <>
+      <Section
+        title="Test questions"
+        about="Their answers are known, so they show whether a change helps."
+        actions={actions}
+      >
+        <Loaded of={read}>
+          {() =>
+            questions.length ? (
+              <Rows>
+                {questions.map((q) => (
+                  <Question
+                    key={q.id}
+                    kb={kb}
+                    question={q}
+                    actions={{ Edit: () => change({ edit: q.id }), Delete: () => change({ delete: q.id }) }}
+                  />
+                ))}
+              </Rows>
+            ) : (
+              <Empty title="No test questions yet">
+                Write one, or <TextLink to={`/kbs/${kb}/ask`}>ask</TextLink> and mark the right hit: the question is
+                then suggested here.
+              </Empty>
+            )
+          }
+        </Loaded>
+      </Section>
+      <Suggested kb={kb} />
+      {(edited || address.get("edit") === "new") && (
+        <QuestionForm kb={kb} question={edited} query={address.get("q") ?? ""} onClose={close} />
+      )}
+      {deleted && <Delete kb={kb} question={deleted} onClose={close} />}
+    </>
+  );
+}
+
+function Suggested({ kb }: { kb: string }): ReactNode {
+  const read = useRead(suggestTestQuestions, { knowledgeBase: kb });
+  const set = useChange(setTestQuestions, listTestQuestions, suggestTestQuestions);
+  const all = read.data?.questions ?? [];
+  const add = (questions: TestQuestion[]): void => set.mutate({ knowledgeBase: kb, questions });
+  if (!all.length) {
+    return <Problem error={read.error} retry={read.refetch} />;
+  }
+  return (
+    <Section
+      title="Suggested by feedback"
+      about="Somebody said that these hits are right."
+      actions={
+        <Button variant="light" loading={set.isPending} onClick={() => add(all)}>
+          Add all
+        </Button>
+      }
+    >
+      <Problem error={set.error} />
+      <Rows>
+        {all.map((q) => (
+          <Question key={q.query} kb={kb} question={q} actions={{ Add: () => add([q]) }} />
+        ))}
+      </Rows>
+    </Section>
+  );
+}
+
+function Question({
+  kb,
+  question,
+  actions,
+}: {
+  kb: string;
+  question: TestQuestion;
+  actions: Record<string, () => void>;
+}): ReactNode {
+  const { query, documents, phrase } = question;
+  const about = `Expects ${phrase && `“${phrase}” in `}${documents.map(nameOf).join(" or ") || "any document"}`;
+  const buttons = Object.entries(actions).map(([name, act]) => (
+    <Button key={name} size="xs" variant="default" aria-label={`${name} ${query}`} onClick={act}>
+      {name}
+    </Button>
+  ));
+  return (
+    <Row about={about} aside={buttons}>
+      <AskLink kb={kb} query={query} />
+    </Row>
+  );
+}
+
+function Delete({ kb, question, onClose }: { kb: string; question: TestQuestion; onClose(): void }): ReactNode {
+  const remove = useChange(deleteTestQuestions, listTestQuestions, suggestTestQuestions);
+  return (
+    <Dialog
+      title="Delete this test question?"
+      action="Delete"
+      danger
+      change={remove}
+      onClose={onClose}
+      onSubmit={() => remove.mutate({ knowledgeBase: kb, ids: [question.id] }, { onSuccess: onClose })}
+    >
+      <Text size="sm" className="written">
+        “{question.query}” is not asked in further runs. Earlier runs keep their figures.
+      </Text>
+    </Dialog>
+  );
+}

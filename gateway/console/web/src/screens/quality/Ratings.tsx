@@ -1,0 +1,58 @@
+import { Group, Paper, Progress, Text } from "@mantine/core";
+import { QualityService } from "@v1/quality_pb";
+import type { ReactNode } from "react";
+import { useRead } from "../../api/calls";
+import { count } from "../../ui/format";
+
+const total = (ratings: number[]): number => ratings.reduce((sum, n) => sum + n, 0);
+
+/** Of how often 1 to 5 were given. */
+export function meanRating(ratings: number[]): string {
+  return total(ratings) ? `${(total(ratings.map((n, i) => n * (i + 1))) / total(ratings)).toFixed(1)} of 5` : "–";
+}
+
+export function ratingColour(rating: number): string {
+  return ["red", "red", "yellow"][rating - 1] ?? "teal";
+}
+
+/** How the ratings are spread, if there are any. */
+export function Ratings({ kb }: { kb: string }): ReactNode {
+  const ratings = useRead(QualityService.method.getAnalytics, { knowledgeBase: kb }).data?.ratings ?? [];
+  const all = total(ratings);
+  if (!all) {
+    return null;
+  }
+  return (
+    <Paper p="md">
+      <Group gap="xl">
+        <div>
+          <Text fz={24} fw={650}>
+            {meanRating(ratings)}
+          </Text>
+          <Text size="sm" c="dimmed">
+            {count(all, "rating")}
+          </Text>
+        </div>
+        <div style={{ flex: 1, maxWidth: 480 }}>
+          {ratings
+            .map((n, i) => ({ n, rating: i + 1 }))
+            .reverse()
+            .map(({ n, rating }) => (
+              <Group key={rating} gap="xs">
+                <Text size="xs">{rating}</Text>
+                <Progress
+                  flex={1}
+                  aria-label={`Rated ${rating}`}
+                  value={Math.round((100 * n) / all)}
+                  color={`var(--mantine-color-${ratingColour(rating)}-text)`}
+                />
+                <Text size="xs" c="dimmed" w={44}>
+                  {count(n)}×
+                </Text>
+              </Group>
+            ))}
+        </div>
+      </Group>
+    </Paper>
+  );
+}

@@ -1,0 +1,114 @@
+import { Alert, Badge, Button, NativeSelect } from "@mantine/core";
+import { QualityService, type TestQuestion, type TestRun } from "@v1/quality_pb";
+import type { ReactNode } from "react";
+import { useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { count } from "../../ui/format";
+import { Loaded, Problem } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { AskLink, Figures, Numbers, percent } from "./parts";
+import { settingOf } from "./setting";
+
+export function titleOf({ number, label }: TestRun): string {
+  return label ? `Run ${number}: ${label}` : `Run ${number}`;
+}
+
+export function meanRank(run: TestRun): string {
+  return run.meanRank ? run.meanRank.toFixed(2) : "–";
+}
+
+interface Asked {
+  kb: string;
+  questions: TestQuestion[];
+}
+
+/** One run, question by question beside another: the one before, unless the address names one. */
+export function Run({ kb, number, runs, questions }: Asked & { number: number; runs: TestRun[] }): ReactNode {
+  const [address, change] = useAddress();
+  const others = runs.filter((run) => run.number !== number);
+  const other = others.find((run) => run.number === Number(address.get("with") ?? number - 1))?.number;
+  const read = useRead(QualityService.method.getTestRun, { knowledgeBase: kb, number });
+  const beside = useRead(
+    QualityService.method.getTestRun,
+    { knowledgeBase: kb, number: other },
+    { enabled: Boolean(other) },
+  );
+  const choices = [
+    { value: "0", label: "Alone" },
+    ...others.map((run) => ({ value: String(run.number), label: `Beside ${titleOf(run)}` })),
+  ];
+  const actions = (
+    <>
+      {others.length > 0 && (
+        <NativeSelect
+          aria-label="Compare with"
+          w={220}
+          data={choices}
+          value={other ?? 0}
+          onChange={(event) => change({ with: event.target.value })}
+        />
+      )}
+      <Button variant="default" onClick={() => change({ run: "", with: "" })}>
+        All runs
+      </Button>
+    </>
+  );
+  return (
+    <Loaded of={read}>
+      {({ run }) =>
+        run && (
+          <Section title={titleOf(run)} about={`Revision ${run.revision} · ${settingOf(run)}`} actions={actions}>
+            <Cautions run={run} other={beside.data?.run} />
+            <Figures
+              of={{
+                "Hit rate": percent(run.hitRate),
+                "First hit is right": percent(run.firstHitRate),
+                "Mean rank": meanRank(run),
+                "Mean of 1/rank": run.meanReciprocalRank.toFixed(2),
+              }}
+            />
+            <Problem error={beside.error} />
+            <Ranks kb={kb} questions={questions} run={run} other={beside.data?.run} />
+          </Section>
+        )
+      }
+    </Loaded>
+  );
+}
+
+function Cautions({ run, other }: { run: TestRun; other?: TestRun }): ReactNode {
+  const cautions = [
+    run.fallbackCount &&
+      `A weaker method had to answer ${count(run.fallbackCount, "question")}: the limit of vector operations was reached, or a service did not answer.`,
+    run.unsettled && "The knowledge base was changing during this run.",
+    other && other.questionsHash !== run.questionsHash && "The test questions were changed between these runs.",
+  ].filter(Boolean);
+  return cautions.length > 0 && <Alert color="yellow">{cautions.join(" ")}</Alert>;
+}
+
+/** An answer that was not found comes behind all others. */
+const place = (rank: number): number => rank || Number.MAX_SAFE_INTEGER;
+
+/** The worst first. */
+function Ranks({ kb, questions, run, other }: Asked & { run: TestRun; other?: TestRun }): ReactNode {
+  const body = [...run.results]
+    .sort((a, b) => place(b.rank) - place(a.rank))
+    .map(({ questionId, rank }) => {
+      const query = questions.find(({ id }) => id === questionId)?.query;
+      const was = other?.results.find((result) => result.questionId === questionId)?.rank;
+      const gain = place(was ?? rank) - place(rank);
+      return [
+        query ? <AskLink key="question" kb={kb} query={query} /> : "A question that was deleted since",
+        ...(other ? [was === undefined ? "not asked" : was || "not found"] : []),
+        <div key="rank">
+          {gain !== 0 && (
+            <Badge miw="max-content" color={gain > 0 ? "teal" : "red"}>
+              {gain > 0 ? "better" : "worse"}
+            </Badge>
+          )}{" "}
+          {rank || "not found"}
+        </div>,
+      ];
+    });
+  return <Numbers head={["Question", ...(other ? [`Rank in run ${other.number}`] : []), "Rank"]} body={body} />;
+}

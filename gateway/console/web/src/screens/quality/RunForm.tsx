@@ -1,0 +1,56 @@
+import { Group, NativeSelect, Text, TextInput } from "@mantine/core";
+import { Fusion } from "@v1/config_pb";
+import { QualityService } from "@v1/quality_pb";
+import type { ReactNode } from "react";
+import { useChange } from "../../api/calls";
+import { Dialog } from "../../ui/Dialog";
+import { modeNames } from "./setting";
+
+const unset = { value: "", label: "Default" };
+const modes = [unset, ...[...modeNames].map(([mode, label]) => ({ value: String(mode), label }))];
+const fusions = [
+  unset,
+  { value: String(Fusion.CONVEX), label: "By score" },
+  { value: String(Fusion.RECIPROCAL_RANK), label: "By rank" },
+];
+
+export function RunForm({ kb, onClose }: { kb: string; onClose(made?: number): void }): ReactNode {
+  const create = useChange(QualityService.method.createTestRun, QualityService.method.listTestRuns);
+  const start = (form: FormData): void => {
+    const number = (name: string): number | undefined => (form.get(name) ? Number(form.get(name)) : undefined);
+    const retrieval = {
+      mode: number("mode"),
+      fusion: number("fusion"),
+      topN: number("hits"),
+      keywordWeight: number("weight"),
+    };
+    create.mutate(
+      { knowledgeBase: kb, label: String(form.get("label")), retrieval },
+      { onSuccess: ({ run }) => onClose(run?.number) },
+    );
+  };
+  return (
+    <Dialog title="Run the test questions" action="Run" change={create} onSubmit={start} onClose={() => onClose()}>
+      <TextInput name="label" label="Note" placeholder="What are you trying?" maxLength={100} data-autofocus />
+      <Group grow>
+        <NativeSelect name="mode" label="Mode" data={modes} />
+        <TextInput name="hits" label="Hits" type="number" min={1} max={100} placeholder="Default" />
+      </Group>
+      <Group grow>
+        <NativeSelect name="fusion" label="Fusion" data={fusions} />
+        <TextInput
+          name="weight"
+          label="Weight of words"
+          type="number"
+          min={0}
+          max={1}
+          step="any"
+          placeholder="Default"
+        />
+      </Group>
+      <Text size="xs" c="dimmed">
+        These settings are for this run only. Unless it is by words, each question takes one of your vector operations.
+      </Text>
+    </Dialog>
+  );
+}

@@ -1,0 +1,84 @@
+import { Anchor, Group, Paper, Table, Text } from "@mantine/core";
+import type { ReactNode } from "react";
+import { Link } from "wouter";
+import { queryOf } from "../../ui/address";
+
+export function percent(share: number): string {
+  return share.toLocaleString("en", { style: "percent", maximumFractionDigits: 1 });
+}
+
+/** A few numbers at a glance, by their names. */
+export function Figures({ of }: { of: Record<string, string> }): ReactNode {
+  return (
+    <dl className="quality-figures">
+      {Object.entries(of).map(([name, value]) => (
+        <Paper key={name} p="md">
+          <Text component="dt" size="sm" c="dimmed">
+            {name}
+          </Text>
+          <Text component="dd" fz={24} fw={650}>
+            {value}
+          </Text>
+        </Paper>
+      ))}
+    </dl>
+  );
+}
+
+/** A table whose first column names what the others count. */
+export function Numbers({ head, body }: { head: string[]; body: ReactNode[][] }): ReactNode {
+  return (
+    <Paper p="xs">
+      <Table className="quality-numbers" horizontalSpacing={6} data={{ head, body }} />
+    </Paper>
+  );
+}
+
+export function Rows({ children }: { children: ReactNode }): ReactNode {
+  return (
+    <Paper component="ul" m={0} p={0}>
+      {children}
+    </Paper>
+  );
+}
+
+/** What is `aside` goes below the rest on a narrow screen. */
+export function Row({
+  children,
+  about,
+  aside,
+}: {
+  children: ReactNode;
+  about: ReactNode;
+  aside: ReactNode;
+}): ReactNode {
+  return (
+    <Group component="li" className="quality-row" px="md" py="sm" gap="xs">
+      <div className="written" style={{ flex: "1 1 280px" }}>
+        {children}
+        <Text size="sm" c="dimmed">
+          {about}
+        </Text>
+      </div>
+      <Group gap="xs">{aside}</Group>
+    </Group>
+  );
+}
+
+/** A question, which leads to what it finds today. */
+export function AskLink({ kb, query }: { kb: string; query: string }): ReactNode {
+  return (
+    <Anchor component={Link} to={`/kbs/${kb}/ask${queryOf({ q: query })}`} size="sm" fw={600} className="written">
+      {query}
+    </Anchor>
+  );
+}
+
+/** A link inside a sentence. */
+export function TextLink({ to, children }: { to: string; children: ReactNode }): ReactNode {
+  return (
+    <Anchor component={Link} to={to} inherit underline="always">
+      {children}
+    </Anchor>
+  );
+}

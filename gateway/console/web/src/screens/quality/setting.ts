@@ -1,0 +1,29 @@
+import { Fusion, SearchMode } from "@v1/config_pb";
+import type { TestRun } from "@v1/quality_pb";
+import { count } from "../../ui/format";
+
+export const modeNames = new Map([
+  [SearchMode.HYBRID, "Hybrid"],
+  [SearchMode.VECTOR, "Meaning"],
+  [SearchMode.KEYWORD, "Words"],
+]);
+
+function details({ retrieval, model }: TestRun): string[] {
+  return [
+    retrieval?.fusion === Fusion.RECIPROCAL_RANK ? "fused by rank" : "fused by score",
+    `weight of words ${retrieval?.keywordWeight ?? "by question"}`,
+    `least score ${retrieval?.minScore}`,
+    `${retrieval?.candidates} candidates`,
+    `diversity ${retrieval?.diversity}`,
+    retrieval?.rerank ? "reranking allowed" : "no reranking",
+    model,
+  ];
+}
+
+/** A run's setting in words: all of it, or without the details that it shares with all the others. */
+export function settingOf(run: TestRun, others?: TestRun[]): string {
+  const { mode = SearchMode.HYBRID, topN = 0 } = run.retrieval ?? {};
+  const theirs = others?.map(details);
+  const own = details(run).filter((detail, i) => !theirs?.every((other) => other[i] === detail));
+  return [modeNames.get(mode), count(topN, "hit"), ...own].join(", ");
+}
