@@ -37,8 +37,10 @@ test("J1: text and chunks mark each other, by bytes, far into a long document", 
   await admin.kb(
     "notes",
     { "rooms.txt": text },
-    { config: { chunking: { targetWords: 40, maxWords: 50, overlapSentences: 0 } } },
+    { config: { chunking: { targetWords: 40, maxWords: 50, overlapSentences: 1 } } },
   );
+  const { chunks } = await admin.call("DocumentService/ListChunks", { parent: nameOf("rooms.txt"), pageSize: 500 });
+  const chunkOf = (n: number) => chunks.find(({ text }: { text: string }) => text.includes(`Raum ${n} `));
   await open(await cite(admin, "rooms.txt", "105 heißt 会議室 🌾 und"));
   await expect.poll(() => marked(page)).toBe("105 heißt 会議室 🌾 und");
   await expect(page.locator("mark")).toBeInViewport();
@@ -48,14 +50,14 @@ test("J1: text and chunks mark each other, by bytes, far into a long document", 
   await looksRight(page, "document-text");
 
   await tabTo(selected(page), "ArrowDown");
-  await expect.poll(() => marked(page)).toBe(room(106));
+  await expect.poll(() => marked(page)).toBe(chunks[chunks.indexOf(chunkOf(105)) + 1].text);
   await tabTo(page.getByRole("button", { name: "Previous part" }), "Enter");
   await pane(page, "Text").getByText("Raum 60 ").click();
   await expect(selected(page)).toContainText("Raum 60 ");
   await expect(selected(page)).toBeInViewport();
   await page.reload();
-  await expect.poll(() => marked(page)).toBe(room(60));
-  await expect(page.locator("mark")).toBeInViewport();
+  await expect.poll(() => marked(page)).toBe(chunkOf(60).text);
+  await expect(page.locator("mark").first()).toBeInViewport();
 
   await open(`${at}/rooms.txt?chunk=999999&page=-1&from=x&to=1e9&tab=pages`);
   await expect(pane(page, "Text")).toContainText("Raum 107 ");
@@ -78,7 +80,14 @@ test("J1: a citation in a PDF is marked on its page", async ({ page, admin, open
   expect(Math.abs(points.bottom - (60 + 20 * 28))).toBeLessThan(6);
   await looksRight(page, "document-pdf");
 
-  await tabTo(page.getByRole("button", { name: "Next page" }), "Enter");
+  await pane(page, "Chunks").getByRole("button").last().click();
+  await page.getByRole("button", { name: "The marked text continues on the next page" }).click();
+  await expect(pane(page, "Page")).toContainText(line(2, 0));
+  await expect(page.locator("mark").first()).toBeInViewport();
+  await expect(selected(page)).toContainText("page 2");
+  await page.goBack();
+
+  await tabTo(page.getByRole("button", { name: "Next page", exact: true }), "Enter");
   await pane(page, "Page").getByText(line(2, 20)).click();
   await expect(selected(page)).toContainText(line(2, 20));
   await page.reload();

@@ -47,7 +47,7 @@ export function ChunkList({ chunks, total, selected, onSelect }: Props): ReactNo
         >
           <Text component="span" display="block" size="xs" c="dimmed" truncate>
             <b>Chunk {count(chunk.ordinal + 1)}</b> ·{" "}
-            {[chunk.page && `page ${chunk.page}`, bytes(chunk.end - chunk.start), chunk.headings.join(" › ")]
+            {[chunk.page && `page ${chunk.page}`, bytes(chunk.end - chunk.start), chunk.headings.at(-1)]
               .filter(Boolean)
               .join(" · ")}
           </Text>

@@ -74,7 +74,12 @@ function Views({ document }: { document: Stored }): ReactNode {
   return (
     <>
       <Standing document={document} />
-      <Tabs value={tab} onChange={(tab) => change({ tab: tab ?? undefined })} keepMounted={false}>
+      <Tabs
+        color="var(--mantine-color-anchor)"
+        value={tab}
+        onChange={(tab) => change({ tab: tab ?? undefined })}
+        keepMounted={false}
+      >
         <Tabs.List mb="md" aria-label="Document">
           {tabs.map((tab) => (
             <Tabs.Tab key={tab} value={tab} tt="capitalize" fw={600}>

@@ -42,7 +42,7 @@ export function Standing({ document }: { document: Document }): ReactNode {
       {behind && <Text size="sm">Searches still see version {searchableVersion}, whose content is shown here.</Text>}
       {[...new Set(warnings)].map((warning) => (
         <Text key={warning} size="sm">
-          {warning}
+          Note: {warning}
         </Text>
       ))}
     </Alert>
