@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -103,4 +104,35 @@ func firstListed(ctx context.Context, store journal.ChunkStore, scope journal.Sc
 		}
 	}
 	return low, nil
+}
+
+// textPage is how many chunks are read at a time for a part of a text.
+const textPage = 200
+
+func textLimit(r *granaryv1.GetDocumentTextRequest) int { return int(cmp.Or(r.GetMaxBytes(), 64<<10)) }
+
+// chunksOfText reads the chunks that a part of a text is in, and the last one, which tells how
+// long the whole is.
+func chunksOfText(ctx context.Context, store journal.ChunkStore, scope journal.Scope, live *kb.Live, r *granaryv1.GetDocumentTextRequest) (rows []journal.Chunk, err error) {
+	next, last := 0, live.Chunks-1
+	if live.Chunks > textPage {
+		from := &granaryv1.ListChunksRequest_FromOffset{FromOffset: r.GetOffset()}
+		if next, err = firstListed(ctx, store, scope, live, &granaryv1.ListChunksRequest{From: from}); err != nil {
+			return nil, err
+		}
+	}
+	for next = min(next, last); next <= last; {
+		page, err := store.Chunks(ctx, scope, live.Attempt, next-1, textPage)
+		if err != nil {
+			return nil, err
+		}
+		if len(page) != min(textPage, live.Chunks-next) || page[len(page)-1].Ordinal != next+len(page)-1 {
+			return nil, errChanged
+		}
+		rows, next = append(rows, page...), next+len(page)
+		if int64(rows[len(rows)-1].End)-r.GetOffset() >= int64(textLimit(r)) {
+			next = max(next, last)
+		}
+	}
+	return rows, nil
 }

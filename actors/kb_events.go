@@ -335,12 +335,9 @@ func (g *kbGrain) getText(c call, r *granaryv1.GetDocumentTextRequest) {
 		return
 	}
 	g.readAside(c, func(ctx context.Context, scope journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		rows, err := readChunks(ctx, g.deps.Chunks, scope, d.Live.Attempt)
+		rows, err := chunksOfText(ctx, g.deps.Chunks, scope, d.Live, r)
 		if err != nil {
 			return nil, err
-		}
-		if len(rows) != d.Live.Chunks {
-			return nil, errChanged
 		}
 		return reply(textPart(rows, d.Live.Version, r)), nil
 	})

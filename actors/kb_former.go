@@ -64,16 +64,12 @@ func (g *kbGrain) formerText(id string, version int64) ([]journal.Chunk, bool) {
 
 // textPart is the part of a text that is asked for.
 func textPart(rows []journal.Chunk, version int64, r *granaryv1.GetDocumentTextRequest) *granaryv1.GetDocumentTextResponse {
-	limit := int(r.GetMaxBytes())
-	if limit == 0 {
-		limit = 64 << 10
-	}
 	out := &granaryv1.GetDocumentTextResponse{Offset: r.GetOffset(), Version: version}
 	if len(rows) > 0 {
 		out.TotalBytes = int64(rows[len(rows)-1].End)
 	}
 	if out.GetOffset() < out.GetTotalBytes() {
-		out.Text = assemble(rows, int(out.GetOffset()), limit)
+		out.Text = assemble(rows, int(out.GetOffset()), textLimit(r))
 		for out.Text != "" && !utf8.RuneStart(out.Text[0]) { // from inside a character: the next one
 			out.Text, out.Offset = out.Text[1:], out.Offset+1
 		}

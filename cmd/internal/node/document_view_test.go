@@ -116,3 +116,18 @@ func TestJ1_ChunksAreListedFromAnyPlace(t *testing.T) {
 		}
 	}
 }
+
+func TestJ1_AnyPartOfALongTextIsRead(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Start(t)
+	s.CreateKB(t, "notes")
+	paragraph := strings.Repeat("The office opens at eight and closes at six. ", 12) + "Come in.\n\n"
+	source := strings.TrimSpace(strings.Repeat(paragraph, 700))
+	name, end := putVersion(t, s, "a", source), len(source)
+	for offset, size := range map[int]int{0: 1 << 20, 7: 100, 50_001: 200_000, end - 30: 100, end + 5: 100} {
+		got, err := s.Documents.GetDocumentText(t.Context(), &granaryv1.GetDocumentTextRequest{Name: name, Offset: int64(offset), MaxBytes: int32(size)})
+		if err != nil || got.GetTotalBytes() != int64(end) || got.GetText() != source[min(offset, end):min(offset+size, end)] {
+			t.Errorf("%d bytes from %d: %d of %d, %v", size, offset, len(got.GetText()), got.GetTotalBytes(), err)
+		}
+	}
+}
