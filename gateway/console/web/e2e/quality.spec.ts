@@ -133,3 +133,16 @@ test("C6 J1: runs by setting and by revision, one of them through a restart", as
   await page.reload();
   await expect(row(page, /^Run \d/)).toHaveText([/^Run 3Hybrid.*100%/, /^Run 1Hybrid.*75%/]);
 });
+
+test("C6 B4: a run beyond the limit of vector operations says so", async ({ page, server, open }) => {
+  await server.operator().call("TenantAdminService/CreateTenant", { tenantId: "small", tier: "starter" });
+  const tenant = server.caller("small");
+  await tenant.kb(knowledgeBase, documents);
+  const questions = Array.from({ length: 200 }, (_, i) => ({ query: `office ${i}`, phrase: "nine" }));
+  await tenant.call("QualityService/SetTestQuestions", { knowledgeBase, questions });
+  // Uses up what the tenant has saved.
+  await tenant.call("QualityService/CreateTestRun", { knowledgeBase });
+  await open("/kbs/office/quality/runs?new=run", { tenant });
+  await press(page, "Run");
+  await expect(page.getByRole("alert")).toContainText(/A weaker method had to answer \d+ questions/);
+});
