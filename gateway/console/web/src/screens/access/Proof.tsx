@@ -9,6 +9,7 @@ import { count } from "../../ui/format";
 import { Problem } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
 import { Aside, Records } from "../../ui/Records";
+import { save } from "../../ui/save";
 import { When } from "../../ui/When";
 
 /** A long audit takes as long as it takes. */
@@ -32,9 +33,7 @@ async function download(): Promise<void> {
   for await (const { lines } of api(AuditService).exportAudit({}, unhurried)) {
     parts.push(new Blob([lines.slice()]));
   }
-  const href = URL.createObjectURL(new Blob(parts));
-  Object.assign(document.createElement("a"), { href, download: "audit.jsonl" }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  save("audit.jsonl", new Blob(parts));
 }
 
 export function Proof(): ReactNode {

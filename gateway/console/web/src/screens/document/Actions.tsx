@@ -9,8 +9,9 @@ import { useAddress } from "../../ui/address";
 import { Dialog } from "../../ui/Dialog";
 import { idOf } from "../../ui/format";
 import { Problem } from "../../ui/Loaded";
-import { save, sourceOf } from "./source";
-import { isPending } from "./stages";
+import { save } from "../../ui/save";
+import { pending } from "../documents/filter";
+import { sourceOf } from "./source";
 
 const { cancelDocument, deleteDocument, getDocument, listDocuments, reprocessDocument } = DocumentService.method;
 
@@ -26,7 +27,7 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
   const cancel = useChange(cancelDocument, getDocument);
   const reprocess = useChange(reprocessDocument, getDocument);
   const remove = useChange(deleteDocument, getDocument, listDocuments);
-  const [turn, turnLabel] = isPending(document.state) ? [cancel, "Stop processing"] : [reprocess, "Process again"];
+  const [turn, turnLabel] = pending(document.state) ? [cancel, "Stop processing"] : [reprocess, "Process again"];
   const close = (): void => change({ dialog: undefined }, { replace: true });
   return (
     <>

@@ -3,8 +3,8 @@ import { type Document, DocumentService } from "@v1/document_pb";
 import { lazy, type ReactNode, Suspense } from "react";
 import { useRead } from "../../api/calls";
 import { Empty, Problem, Waiting } from "../../ui/Loaded";
+import { pending } from "../documents/filter";
 import { type Place, useChunks, useView, type View } from "./place";
-import { isPending } from "./stages";
 import { TextView } from "./TextView";
 
 const PdfView = lazy(() => import("./PdfView"));
@@ -16,7 +16,7 @@ export function Content({ document, asPages }: { document: Document; asPages: bo
   if (!document.searchableVersion) {
     return (
       <Empty title="There is no text to show">
-        {isPending(document.state)
+        {pending(document.state)
           ? "It appears here as soon as the document has been read."
           : "The document was not processed to its end."}
       </Empty>

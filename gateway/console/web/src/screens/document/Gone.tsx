@@ -9,8 +9,8 @@ import { Copyable } from "../../ui/Copyable";
 import { count, idOf } from "../../ui/format";
 import { Empty, Loaded, Problem, Waiting } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
+import { save } from "../../ui/save";
 import { Facts } from "./Details";
-import { save } from "./source";
 
 /** What is left at the address of a document that is not there: the receipt of its last erasure. */
 export function Gone({ name }: { name: string }): ReactNode {

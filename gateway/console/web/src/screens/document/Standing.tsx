@@ -1,13 +1,15 @@
 import { Alert, Text } from "@mantine/core";
 import { type Document, DocumentState } from "@v1/document_pb";
 import type { ReactNode } from "react";
-import { count, words } from "../../ui/format";
+import { count } from "../../ui/format";
 import { When } from "../../ui/When";
-import { isPending, sentenceOf } from "./stages";
+import { whyItWaits } from "../documents/DocumentCells";
+import { pending } from "../documents/filter";
+import { sentenceOf } from "./stages";
 
 /** Why a document is not ready, and what its readers should know. */
 export function Standing({ document }: { document: Document }): ReactNode {
-  const { error, state, waitReason, waitUntil, version, searchableVersion, warnings } = document;
+  const { error, state, waitReason, version, searchableVersion, warnings } = document;
   const behind = searchableVersion > 0n && searchableVersion !== version;
   if (!error && !waitReason && !behind && !warnings.length) return null;
   return (
@@ -19,7 +21,7 @@ export function Standing({ document }: { document: Document }): ReactNode {
           </Text>
           <Text size="sm">
             {error.reason} · {count(document.attempts, "try", "tries")}
-            {isPending(state) && error.retryTime && (
+            {pending(state) && error.retryTime && (
               <>
                 {" "}
                 · the next one <When time={error.retryTime} />
@@ -28,17 +30,7 @@ export function Standing({ document }: { document: Document }): ReactNode {
           </Text>
         </>
       )}
-      {waitReason && (
-        <Text size="sm">
-          It waits: {words(waitReason)}.
-          {waitUntil && (
-            <>
-              {" "}
-              It goes on <When time={waitUntil} /> at the latest.
-            </>
-          )}
-        </Text>
-      )}
+      {waitReason && !error && <Text size="sm">{whyItWaits(document)}</Text>}
       {behind && <Text size="sm">Searches still see version {searchableVersion}, whose content is shown here.</Text>}
       {[...new Set(warnings)].map((warning) => (
         <Text key={warning} size="sm">

@@ -1,10 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { type DocumentError, DocumentState } from "@v1/document_pb";
 import type { Event } from "@v1/event_pb";
-
-export function isPending(state: DocumentState): boolean {
-  return state >= DocumentState.QUEUED && state <= DocumentState.INDEXING;
-}
+import { pending } from "../documents/filter";
 
 const failures: Record<string, string> = {
   fetch: "It could not be fetched",
@@ -69,7 +66,7 @@ export function versionsOf(all: Event[]): Version[] {
     // A run that made way for another document goes on as the same try.
     if (version.added && event.type === "document.started" && version.last.type !== "document.paused") version.tries++;
     version.last = event;
-    if (isPending(event.state)) {
+    if (pending(event.state)) {
       const end = events[i + 1];
       const work = stageNames[event.state];
       version.stages.push({

@@ -56,7 +56,7 @@ const waits: Record<string, string> = {
 };
 
 /** The time stands first, since a long reason is cut. */
-function whyItWaits({ state, waitReason, waitUntil, error }: Document): ReactNode {
+export function whyItWaits({ state, waitReason, waitUntil, error }: Document): ReactNode {
   if (!pending(state)) {
     return undefined;
   }
