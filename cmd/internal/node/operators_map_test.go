@@ -32,7 +32,8 @@ func TestMapHasTheFirstGrainsOfANode_J1(t *testing.T) {
 			t.Errorf("%s stands in the place of %s", a.GetId(), want)
 		}
 	}
-	if n = loneOnMap(t, s, "other"); len(n.GetActivations()) > 0 || n.GetMoreActivations() {
+	// The tenant itself is there: it is asked in whose audit the call stands.
+	if n = loneOnMap(t, s, "other"); len(n.GetActivations()) > 1 || n.GetMoreActivations() {
 		t.Errorf("of another tenant: %v", n)
 	}
 }
@@ -57,4 +58,26 @@ func TestMapHasAGenerationUntilItServes_J1(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "nothing is built", func() bool { return len(loneOnMap(t, s, "").GetBuilds()) == 0 })
+}
+
+func TestGenerationMovesOnTheMapWithItsKnowledgeBase_J1(t *testing.T) {
+	t.Parallel()
+	c := nodetest.StartCluster(t, pg.Database(t), 2)
+	door := c.Nodes[0]
+	door.CreateKB(t, "notes")
+	if _, err := door.KBs.RebuildKnowledgeBase(t.Context(), &granaryv1.RebuildKnowledgeBaseRequest{Name: "notes", Hold: true}); err != nil {
+		t.Fatal(err)
+	}
+	for i, owner := range []string{"n2", "n1"} {
+		if err := relocate(t, door, "dev", owner); err != nil {
+			t.Fatal(err)
+		}
+		nodetest.Await(t, "only "+owner+" builds", func() bool {
+			if _, err := door.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "notes"}); err != nil {
+				return false
+			}
+			m, err := door.Operator.Cluster.GetClusterMap(t.Context(), &granaryv1.GetClusterMapRequest{})
+			return err == nil && len(m.GetNodes()[i].GetBuilds()) == 0 && len(m.GetNodes()[1-i].GetBuilds()) == 1
+		})
+	}
 }

@@ -66,14 +66,18 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
   await looksRight(page, "cluster-relocated");
   await confirm(page, "Send home");
   await expect(owned("n3")).not.toHaveCount(0);
+  await expect(page.getByRole("button", { name: "dev/" })).toHaveCount(bases.length);
 
   await page.emulateMedia({ reducedMotion: "no-preference" });
   await tabTo(button(page, "Drain: n3"), "Enter");
-  const glided = page.waitForFunction(() =>
-    [...document.querySelectorAll(".grain")].some((chip) => chip.getAnimations().length),
-  );
+  // Animations stand still, so that none is missed on a busy machine.
+  await (await page.context().newCDPSession(page)).send("Animation.setPlaybackRate", { playbackRate: 0 });
   await confirm(page, "Drain node");
-  await glided;
+  const gliding = () =>
+    owned("n1")
+      .or(owned("n2"))
+      .evaluateAll((chips) => chips.some((chip) => chip.getAnimations().length));
+  await expect.poll(gliding).toBe(true);
   await expect(card("n3")).toContainText(/left.*Share0 %/);
   await expect(owned("n1").or(owned("n2"))).toHaveCount(bases.length);
 
@@ -90,7 +94,11 @@ test("a single server shows what it has, and offers no moves (J1, J3)", async ({
   await admin.kb("handbook");
   await expect(button(page, `${admin.tenant}/handbook`)).toBeVisible();
   await expect(page.getByRole("button", { name: /Drain|Relocate|Rebalance/ })).toHaveCount(0);
+  await button(page, "Find").click();
+  await expect(rows(page, "In memory")).toContainText("handbook");
   await looksRight(page, "cluster-alone");
+  await button(page, "Clear").click();
+  await expect(page.getByRole("textbox", { name: "Tenant" })).toHaveValue("");
   await tabTo(page.getByRole("link", { name: "Scaling" }), "Enter");
   await expect(page.getByText("A single server has no plan")).toBeVisible();
 });

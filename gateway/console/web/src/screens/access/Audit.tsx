@@ -4,6 +4,7 @@ import { Badge, Button, Group, TextInput } from "@mantine/core";
 import { type AuditEvent, type AuditFilter, AuditFilterSchema, AuditService } from "@v1/audit_pb";
 import { type ReactNode, useEffect } from "react";
 import { readAgain, useRead } from "../../api/calls";
+import { AddressForm } from "../../ui/AddressForm";
 import { useAddress } from "../../ui/address";
 import { typed } from "../../ui/asked";
 import { took, words } from "../../ui/format";
@@ -104,9 +105,8 @@ function Filter({ filter, seen }: { filter: AuditFilter; seen: AuditEvent[] }): 
   }
   const time = { type: "datetime-local", max: latestTime, flex: "1 1 200px" };
   const text = { maxLength: 240, flex: "1 1 200px" };
-  // React resets a form after its action, so the fields follow the address again.
   return (
-    <form action={show}>
+    <AddressForm onSubmit={show}>
       <Group align="end" gap="xs">
         <TextInput name="from" label="From" defaultValue={from} {...time} />
         <TextInput name="to" label="Until" defaultValue={to} {...time} />
@@ -128,6 +128,6 @@ function Filter({ filter, seen }: { filter: AuditFilter; seen: AuditEvent[] }): 
           Show
         </Button>
       </Group>
-    </form>
+    </AddressForm>
   );
 }

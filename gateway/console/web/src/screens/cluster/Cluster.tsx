@@ -2,7 +2,6 @@ import { Alert, Badge } from "@mantine/core";
 import { HealthState } from "@v1/cluster_pb";
 import type { ReactNode } from "react";
 import { Redirect } from "wouter";
-import { useAddress } from "../../ui/address";
 import { count, words } from "../../ui/format";
 import { Loaded } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
@@ -34,8 +33,7 @@ const healthColours = {
 const onTheMap = ["PARTITIONS_MOVING", "HANDOVERS_PENDING"];
 
 export default function Cluster({ tab }: { tab?: string }): ReactNode {
-  const [address] = useAddress();
-  const read = useClusterMap(address.get("tenant") ?? "", tab ? 3000 : 1000);
+  const read = useClusterMap(tab ? 3000 : 1000);
   const current = tabs.find(({ to }) => to === (tab ? `/cluster/${tab}` : "/cluster"));
   if (!current) {
     return <Redirect to="/cluster" replace />;

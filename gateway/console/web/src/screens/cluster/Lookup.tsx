@@ -1,24 +1,34 @@
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Button, Group, TextInput } from "@mantine/core";
-import { ClusterService, type ClusterView, type Placement } from "@v1/cluster_pb";
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { type Activation, ClusterService, type ClusterView, type MappedNode, type Placement } from "@v1/cluster_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
+import { api, readAgain } from "../../api/calls";
+import { AddressForm } from "../../ui/AddressForm";
 import { useAddress } from "../../ui/address";
 import { typed } from "../../ui/asked";
 import { count, idOf } from "../../ui/format";
-import { Loaded } from "../../ui/Loaded";
+import { Empty, Loaded } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
 import { Aside, type Columns, Records } from "../../ui/Records";
 import { When } from "../../ui/When";
 import { tenantRule } from "./map";
 
-/** Narrows the map to a tenant, and in a cluster tells the owner of what is not in memory, too. */
+const found = { name: "Found" };
+
+/** Tells of what is not on the map, too. */
 export function Lookup({ view }: { view?: ClusterView }): ReactNode {
   const [address, change] = useAddress();
   const tenant = address.get("tenant") ?? "";
   const kb = address.get("kb") ?? "";
   return (
-    <Section title="Find" about={tenant ? `The map shows ${tenant} only.` : "Narrow the map down to one tenant."}>
-      <form action={(form) => change({ tenant: typed(form, "tenant"), kb: typed(form, "kb") })}>
+    <Section title="Find" about="Where a tenant's knowledge bases are.">
+      <AddressForm
+        onSubmit={(form) => {
+          void readAgain(found);
+          change({ tenant: typed(form, "tenant"), kb: typed(form, "kb") });
+        }}
+      >
         <Group align="end" gap="xs">
           <TextInput name="tenant" label="Tenant" required defaultValue={tenant} {...tenantRule} />
           {view && <TextInput name="kb" label="Knowledge base" maxLength={63} defaultValue={kb} />}
@@ -27,12 +37,12 @@ export function Lookup({ view }: { view?: ClusterView }): ReactNode {
           </Button>
           {tenant && (
             <Button variant="default" onClick={() => change({ tenant: "", kb: "" })}>
-              Show all
+              Clear
             </Button>
           )}
         </Group>
-      </form>
-      {view && tenant && <Owner tenant={tenant} knowledgeBase={kb} />}
+      </AddressForm>
+      {tenant && <Found tenant={tenant} kb={kb} view={view} />}
     </Section>
   );
 }
@@ -58,15 +68,50 @@ const columns: Columns<Placement> = {
   },
 };
 
-function Owner(grain: { tenant: string; knowledgeBase: string }): ReactNode {
-  const read = useRead(ClusterService.method.getPlacement, grain, {
-    refetchInterval: ({ state }) => state.data !== undefined && 2000,
+const inMemory: Columns<MappedNode> = {
+  Node: ({ node }) => <b>{idOf(node?.name ?? "")}</b>,
+  "In memory": ({ activations, moreActivations }) =>
+    activations
+      .filter(isBase)
+      .map(({ id }) => id)
+      .join(", ") + (moreActivations ? " and more" : ""),
+};
+
+function isBase({ kind }: Activation): boolean {
+  return kind === "kb";
+}
+
+/** A call that names a tenant stands in that tenant's audit. So this is not polled, but read once for each view. */
+function Found({ tenant, kb, view }: { tenant: string; kb: string; view?: ClusterView }): ReactNode {
+  const read = useQuery({
+    queryKey: [found.name, tenant, kb, String(view?.version)],
+    queryFn: ({ signal }) =>
+      Promise.all([
+        api(ClusterService).getClusterMap({ tenant }, { signal }),
+        view && api(ClusterService).getPlacement({ tenant, knowledgeBase: kb }, { signal }),
+      ]),
+    placeholderData: keepPreviousData,
   });
   return (
     <Loaded of={read}>
-      {({ placement }) =>
-        placement && <Records label="Owner" rows={[placement]} keyOf={({ tenant }) => tenant} columns={columns} />
-      }
+      {([{ nodes }, owner]) => (
+        <>
+          {owner?.placement && (
+            <Records label="Owner" rows={[owner.placement]} keyOf={() => tenant} columns={columns} />
+          )}
+          <Records
+            label="In memory"
+            rows={nodes.filter(({ activations }) => activations.some(isBase))}
+            keyOf={({ node }) => node?.id ?? ""}
+            columns={inMemory}
+          >
+            <Empty title={`No knowledge base of ${tenant} is in memory`} />
+          </Records>
+          <Aside>
+            As it was <When time={timestampFromMs(read.dataUpdatedAt || Date.now())} />.
+          </Aside>
+        </>
+      )}
     </Loaded>
   );
 }

@@ -23,12 +23,11 @@ export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactN
   const { open } = useAsked();
   const name = idOf(node.name);
   const state = node.state === NodeState.ABSENT ? "no member" : words(NodeState[node.state]);
-  const load = Math.round(100 * node.load);
+  const answered = node.startTime !== undefined;
   const figures = {
     Share: `${Math.round(100 * share)} %`,
-    Load: node.startTime ? `${load} %` : "unknown",
-    "In memory": count(node.activations),
-    Queued: count(work.queueLength),
+    "In memory": answered ? count(node.activations) : "–",
+    Queued: answered ? count(work.queueLength) : "–",
   };
   return (
     <Paper component="article" aria-label={name} p="md" className="node" style={{ "--node": colour }}>
@@ -49,35 +48,46 @@ export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactN
             .filter(Boolean)
             .join(" · ")}
         </Aside>
-        {node.startTime && (
+        {answered && (
           <Aside>
             Version {node.version}, started <When time={node.startTime} />
           </Aside>
         )}
       </div>
       <Figures figures={figures} />
-      <Progress
-        size="sm"
-        aria-label={`Load of ${name}`}
-        value={node.startTime ? Math.min(100, load) : 0}
-        color={load > 80 ? "var(--mantine-color-red-text)" : colour}
-      />
+      {answered && <Load percent={Math.round(100 * node.load)} />}
       {node.problems.map((problem) => (
         <Text key={problem} size="sm" c="red">
           {problem}
         </Text>
       ))}
-      <Grains grains={work.activations} />
+      {answered && <Grains grains={work.activations} />}
       {work.moreActivations && <Aside>These are the first {work.activations.length}. Find others below.</Aside>}
       {node.pendingHandovers > 0 && <Aside>Handing over {count(node.pendingHandovers)}</Aside>}
     </Paper>
   );
 }
 
+/** Above this share of its processors, tenants are moved off a node. */
+const overloaded = 80;
+
+function Load({ percent }: { percent: number }): ReactNode {
+  const colour = percent > overloaded ? "var(--mantine-color-red-text)" : "var(--node)";
+  return (
+    <Group gap="xs">
+      <Aside>Load</Aside>
+      <Progress flex={1} aria-label="Load" value={Math.min(100, percent)} color={colour} />
+      <Text size="sm" fw={600} w={44} ta="end">
+        {percent} %
+      </Text>
+    </Group>
+  );
+}
+
 function Grains({ grains }: { grains: Activation[] }): ReactNode {
   const [address, change] = useAddress();
   if (grains.length === 0) {
-    return <Aside>Nothing {address.has("tenant") && "of this tenant "}in memory</Aside>;
+    return <Aside>Nothing in memory</Aside>;
   }
   return (
     <Group gap={6}>

@@ -1,4 +1,4 @@
-import { keepPreviousData, type UseQueryResult } from "@tanstack/react-query";
+import type { UseQueryResult } from "@tanstack/react-query";
 import { ClusterService, type GetClusterMapResponse, type Node, NodeState } from "@v1/cluster_pb";
 import { useRead } from "../../api/calls";
 import { idOf } from "../../ui/format";
@@ -28,12 +28,11 @@ export function isMoving(map: ClusterMap): boolean {
 }
 
 /** Kept up to date while the page can be seen; more closely while something changes hands. */
-export function useClusterMap(tenant: string, everyMs: number): UseQueryResult<ClusterMap> {
+export function useClusterMap(everyMs: number): UseQueryResult<ClusterMap> {
   return useRead(
     getClusterMap,
-    { tenant },
+    {},
     {
-      placeholderData: keepPreviousData,
       refetchInterval: ({ state }) => (state.data && isMoving(state.data) ? everyMs / 5 : everyMs),
     },
   );

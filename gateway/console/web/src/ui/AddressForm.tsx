@@ -1,0 +1,21 @@
+import { type ReactNode, useEffect, useRef } from "react";
+import { useAddress } from "./address";
+
+/** A form whose fields have their default values from the address, and follow it when it changes. */
+export function AddressForm({
+  onSubmit,
+  children,
+}: {
+  onSubmit(form: FormData): void;
+  children: ReactNode;
+}): ReactNode {
+  const form = useRef<HTMLFormElement>(null);
+  const query = String(useAddress()[0]);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a key would do the same, but lose the focus
+  useEffect(() => form.current?.reset(), [query]);
+  return (
+    <form ref={form} action={onSubmit}>
+      {children}
+    </form>
+  );
+}
