@@ -45,6 +45,12 @@ func TestJ1_AListIsCountedAndBeginsAnywhere(t *testing.T) {
 		if got := c.listedIDs(&granaryv1.ListDocumentsRequest{Skip: 4}); len(got) > 0 {
 			t.Errorf("beyond the end: %v", got)
 		}
+		for _, after := range []string{"", "plan"} {
+			got, err := c.list(&granaryv1.ListDocumentsRequest{Count: true, PageSize: 1, After: after})
+			if err != nil || len(got.GetDocuments()) != 1 || got.GetNextPageToken() == "" || got.GetStateCounts()["READY"] != 4 {
+				t.Errorf("one page of several, after %q: %v, %v", after, got, err)
+			}
+		}
 		r.Count, r.States = true, []granaryv1.DocumentState{granaryv1.DocumentState_DOCUMENT_STATE_FAILED}
 		if got, err := c.list(r); err != nil || len(got.GetDocuments()) > 0 || !maps.Equal(got.GetStateCounts(), map[string]int64{"READY": 3}) {
 			t.Errorf("counted %v, %v", got, err)

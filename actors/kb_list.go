@@ -1,9 +1,13 @@
 package actors
 
 import (
+	"bytes"
+	"iter"
 	"math"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"granary.dev/granary/actors/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -19,33 +23,50 @@ func (g *kbGrain) listDocuments(r *granaryv1.ListDocumentsRequest) *nodev1.Knowl
 	if err != nil {
 		return errorReply(err)
 	}
+	out := g.pageOf(r, visit)
+	switch {
+	case r.GetCount() && (r.GetPageToken() != "" || r.GetAfter() != ""):
+		out.StateCounts = g.pageOf(r, g.kb.All).GetStateCounts() // those of earlier pages, too
+	case !r.GetCount() && r.GetBatch() != "":
+		out.StateCounts = g.batchCounts(r.GetBatch())
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Documents{Documents: out}}
+}
+
+// pageOf fills a page and counts in one pass: with many documents, the time goes into fetching
+// each from memory.
+func (g *kbGrain) pageOf(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document]) *granaryv1.ListDocumentsResponse {
 	listed, inState := g.filterOf(r), g.inStates(r.GetStates())
 	size, skip := pageSize(r.GetPageSize(), 1000), r.GetSkip()
 	out := &granaryv1.ListDocumentsResponse{Revision: g.head}
-	switch {
-	case r.GetCount():
-		out.StateCounts = g.countByState(listed)
-	case r.GetBatch() != "":
-		out.StateCounts = g.batchCounts(r.GetBatch())
-	}
-	last := int64(0)
-	visit(func(d *kb.Document) bool {
-		if !inState(d) || !listed(d) {
-			return true
+	var counts [kb.StateDeleting + 1]int64
+	var last int64
+	for d := range visit {
+		if !listed(d) {
+			continue
 		}
-		if skip > 0 {
+		counts[g.shownState(d)]++
+		switch {
+		case out.GetNextPageToken() != "" || !inState(d):
+		case skip > 0:
 			skip--
-			return true
+		case len(out.Documents) < size:
+			out.Documents, last = append(out.Documents, g.document(d)), d.CreatedSeq
+		default:
+			if out.NextPageToken = makePageToken("d", last); !r.GetCount() {
+				return out
+			}
 		}
-		if len(out.Documents) == size {
-			out.NextPageToken = makePageToken("d", last)
-			return false
+	}
+	if r.GetCount() {
+		out.StateCounts = make(map[string]int64)
+		for state, n := range counts {
+			if n > 0 {
+				out.StateCounts[kb.DocumentState(state).String()] = n
+			}
 		}
-		out.Documents = append(out.Documents, g.document(d))
-		last = d.CreatedSeq
-		return true
-	})
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Documents{Documents: out}}
+	}
+	return out
 }
 
 // listed gives what visits the documents that may be in a list, in its order, from where it
@@ -88,12 +109,12 @@ func unknownPlace(name string) error {
 
 // filterOf tells which documents a list is about, whatever their state.
 func (g *kbGrain) filterOf(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
-	hashes, part, now := setOf(r.GetSha256()), strings.ToLower(r.GetNameContains()), g.deps.Now()
+	hashes, hasPart, now := setOf(r.GetSha256()), containing(r.GetNameContains()), g.deps.Now()
 	return func(d *kb.Document) bool {
 		if d.State == kb.StateDeleting || g.kb.Expired(d, now) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
 			return false
 		}
-		if part != "" && !strings.Contains(strings.ToLower(firstOf(d.Name, d.ID)), part) {
+		if r.GetNameContains() != "" && !hasPart(firstOf(d.Name, d.ID)) {
 			return false
 		}
 		return strings.HasPrefix(d.Origin, r.GetOriginPrefix()) && (!r.GetWithoutOrigin() || d.Origin == "") &&
@@ -119,20 +140,21 @@ func (g *kbGrain) shownState(d *kb.Document) kb.DocumentState {
 	return d.State
 }
 
-func (g *kbGrain) countByState(listed func(*kb.Document) bool) map[string]int64 {
-	var counts [kb.StateDeleting + 1]int64
-	for d := range g.kb.All {
-		if listed(d) {
-			counts[g.shownState(d)]++
+// containing tells which names have a part in them, in upper or lower case. All share one buffer.
+func containing(part string) func(name string) bool {
+	wanted := []byte(strings.ToLower(part))
+	var buffer []byte
+	return func(name string) bool {
+		lower := buffer[:0]
+		for _, r := range name {
+			if r >= utf8.RuneSelf || 'A' <= r && r <= 'Z' {
+				r = unicode.ToLower(r)
+			}
+			lower = utf8.AppendRune(lower, r)
 		}
+		buffer = lower
+		return bytes.Contains(lower, wanted)
 	}
-	out := make(map[string]int64)
-	for state, n := range counts {
-		if n > 0 {
-			out[kb.DocumentState(state).String()] = n
-		}
-	}
-	return out
 }
 
 func setOf[T comparable](list []T) map[T]bool {
