@@ -13,6 +13,7 @@
 //	go run ./cmd/internal/bench scale -granary bin/granary -sizes 1,2,3,4,8
 //	go run ./cmd/internal/bench failover -granary bin/granary -sizes 3,5 -kills 10
 //	go run ./cmd/internal/bench flood -granary bin/granary -docs 10000
+//	go run ./cmd/internal/bench console -granary bin/granary -docs 100000
 //	go run ./cmd/internal/bench hot -granary bin/granary
 //	go run ./cmd/internal/bench quota -tenants 100000
 //	go run ./cmd/internal/bench large -docs 1000
@@ -69,6 +70,8 @@ func run(ctx context.Context, args []string) error {
 			return failover(ctx, args[1:])
 		case "flood":
 			return flood(ctx, args[1:])
+		case "console":
+			return console(ctx, args[1:])
 		case "hot":
 			return hot(ctx, args[1:])
 		case "levels":
@@ -86,7 +89,7 @@ func run(ctx context.Context, args []string) error {
 			return nil
 		}
 	}
-	return errors.New("usage: bench ingest|idle|quota|placement|scale|failover|flood|hot|levels|large|vectors|report|header [flags]")
+	return errors.New("usage: bench ingest|idle|quota|placement|scale|failover|flood|console|hot|levels|large|vectors|report|header [flags]")
 }
 
 // header begins the table.
