@@ -151,7 +151,8 @@ test("J1: URLs are added, and a document says why it waits and until when", asyn
     await act(page, "Cancel processing");
     await expect(row(page, "/busy")).toContainText("cancelled");
 
-    for (let n = 0; n < 250; n++) {
+    // More than the limit lets through, also if a minute ends meanwhile.
+    for (let n = 0; n < 400; n++) {
       await add(tenant, `barn-${n}.txt`, `Die Ernte liegt in der Scheune ${n}.`);
     }
     await page.getByRole("button", { name: /^processing/ }).click();
