@@ -103,11 +103,16 @@ vet: ## go vet
 	cd cmd/granary-autoscaler && $(GO) vet ./...
 
 .PHONY: lint
-lint: ## golangci-lint, the import direction included; the linters of the other clients
+lint: ## golangci-lint, the import direction included; the linters of the other clients and the console
 	$(LINT) run ./...
 	cd cmd/granary-kms && $(GO) tool -modfile=../../tools/lint/go.mod golangci-lint run ./...
 	cd cmd/granary-autoscaler && $(GO) tool -modfile=../../tools/lint/go.mod golangci-lint run ./...
 	@deploy/clients.sh lint
+	@deploy/console.sh lint
+
+.PHONY: console
+console: ## Build the console's files in gateway/console/dist, which the server embeds
+	@deploy/console.sh build
 
 .PHONY: clients
 clients: ## Check the clients for Python and TypeScript, and make their packages in build/clients

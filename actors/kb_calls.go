@@ -221,7 +221,7 @@ func (g *kbGrain) describe() *granaryv1.KnowledgeBase {
 		Name: kbName(g.id.ID), Uid: g.kb.UID(), DisplayName: g.kb.DisplayName(), Description: g.kb.Description(),
 		Config: configProto(g.kb.Config()), EffectiveConfig: effectiveProto(eff, g.kb.ConfigVersion(), s.version),
 		DocumentCounts: make(map[string]int64), ChunkCount: g.kb.Chunks(), SourceBytes: g.kb.SourceBytes() + g.kb.FileBytes(),
-		CreateTime: timestamp(g.kb.CreatedAt()), UpdateTime: timestamp(g.kb.UpdatedAt()), Revision: g.head,
+		CreateTime: timestamp(g.kb.CreatedAt()), UpdateTime: timestamp(g.kb.UpdatedAt()), ChangeTime: timestamp(g.kb.ChangedAt()), Revision: g.head,
 		Etag: g.kb.Etag(), Workspace: g.kb.Workspace(), DocumentLimit: s.limits.DocumentsPerKB,
 		Retention: retentionProto(g.kb.Retention()), Generations: g.generationsProto(), Labels: g.kb.Labels(),
 	}

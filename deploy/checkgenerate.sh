@@ -3,14 +3,14 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 generated=(
-	proto gateway/permissions_gen.go gateway/reference/pages.zip
+	proto gateway/permissions_gen.go gateway/reference/pages.zip gateway/console/dist
 	clients/python/src/granary_client/{v1,_async/services.py,_sync/services.py} clients/typescript/src/{gen,v1.ts}
 )
 before=$(find "${generated[@]}" -type f -not -name '*.pyc' -print0 | sort -z | xargs -0 sha256sum)
-make --no-print-directory generate
+make --no-print-directory generate console
 after=$(find "${generated[@]}" -type f -not -name '*.pyc' -print0 | sort -z | xargs -0 sha256sum)
 if [ "$before" != "$after" ]; then
-	echo "checkgenerate: what is generated is not what the protos and docs/api.md make; run 'make generate' and commit" >&2
+	echo "checkgenerate: what is generated is not what the protos, docs/api.md and the console's sources make; run 'make generate console' and commit" >&2
 	diff <(echo "$before") <(echo "$after") >&2 || true
 	exit 1
 fi

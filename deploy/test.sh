@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # All tests; those of code with goroutines with the race detector. Installs what they
 # need and is not there (Debian packages: a C compiler for the race detector; iproute2,
-# with which the cluster tests cut networks; two programs out of the package prometheus,
+# with which the cluster tests cut networks; chromium, for the console; two programs out of the package prometheus,
 # which play the rules of alerts and the queries of dashboards), and says so.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -80,6 +80,9 @@ if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
 	if has_prometheus || take_prometheus; then
 		export GRANARY_TEST_REQUIRE_PROMETHEUS=1
 	fi
+	if ! command -v "${CHROMIUM:-chromium}" >/dev/null 2>&1; then
+		install "no browser for the console" --no-install-recommends chromium fonts-liberation
+	fi
 	if ! command -v ip >/dev/null 2>&1; then
 		install "no ip command for network namespaces" iproute2 || echo "test: not installed; the tests in network namespaces will be skipped"
 	fi
@@ -157,7 +160,7 @@ log=build/test.log
 # They mostly wait, for leases and restarts, and so run beside the others from the beginning.
 programs=$(mktemp)
 set -m # a process group of their own, which ^C reaches by way of leave
-go test -vet=off -parallel 6 -timeout 30m ${TESTFLAGS:-} ./deploy/e2e >"$programs" 2>&1 &
+go test -vet=off -parallel 6 -timeout 30m -skip TestTheConsole ${TESTFLAGS:-} ./deploy/e2e >"$programs" 2>&1 &
 beside=$!
 set +m
 
@@ -178,6 +181,8 @@ wait "$beside" || failed=1
 beside=""
 tee -a "$log" <"$programs"
 rm -f "$programs"
+# Browsers take all processors, and beside them clusters would lose their leases. What they read, go does not see: no cache.
+run go test -vet=off -count 1 -timeout 20m -run TestTheConsole ${TESTFLAGS:-} ./deploy/e2e
 
 # What failed, without what else the tests printed.
 if [ "$failed" -ne 0 ]; then

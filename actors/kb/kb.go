@@ -36,6 +36,7 @@ type KB struct {
 	revision      int64 // sequence number of the last applied event
 	created       time.Time
 	updated       time.Time
+	changed       time.Time // of documents
 
 	docs   []*Document // by creation
 	lookup *lookup     // nil while they are few
@@ -123,6 +124,14 @@ func (k *KB) CreatedAt() time.Time { return k.created }
 
 // UpdatedAt is when name, description or settings last changed.
 func (k *KB) UpdatedAt() time.Time { return k.updated }
+
+// ChangedAt is the time of the last change of the knowledge base or of one of its documents.
+func (k *KB) ChangedAt() time.Time {
+	if k.changed.After(k.updated) {
+		return k.changed
+	}
+	return k.updated
+}
 
 // SourceBytes is the sum of the newest versions' source sizes, but for files of the tenant.
 func (k *KB) SourceBytes() int64 { return k.bytes }
@@ -242,6 +251,7 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 	default:
 		var mine bool
 		if mine, err = k.applyGeneration(at, e); !mine {
+			k.changed = at
 			err = k.applyDocument(seq, at, e)
 		}
 	}

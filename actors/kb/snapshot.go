@@ -27,6 +27,7 @@ type image struct {
 	Erasure       *Erasure     `json:"erasure,omitempty"`
 	Created       time.Time    `json:"created,omitzero"`
 	Updated       time.Time    `json:"updated,omitzero"`
+	Changed       time.Time    `json:"changed,omitzero"`
 	Origins       bool         `json:"origins,omitempty"` // documents tell their origin: not so in the first release
 	Sites         []*Site      `json:"sites,omitempty"`
 	Filling       Filling      `json:"filling,omitzero"`
@@ -49,7 +50,7 @@ func (k *KB) Freeze() func() ([]byte, error) {
 	im := image{Format: imageFormat, Phase: k.phase, UID: k.uid, DisplayName: k.name, Description: k.descr,
 		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
 		Created: k.created, Updated: k.updated, Origins: true, Sites: k.sites, Filling: k.filling, Feedback: k.feedback, Documents: slices.Collect(k.All),
-		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.tests, Remarks: k.remarks}
+		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.tests, Remarks: k.remarks, Changed: k.changed}
 	if g := k.generations; !g.plain() {
 		im.Generations = &g
 	}
@@ -73,7 +74,7 @@ func Restore(id string, data []byte) (*KB, error) {
 	}
 	k := &KB{id: id, phase: im.Phase, uid: im.UID, name: im.DisplayName, descr: im.Description, config: im.Config,
 		configVersion: im.ConfigVersion, workspace: im.Workspace, retention: im.Retention, listed: im.Listed, revision: im.Revision, firstSeq: im.FirstSeq, importing: im.Importing, erasure: im.Erasure, created: im.Created, updated: im.Updated, sites: im.Sites, filling: im.Filling, feedback: im.Feedback,
-		labels: im.Labels, idle: im.Idle, idleFrom: im.IdleFrom, tests: im.Tests, remarks: im.Remarks}
+		labels: im.Labels, idle: im.Idle, idleFrom: im.IdleFrom, tests: im.Tests, remarks: im.Remarks, changed: im.Changed}
 	if im.Generations != nil {
 		k.generations = *im.Generations
 	} else if im.Phase == PhaseActive || im.Phase == PhaseDeleting {
@@ -93,6 +94,9 @@ func Restore(id string, data []byte) (*KB, error) {
 		last = d.CreatedSeq
 		if !im.Origins && d.Origin == "" && d.State != StateDeleting && k.fromOrigin(d.Source.URL) == nil {
 			d.Origin = d.Source.URL
+		}
+		if im.Changed.IsZero() && d.Updated.After(k.changed) { // earlier releases did not note it
+			k.changed = d.Updated
 		}
 		k.insert(d)
 	}

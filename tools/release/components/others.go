@@ -52,7 +52,8 @@ func others(ctx context.Context, root string) ([]Component, error) {
 		}
 		all = append(all, c)
 	}
-	return all, nil
+	scripts, err := ofConsole(root)
+	return append(all, scripts...), err
 }
 
 func programNames() []string {

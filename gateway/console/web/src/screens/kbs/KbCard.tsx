@@ -44,7 +44,7 @@ export function KbCard({ base, onDelete }: { base: KnowledgeBase; onDelete(id: s
         </Group>
         <Group gap="xs" mt="auto">
           <Text size="xs" c="dimmed" mr="auto">
-            Changed <When time={base.updateTime} />
+            Changed <When time={base.changeTime} />
           </Text>
           {mayDelete && (
             <Button size="xs" variant="subtle" color="gray" aria-label={`Delete ${id}`} onClick={() => onDelete(id)}>

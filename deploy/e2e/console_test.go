@@ -1,0 +1,34 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// The tests of gateway/console/web/e2e, in Chromium, over the console that is embedded in the binary.
+func TestTheConsole_J1_J3(t *testing.T) {
+	if os.Getenv("CHROMIUM") == "" {
+		if _, err := exec.LookPath("chromium"); err != nil {
+			t.Skip("no chromium on the PATH, and CHROMIUM names none")
+		}
+	}
+	root, err := filepath.Abs(filepath.Join("..", ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command(filepath.Join(root, "deploy", "console.sh"), "tools").CombinedOutput(); err != nil {
+		without(t, fmt.Errorf("%w: %s", err, out))
+	}
+	python := filepath.Join(root, "clients", "python", "src") + string(os.PathListSeparator) + pythonTools(t, "clients").dir
+	c := exec.CommandContext(t.Context(), "node", "node_modules/@playwright/test/cli.js", "test", "--workers=2")
+	c.Dir = filepath.Join(root, "gateway", "console", "web")
+	c.Env = append(os.Environ(), "CONSOLE_TEST_BINARY="+binary, "PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")
+	out, err := c.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Fatal(err)
+	}
+}
