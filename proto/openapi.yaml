@@ -8312,6 +8312,12 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        changeTime:
+          description: Last change of it or of one of its documents; updateTime is that of name and settings. Output only.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     ListActivationsRequest:
       type: object
       properties:

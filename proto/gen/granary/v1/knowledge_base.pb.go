@@ -520,7 +520,9 @@ type KnowledgeBase struct {
 	// Output only.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,24,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// Last use, to the hour; only with expire_after_idle. Output only.
-	LastUseTime   *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=last_use_time,json=lastUseTime,proto3" json:"last_use_time,omitempty"`
+	LastUseTime *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=last_use_time,json=lastUseTime,proto3" json:"last_use_time,omitempty"`
+	// Last change of it or of one of its documents; update_time is that of name and settings. Output only.
+	ChangeTime    *timestamppb.Timestamp `protobuf:"bytes,26,opt,name=change_time,json=changeTime,proto3" json:"change_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -698,6 +700,13 @@ func (x *KnowledgeBase) GetExpireTime() *timestamppb.Timestamp {
 func (x *KnowledgeBase) GetLastUseTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.LastUseTime
+	}
+	return nil
+}
+
+func (x *KnowledgeBase) GetChangeTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ChangeTime
 	}
 	return nil
 }
@@ -1746,7 +1755,8 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\"\x8d\x01\n" +
 	"\tRetention\x12F\n" +
 	"\amax_age\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\x06maxAge\x128\n" +
-	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xe9\t\n" +
+	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xa6\n" +
+	"\n" +
 	"\rKnowledgeBase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12+\n" +
@@ -1773,7 +1783,9 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\x11expire_after_idle\x18\x17 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b<R\x0fexpireAfterIdle\x12;\n" +
 	"\vexpire_time\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12>\n" +
-	"\rlast_use_time\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\vlastUseTime\x1aA\n" +
+	"\rlast_use_time\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\vlastUseTime\x12;\n" +
+	"\vchange_time\x18\x1a \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"changeTime\x1aA\n" +
 	"\x13DocumentCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a9\n" +
@@ -1959,47 +1971,48 @@ var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	29, // 16: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
 	28, // 17: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
 	28, // 18: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
-	30, // 19: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
-	5,  // 20: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
-	26, // 21: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	29, // 22: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
-	6,  // 23: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 24: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	32, // 25: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
-	6,  // 26: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
-	6,  // 27: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	33, // 28: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
-	6,  // 29: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 30: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	2,  // 31: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
-	6,  // 32: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 33: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 34: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 35: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
-	9,  // 36: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
-	34, // 37: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
-	11, // 38: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
-	13, // 39: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
-	15, // 40: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
-	16, // 41: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
-	18, // 42: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
-	20, // 43: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
-	22, // 44: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
-	8,  // 45: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
-	10, // 46: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
-	35, // 47: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
-	12, // 48: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
-	14, // 49: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
-	36, // 50: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
-	17, // 51: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
-	19, // 52: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
-	21, // 53: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
-	23, // 54: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
-	45, // [45:55] is the sub-list for method output_type
-	35, // [35:45] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	28, // 19: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
+	30, // 20: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
+	5,  // 21: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
+	26, // 22: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	29, // 23: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
+	6,  // 24: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 25: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	32, // 26: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
+	6,  // 27: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
+	6,  // 28: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	33, // 29: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
+	6,  // 30: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 31: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	2,  // 32: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
+	6,  // 33: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 34: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 35: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 36: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
+	9,  // 37: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
+	34, // 38: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
+	11, // 39: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
+	13, // 40: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
+	15, // 41: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
+	16, // 42: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
+	18, // 43: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
+	20, // 44: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
+	22, // 45: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
+	8,  // 46: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
+	10, // 47: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
+	35, // 48: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
+	12, // 49: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
+	14, // 50: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
+	36, // 51: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
+	17, // 52: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
+	19, // 53: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
+	21, // 54: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
+	23, // 55: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
+	46, // [46:56] is the sub-list for method output_type
+	36, // [36:46] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_knowledge_base_proto_init() }

@@ -142,6 +142,8 @@ class KnowledgeBase(Message):
     expire_time: datetime.datetime | None = None
     # Last use, to the hour; only with expire_after_idle. Output only.
     last_use_time: datetime.datetime | None = None
+    # Last change of it or of one of its documents; update_time is that of name and settings. Output only.
+    change_time: datetime.datetime | None = None
 
 
 class CreateKnowledgeBaseRequest(Message):
