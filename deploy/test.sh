@@ -80,8 +80,8 @@ if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
 	if has_prometheus || take_prometheus; then
 		export GRANARY_TEST_REQUIRE_PROMETHEUS=1
 	fi
-	if ! command -v "${CHROMIUM:-chromium}" >/dev/null 2>&1; then
-		install "no browser for the console" --no-install-recommends chromium fonts-liberation
+	if ! command -v "${CHROMIUM:-chromium-headless-shell}" >/dev/null 2>&1; then
+		install "no browser for the console" --no-install-recommends chromium-headless-shell fonts-liberation curl
 	fi
 	if ! command -v ip >/dev/null 2>&1; then
 		install "no ip command for network namespaces" iproute2 || echo "test: not installed; the tests in network namespaces will be skipped"

@@ -5,15 +5,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
 // The tests of gateway/console/web/e2e, in Chromium, over the console that is embedded in the binary.
 func TestTheConsole_J1_J3(t *testing.T) {
-	if os.Getenv("CHROMIUM") == "" {
-		if _, err := exec.LookPath("chromium"); err != nil {
-			t.Skip("no chromium on the PATH, and CHROMIUM names none")
-		}
+	if !slices.ContainsFunc([]string{os.Getenv("CHROMIUM"), "chromium-headless-shell", "chromium"}, func(name string) bool {
+		_, err := exec.LookPath(name)
+		return err == nil
+	}) {
+		t.Skip("no chromium on the PATH, and CHROMIUM names none")
 	}
 	root, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {

@@ -1,7 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { defineConfig } from "@playwright/test";
 
-const find = "command -v chromium || command -v chromium-browser || command -v google-chrome";
+// The shell is Chromium without its windows, which would cost time in each test.
+const find = "command -v chromium-headless-shell || command -v chromium";
 
 export default defineConfig({
   testDir: "e2e",

@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { defineConfig, type Plugin } from "vite";
 
@@ -19,9 +19,27 @@ function componentStyles(): Plugin {
   };
 }
 
+/** Adds to the list of licences what pdf.js carries of others. */
+function innerLicences(): Plugin {
+  const text = (file: string): string => readFileSync(resolve(here, "node_modules/pdfjs-dist", file), "utf8");
+  return {
+    name: "inner-licences",
+    writeBundle({ dir = "" }) {
+      const list = resolve(dir, "licences.json");
+      const all = [
+        ...JSON.parse(readFileSync(list, "utf8")),
+        { name: "Foxit fonts in pdf.js", identifier: "BSD-3-Clause", text: text("standard_fonts/LICENSE_FOXIT") },
+        { name: "OpenJPEG in pdf.js", identifier: "BSD-2-Clause", text: text("wasm/LICENSE_OPENJPEG") + text("wasm/LICENSE_PDFJS_OPENJPEG") },
+        { name: "core-js in pdf.js", identifier: "MIT" },
+      ];
+      writeFileSync(list, JSON.stringify(all, null, 2));
+    },
+  };
+}
+
 export default defineConfig({
   base: "./",
-  plugins: [componentStyles()],
+  plugins: [componentStyles(), innerLicences()],
   resolve: {
     alias: { "@granary": client, "@v1": `${client}/gen/granary/v1`, "#files": `${client}/no-files.ts` },
     dedupe: ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-web"],
