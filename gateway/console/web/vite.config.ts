@@ -29,7 +29,11 @@ function innerLicences(): Plugin {
       const all = [
         ...JSON.parse(readFileSync(list, "utf8")),
         { name: "Foxit fonts in pdf.js", identifier: "BSD-3-Clause", text: text("standard_fonts/LICENSE_FOXIT") },
-        { name: "OpenJPEG in pdf.js", identifier: "BSD-2-Clause", text: text("wasm/LICENSE_OPENJPEG") + text("wasm/LICENSE_PDFJS_OPENJPEG") },
+        {
+          name: "OpenJPEG in pdf.js",
+          identifier: "BSD-2-Clause",
+          text: text("wasm/LICENSE_OPENJPEG") + text("wasm/LICENSE_PDFJS_OPENJPEG"),
+        },
         { name: "core-js in pdf.js", identifier: "MIT" },
       ];
       writeFileSync(list, JSON.stringify(all, null, 2));

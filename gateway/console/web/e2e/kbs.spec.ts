@@ -12,7 +12,9 @@ test("J1 J3: knowledge bases show their documents, failures and the limits", asy
   for (const text of [markup, "2 documents · 1 chunk · 29 B", "1 ready", "1 failed", /Changed (now|.* ago)/]) {
     await expect(card).toContainText(text);
   }
-  const { document } = await admin.call("DocumentService/GetDocument", { name: "knowledgeBases/handbook/documents/soup.txt" });
+  const { document } = await admin.call("DocumentService/GetDocument", {
+    name: "knowledgeBases/handbook/documents/soup.txt",
+  });
   const changed = await card.locator("time").getAttribute("datetime");
   expect(Date.parse(changed ?? "")).toBeGreaterThanOrEqual(Date.parse(document.updateTime));
   await expect(page.getByRole("progressbar")).toHaveCount(5);

@@ -1,1 +1,0 @@
-import{lt as e,t}from"./index-LgX1zhGP.js";var n=e();function r(e){return n.jsx(t,{title:`Cluster`})}export{r as default};

@@ -1,1 +1,0 @@
-import{lt as e,t}from"./index-LgX1zhGP.js";var n=e();function r(){return n.jsx(t,{title:`Start`})}export{r as default};
