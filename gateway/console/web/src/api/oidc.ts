@@ -130,14 +130,15 @@ function loginFrom(by: Issuer, given: oauth.TokenEndpointResponse, before?: Logi
   const idToken = given.id_token ?? before?.idToken;
   const claims = by.idToken && oauth.getValidatedIdTokenClaims(given);
   const life = 1000 * (claims ? claims.exp - claims.iat : (given.expires_in ?? 300));
-  const endsAt = Date.now() + life;
+  // Issuers count in whole seconds, and their answer was under way: to the server the token ends earlier.
+  const endsAt = Date.now() + life - Math.min(10_000, life / 3);
   return {
     by,
     idToken,
     endsAt,
     token: (by.idToken && idToken) || given.access_token,
     refreshToken: given.refresh_token ?? before?.refreshToken,
-    renewAt: endsAt - Math.min(60_000, life / 2),
+    renewAt: endsAt - Math.min(60_000, life / 6),
   };
 }
 
