@@ -164,6 +164,13 @@ func everyDocumentMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients,
 	if len(chunks.GetChunks()) == 0 || !strings.Contains(text.GetText(), "rotate command") {
 		t.Errorf("%d chunks, text %q", len(chunks.GetChunks()), text.GetText())
 	}
+	source, err := downloadVersion(t, s, keys.GetName(), 0)
+	must("download", err)
+	history, err := s.Events.ListDocumentEvents(ctx, &granaryv1.ListDocumentEventsRequest{Name: keys.GetName()})
+	must("history", err)
+	if len(history.GetEvents()) == 0 || !strings.Contains(source, "rotate command") {
+		t.Errorf("%d events, source %q", len(history.GetEvents()), source)
+	}
 	web.Hold()
 	slow := s.AddURL(t, kb, web.URL("slow"))
 	web.Await(t, 1)

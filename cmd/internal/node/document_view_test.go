@@ -24,7 +24,7 @@ func putVersion(t *testing.T, s *nodetest.Server, id, text string) string {
 	return s.Settle(t, r.GetDocument().GetName()).GetName()
 }
 
-func downloadVersion(t *testing.T, s *nodetest.Server, name string, version int64) (string, error) {
+func downloadVersion(t *testing.T, s *nodetest.Clients, name string, version int64) (string, error) {
 	t.Helper()
 	stream, err := s.Documents.DownloadDocument(t.Context(), &granaryv1.DownloadDocumentRequest{Name: name, Version: version})
 	if err != nil {
@@ -52,11 +52,11 @@ func TestJ1_ADocumentGivesItsSourceBack(t *testing.T) {
 	source := "Of several" + strings.Repeat(" ", 3<<20) + "pieces."
 	name := putVersion(t, s, "a", source)
 	for _, version := range []int64{0, 2} {
-		if got, err := downloadVersion(t, s, name, version); err != nil || got != source {
+		if got, err := downloadVersion(t, s.Clients, name, version); err != nil || got != source {
 			t.Errorf("version %d: %d bytes of %d, %v", version, len(got), len(source), err)
 		}
 	}
-	if _, err := downloadVersion(t, s, name, 1); reason(t, err) != kb.ReasonDocumentState {
+	if _, err := downloadVersion(t, s.Clients, name, 1); reason(t, err) != kb.ReasonDocumentState {
 		t.Errorf("a version that was replaced: %v", err)
 	}
 }
