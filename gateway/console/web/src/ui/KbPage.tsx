@@ -1,10 +1,11 @@
 import { type KnowledgeBase, KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
-import { useMay } from "../api/caller";
 import { useRead } from "../api/calls";
 import { Loaded } from "./Loaded";
 import { Page } from "./Page";
 import { TabLinks } from "./TabLinks";
+
+const labels = ["Documents", "Ask", "Quality"];
 
 interface Props {
   kb: string;
@@ -16,7 +17,6 @@ interface Props {
 export function KbPage({ kb, actions, children }: Props): ReactNode {
   const read = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb });
   const base = read.data?.knowledgeBase;
-  const labels = useMay("editor", base) ? ["Documents", "Ask", "Quality"] : ["Documents", "Ask"];
   return (
     <Page title={base?.displayName || kb} about={base?.description} actions={actions}>
       <TabLinks
