@@ -33,6 +33,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"UpdateKnowledgeBase":  `{"knowledgeBase":{"name":"handbook"},"updateMask":"displayName"}`,
 		"RebuildKnowledgeBase": `{"name":"handbook"}`, "ControlRebuild": `{"name":"handbook","action":"REBUILD_ACTION_PAUSE"}`,
 		"PromoteRebuild": `{"name":"handbook"}`, "RollBackKnowledgeBase": `{"name":"handbook"}`,
+		"ListRevisions": `{"name":"handbook"}`, "RestoreKnowledgeBase": `{"name":"handbook","revision":1}`,
 		"CreateDocument": `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`, "AppendUpload": `{"data":"eA=="}`,
 		"GetDocument": "", "ListDocuments": `{"parent":"handbook"}`, "DeleteDocument": "", "CancelDocument": "",
 		"UpdateDocument":       `{"document":{"name":"knowledgeBases/handbook/documents/d1"},"updateMask":"displayName"}`,
@@ -155,7 +156,7 @@ func TestRoles_B1(t *testing.T) {
 	editor := map[string]bool{
 		"CheckKnowledgeBase": true, "CreateKnowledgeBase": true, "UpdateKnowledgeBase": true, "CreateDocument": true, "AppendUpload": true,
 		"DeleteDocument": true, "CancelDocument": true, "ReprocessDocument": true, "UpdateDocument": true, "BatchDeleteDocuments": true, "BatchChangeDocuments": true,
-		"RebuildKnowledgeBase": true, "ControlRebuild": true, "PromoteRebuild": true, "RollBackKnowledgeBase": true,
+		"RebuildKnowledgeBase": true, "ControlRebuild": true, "PromoteRebuild": true, "RollBackKnowledgeBase": true, "RestoreKnowledgeBase": true,
 		"CreateSite": true, "UpdateSite": true, "DeleteSite": true, "RunSite": true, "PreviewSite": true,
 		"CreateDraft": true, "GetDraft": true, "ListDrafts": true, "AddDraftSource": true, "RemoveDraftSource": true, "PreviewDraft": true,
 		"EstimateDraft": true, "CommitDraft": true, "DeleteDraft": true, "ListFeedback": true,

@@ -413,6 +413,68 @@ paths:
                 $ref: "#/components/schemas/RollBackKnowledgeBaseResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.KnowledgeBaseService/ListRevisions:
+    post:
+      tags:
+        - KnowledgeBaseService
+      operationId: listRevisions
+      summary: Lists the revisions at which searches began to see something else, the newest first
+      description: |-
+        Lists the revisions at which searches began to see something else, the newest first.
+
+        Needs the role viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListRevisionsRequest"
+            example:
+              name: wiki
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListRevisionsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.KnowledgeBaseService/RestoreKnowledgeBase:
+    post:
+      tags:
+        - KnowledgeBaseService
+      operationId: restoreKnowledgeBase
+      summary: Gives some or all documents the content, name and metadata that they had at a revision
+      description: |-
+        Gives some or all documents the content, name and metadata that they had at a revision.
+        Former content becomes a next version, which is processed as any other. Settings stay.
+
+        Errors: FAILED_PRECONDITION (REVISION_NOT_KEPT, REVISION_NOT_REACHED), NOT_FOUND
+        (DOCUMENT_NOT_FOUND).
+
+        Needs the role editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RestoreKnowledgeBaseRequest"
+            example:
+              name: wiki
+              revision: 1
+              validateOnly: true
+      responses:
+        "200":
+          description: The answer.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RestoreKnowledgeBaseResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.DocumentService/CreateDocument:
     post:
       tags:
@@ -1850,7 +1912,8 @@ paths:
 
         Errors: NOT_FOUND
         (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-        QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED).
+        QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT,
+        GENERATION_STATE).
 
         Needs the role viewer.
       x-granary-role: viewer
@@ -4825,6 +4888,13 @@ components:
         allowDoubtful:
           description: Ask the model also when the search says that nothing seems to answer the question.
           type: boolean
+        asOfRevision:
+          description: |-
+            As in SearchRequest.
+
+            Not below 0.
+          type: string
+          format: int64
     AskResponse:
       description: At most one of `found`, `statement` and `end` is set.
       type: object
@@ -5731,6 +5801,15 @@ components:
           maxProperties: 16
         expireAfterIdle:
           description: At least `60s`. At most `3162240000s`.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
+        keepVersions:
+          description: |-
+            As in KnowledgeBase.
+
+            At least `1s`. At most `3162240000s`.
           type: string
           pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
           examples:
@@ -6785,6 +6864,7 @@ components:
                       - RECEIPT_NOT_FOUND
                       - REQUEST_INVALID
                       - RESUME_TOKEN_INVALID
+                      - REVISION_NOT_KEPT
                       - REVISION_NOT_REACHED
                       - SITE_EXISTS
                       - SITE_NOT_FOUND
@@ -7934,6 +8014,22 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    History:
+      description: What a knowledge base has of its past.
+      type: object
+      properties:
+        oldestRevision:
+          description: Searches can be as of this revision and each later one.
+          type: string
+          format: int64
+        formerVersions:
+          description: Former versions that are kept; another name or other metadata counts as one.
+          type: string
+          format: int64
+        formerBytes:
+          description: Bytes of their sources. They count as storage.
+          type: string
+          format: int64
     Hit:
       description: A chunk that answers the query.
       type: object
@@ -8318,6 +8414,19 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        keepVersions:
+          description: |-
+            How long a version is kept after another has replaced it, for searches as of a revision and
+            for restores; unset: not at all. A shorter time removes at once what is older.
+
+            At least `1s`. At most `3162240000s`.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
+        history:
+          $ref: "#/components/schemas/History"
+          description: Output only.
     ListActivationsRequest:
       type: object
       properties:
@@ -8826,6 +8935,50 @@ components:
         - LIST_ORDER_UNSPECIFIED
         - LIST_ORDER_OLDEST_FIRST
         - LIST_ORDER_NEWEST_FIRST
+    ListRevisionsRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        pageSize:
+          description: Most entries of a page; 0 means 50. A page may have fewer, or none, and not be the last.
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000
+        pageToken:
+          type: string
+          maxLength: 512
+        documentId:
+          description: Only those of this document.
+          type: string
+          pattern: ^([A-Za-z0-9][A-Za-z0-9._-]*)?$
+          maxLength: 128
+        untilTime:
+          description: "Only those up to this time: the first one is what searches saw then."
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+    ListRevisionsResponse:
+      type: object
+      properties:
+        revisions:
+          description: The newest first.
+          type: array
+          items:
+            $ref: "#/components/schemas/Revision"
+        nextPageToken:
+          description: Empty at the end.
+          type: string
+        history:
+          $ref: "#/components/schemas/History"
     ListRoleBindingsRequest:
       type: object
       properties:
@@ -9792,6 +9945,94 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    RestoreKnowledgeBaseRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: knowledgeBases/{id} or {id}
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        revision:
+          description: At least 1.
+          type: string
+          format: int64
+        documentIds:
+          description: "Only these documents; empty: all."
+          type: array
+          items:
+            type: string
+            pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
+            maxLength: 128
+          maxItems: 1000
+        deleteNewer:
+          description: |-
+            Deletes the documents that were added after the revision. That erases them, and no
+            restore brings them back. Without it they stay.
+          type: boolean
+        validateOnly:
+          description: Tells what would be done, and changes nothing.
+          type: boolean
+        requestId:
+          type: string
+          maxLength: 128
+    RestoreKnowledgeBaseResponse:
+      type: object
+      properties:
+        documents:
+          description: "Those that are not as they were: up to 1,000, first those that cannot be brought back."
+          type: array
+          items:
+            $ref: "#/components/schemas/RestoredDocument"
+        counts:
+          description: "All of them by outcome, for example {\"RESTORED\": 12}."
+          type: object
+          additionalProperties:
+            type: string
+            format: int64
+        previousRevision:
+          description: Of the knowledge base before the restore. A restore to it takes this one back.
+          type: string
+          format: int64
+    RestoreOutcome:
+      description: |-
+        What a restore does about a document.
+
+        - `RESTORE_OUTCOME_RESTORED`: It gets the content, name and metadata that it had.
+        - `RESTORE_OUTCOME_NEWER`: Searches did not see it at the revision. It stays as it is.
+        - `RESTORE_OUTCOME_DELETED`: It was added after the revision, and is deleted.
+        - `RESTORE_OUTCOME_ERASED`: It was erased after the revision, and cannot be brought back.
+        - `RESTORE_OUTCOME_NOT_KEPT`: The source that it had is not kept. It stays as it is.
+      type: string
+      enum:
+        - RESTORE_OUTCOME_UNSPECIFIED
+        - RESTORE_OUTCOME_RESTORED
+        - RESTORE_OUTCOME_NEWER
+        - RESTORE_OUTCOME_DELETED
+        - RESTORE_OUTCOME_ERASED
+        - RESTORE_OUTCOME_NOT_KEPT
+    RestoredDocument:
+      type: object
+      properties:
+        document:
+          description: knowledgeBases/{kb}/documents/{doc}
+          type: string
+        displayName:
+          description: Empty for one that is erased.
+          type: string
+        outcome:
+          $ref: "#/components/schemas/RestoreOutcome"
+        formerVersion:
+          description: The version that searches saw at the revision.
+          type: string
+          format: int64
+        version:
+          description: The version that has its content from now on.
+          type: string
+          format: int64
     ResumeTenantRequest:
       type: object
       required:
@@ -9905,6 +10146,31 @@ components:
           maxLength: 256
     RetryDeadLetterResponse:
       type: object
+    Revision:
+      description: A change of what searches see.
+      type: object
+      properties:
+        revision:
+          type: string
+          format: int64
+        time:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        type:
+          description: Of the event, for example document.indexed.
+          type: string
+        document:
+          description: knowledgeBases/{kb}/documents/{doc}, when it is about a document.
+          type: string
+        displayName:
+          description: What that is called now; empty when it is erased.
+          type: string
+        version:
+          description: Of the document; 0 when the event names none.
+          type: string
+          format: int64
     RevokeApiKeyRequest:
       type: object
       required:
@@ -10243,6 +10509,25 @@ components:
           format: int32
           minimum: 0
           maximum: 5
+        asOfRevision:
+          description: |-
+            Searches the documents as they were at this revision, but for those that were erased since;
+            0: as they are. KnowledgeBase.history tells how far back that goes.
+
+            Not below 0.
+          type: string
+          format: int64
+        generation:
+          description: |-
+            Searches the generation with this number, which waits to be promoted or served before;
+            0: the one that serves. Not together with asOfRevision.
+
+            Not below 0.
+          type: string
+          format: int64
+        trial:
+          description: "A test: it is left out of the knowledge base's analytics and unanswered questions."
+          type: boolean
     SearchResponse:
       type: object
       properties:
@@ -10275,6 +10560,10 @@ components:
         doubtful:
           description: Nothing seems to answer the query; the hits are what comes nearest.
           type: boolean
+        currentRevision:
+          description: "With asOfRevision or generation only: the revision that the knowledge base has now."
+          type: string
+          format: int64
     SetRoleBindingRequest:
       type: object
       required:
@@ -10869,7 +11158,7 @@ components:
           description: name says which; etag, if set, must match.
         updateMask:
           description: |-
-            Paths among displayName, description, labels, expireAfterIdle, workspace, retention,
+            Paths among displayName, description, labels, expireAfterIdle, keepVersions, workspace, retention,
             retention.maxAge, retention.from, config, config.chunking, config.embedding, config.retrieval and
             single settings such as config.retrieval.topN. A path whose field is unset clears
             the setting.

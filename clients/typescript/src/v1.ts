@@ -12,6 +12,7 @@ export * from "./gen/granary/v1/encryption_pb.js";
 export * from "./gen/granary/v1/erasure_pb.js";
 export * from "./gen/granary/v1/event_pb.js";
 export * from "./gen/granary/v1/file_pb.js";
+export * from "./gen/granary/v1/history_pb.js";
 export * from "./gen/granary/v1/knowledge_base_pb.js";
 export * from "./gen/granary/v1/order_pb.js";
 export * from "./gen/granary/v1/quality_pb.js";

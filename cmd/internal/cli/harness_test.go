@@ -122,6 +122,14 @@ func (f *fake) PromoteRebuild(ctx context.Context, r *granaryv1.PromoteRebuildRe
 	return unary[*granaryv1.PromoteRebuildResponse](ctx, f, r)
 }
 
+func (f *fake) ListRevisions(ctx context.Context, r *granaryv1.ListRevisionsRequest) (*granaryv1.ListRevisionsResponse, error) {
+	return unary[*granaryv1.ListRevisionsResponse](ctx, f, r)
+}
+
+func (f *fake) RestoreKnowledgeBase(ctx context.Context, r *granaryv1.RestoreKnowledgeBaseRequest) (*granaryv1.RestoreKnowledgeBaseResponse, error) {
+	return unary[*granaryv1.RestoreKnowledgeBaseResponse](ctx, f, r)
+}
+
 func (f *fake) RollBackKnowledgeBase(ctx context.Context, r *granaryv1.RollBackKnowledgeBaseRequest) (*granaryv1.RollBackKnowledgeBaseResponse, error) {
 	return unary[*granaryv1.RollBackKnowledgeBaseResponse](ctx, f, r)
 }

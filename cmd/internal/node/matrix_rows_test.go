@@ -44,6 +44,10 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"PromoteRebuild":        one(func(m *matrix) proto.Message { return &granaryv1.PromoteRebuildRequest{Name: m.name()} }),
 	"RollBackKnowledgeBase": one(func(m *matrix) proto.Message { return &granaryv1.RollBackKnowledgeBaseRequest{Name: m.name()} }),
 	"DeleteKnowledgeBase":   one(func(m *matrix) proto.Message { return &granaryv1.DeleteKnowledgeBaseRequest{Name: m.name()} }),
+	"ListRevisions":         one(func(m *matrix) proto.Message { return &granaryv1.ListRevisionsRequest{Name: m.name()} }),
+	"RestoreKnowledgeBase": one(func(m *matrix) proto.Message {
+		return &granaryv1.RestoreKnowledgeBaseRequest{Name: m.name(), Revision: 1}
+	}),
 
 	"CreateDocument": one(func(m *matrix) proto.Message {
 		return &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: m.kb, DocumentId: "new"},

@@ -96,6 +96,8 @@ type AskRequest struct {
 	MaxTokens int32 `protobuf:"varint,8,opt,name=max_tokens,json=maxTokens,proto3" json:"max_tokens,omitempty"`
 	// Ask the model also when the search says that nothing seems to answer the question.
 	AllowDoubtful bool `protobuf:"varint,9,opt,name=allow_doubtful,json=allowDoubtful,proto3" json:"allow_doubtful,omitempty"`
+	// As in SearchRequest.
+	AsOfRevision  int64 `protobuf:"varint,10,opt,name=as_of_revision,json=asOfRevision,proto3" json:"as_of_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -191,6 +193,13 @@ func (x *AskRequest) GetAllowDoubtful() bool {
 		return x.AllowDoubtful
 	}
 	return false
+}
+
+func (x *AskRequest) GetAsOfRevision() int64 {
+	if x != nil {
+		return x.AsOfRevision
+	}
+	return 0
 }
 
 // A question and its answer.
@@ -592,7 +601,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xc5\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xf4\x03\n" +
 	"\n" +
 	"AskRequest\x12`\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12&\n" +
@@ -605,7 +614,9 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x05style\x18\a \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05style\x12&\n" +
 	"\n" +
 	"max_tokens\x18\b \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\tmaxTokens\x12%\n" +
-	"\x0eallow_doubtful\x18\t \x01(\bR\rallowDoubtful\"P\n" +
+	"\x0eallow_doubtful\x18\t \x01(\bR\rallowDoubtful\x12-\n" +
+	"\x0eas_of_revision\x18\n" +
+	" \x01(\x03B\a\xbaH\x04\"\x02(\x00R\fasOfRevision\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
 	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xb1\x01\n" +

@@ -522,7 +522,12 @@ type KnowledgeBase struct {
 	// Last use, to the hour; only with expire_after_idle. Output only.
 	LastUseTime *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=last_use_time,json=lastUseTime,proto3" json:"last_use_time,omitempty"`
 	// Last change of it or of one of its documents; update_time is that of name and settings. Output only.
-	ChangeTime    *timestamppb.Timestamp `protobuf:"bytes,26,opt,name=change_time,json=changeTime,proto3" json:"change_time,omitempty"`
+	ChangeTime *timestamppb.Timestamp `protobuf:"bytes,26,opt,name=change_time,json=changeTime,proto3" json:"change_time,omitempty"`
+	// How long a version is kept after another has replaced it, for searches as of a revision and
+	// for restores; unset: not at all. A shorter time removes at once what is older.
+	KeepVersions *durationpb.Duration `protobuf:"bytes,27,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
+	// Output only.
+	History       *History `protobuf:"bytes,28,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -711,6 +716,20 @@ func (x *KnowledgeBase) GetChangeTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *KnowledgeBase) GetKeepVersions() *durationpb.Duration {
+	if x != nil {
+		return x.KeepVersions
+	}
+	return nil
+}
+
+func (x *KnowledgeBase) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
 type CreateKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id, chosen by the caller: lower-case letters, digits and hyphens.
@@ -729,8 +748,10 @@ type CreateKnowledgeBaseRequest struct {
 	// Both as in KnowledgeBase.
 	Labels          map[string]string    `protobuf:"bytes,21,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	ExpireAfterIdle *durationpb.Duration `protobuf:"bytes,22,opt,name=expire_after_idle,json=expireAfterIdle,proto3" json:"expire_after_idle,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// As in KnowledgeBase.
+	KeepVersions  *durationpb.Duration `protobuf:"bytes,23,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateKnowledgeBaseRequest) Reset() {
@@ -829,6 +850,13 @@ func (x *CreateKnowledgeBaseRequest) GetLabels() map[string]string {
 func (x *CreateKnowledgeBaseRequest) GetExpireAfterIdle() *durationpb.Duration {
 	if x != nil {
 		return x.ExpireAfterIdle
+	}
+	return nil
+}
+
+func (x *CreateKnowledgeBaseRequest) GetKeepVersions() *durationpb.Duration {
+	if x != nil {
+		return x.KeepVersions
 	}
 	return nil
 }
@@ -1116,7 +1144,7 @@ type UpdateKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// name says which; etag, if set, must match.
 	KnowledgeBase *KnowledgeBase `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// Paths among display_name, description, labels, expire_after_idle, workspace, retention,
+	// Paths among display_name, description, labels, expire_after_idle, keep_versions, workspace, retention,
 	// retention.max_age, retention.from, config, config.chunking, config.embedding, config.retrieval and
 	// single settings such as config.retrieval.top_n. A path whose field is unset clears
 	// the setting.
@@ -1724,7 +1752,7 @@ var File_granary_v1_knowledge_base_proto protoreflect.FileDescriptor
 const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\n" +
 	"\x1fgranary/v1/knowledge_base.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xba\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x18granary/v1/history.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xba\x04\n" +
 	"\n" +
 	"Generation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x121\n" +
@@ -1755,8 +1783,7 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\"\x8d\x01\n" +
 	"\tRetention\x12F\n" +
 	"\amax_age\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\x06maxAge\x128\n" +
-	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xa6\n" +
-	"\n" +
+	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xa9\v\n" +
 	"\rKnowledgeBase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12+\n" +
@@ -1785,13 +1812,15 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"expireTime\x12>\n" +
 	"\rlast_use_time\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\vlastUseTime\x12;\n" +
 	"\vchange_time\x18\x1a \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"changeTime\x1aA\n" +
+	"changeTime\x12R\n" +
+	"\rkeep_versions\x18\x1b \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\fkeepVersions\x12-\n" +
+	"\ahistory\x18\x1c \x01(\v2\x13.granary.v1.HistoryR\ahistory\x1aA\n" +
 	"\x13DocumentCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc7\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x06\n" +
 	"\x1aCreateKnowledgeBaseRequest\x12S\n" +
 	"\x11knowledge_base_id\x18\x01 \x01(\tB'\xbaH$r\"\x10\x01\x18?2\x1c^[a-z]([a-z0-9-]*[a-z0-9])?$R\x0fknowledgeBaseId\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12*\n" +
@@ -1803,7 +1832,8 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\tworkspace\x18\a \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x123\n" +
 	"\tretention\x18\x14 \x01(\v2\x15.granary.v1.RetentionR\tretention\x12n\n" +
 	"\x06labels\x18\x15 \x03(\v22.granary.v1.CreateKnowledgeBaseRequest.LabelsEntryB\"\xbaH\x1f\x9a\x01\x1c\x10\x10\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$*\x05r\x03\x18\x80\x04R\x06labels\x12Y\n" +
-	"\x11expire_after_idle\x18\x16 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b<R\x0fexpireAfterIdle\x1a9\n" +
+	"\x11expire_after_idle\x18\x16 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b<R\x0fexpireAfterIdle\x12R\n" +
+	"\rkeep_versions\x18\x17 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\fkeepVersions\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"_\n" +
@@ -1885,7 +1915,8 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\x1aREBUILD_ACTION_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14REBUILD_ACTION_PAUSE\x10\x01\x12\x19\n" +
 	"\x15REBUILD_ACTION_RESUME\x10\x02\x12\x19\n" +
-	"\x15REBUILD_ACTION_CANCEL\x10\x032\xf3\b\n" +
+	"\x15REBUILD_ACTION_CANCEL\x10\x032\xce\n" +
+	"\n" +
 	"\x14KnowledgeBaseService\x12s\n" +
 	"\x13CreateKnowledgeBase\x12&.granary.v1.CreateKnowledgeBaseRequest\x1a'.granary.v1.CreateKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x03\x90\x02\x02\x12j\n" +
 	"\x10GetKnowledgeBase\x12#.granary.v1.GetKnowledgeBaseRequest\x1a$.granary.v1.GetKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12p\n" +
@@ -1896,7 +1927,9 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\x14RebuildKnowledgeBase\x12'.granary.v1.RebuildKnowledgeBaseRequest\x1a(.granary.v1.RebuildKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12d\n" +
 	"\x0eControlRebuild\x12!.granary.v1.ControlRebuildRequest\x1a\".granary.v1.ControlRebuildResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12d\n" +
 	"\x0ePromoteRebuild\x12!.granary.v1.PromoteRebuildRequest\x1a\".granary.v1.PromoteRebuildResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12y\n" +
-	"\x15RollBackKnowledgeBase\x12(.granary.v1.RollBackKnowledgeBaseRequest\x1a).granary.v1.RollBackKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\x15RollBackKnowledgeBase\x12(.granary.v1.RollBackKnowledgeBaseRequest\x1a).granary.v1.RollBackKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12a\n" +
+	"\rListRevisions\x12 .granary.v1.ListRevisionsRequest\x1a!.granary.v1.ListRevisionsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12v\n" +
+	"\x14RestoreKnowledgeBase\x12'.granary.v1.RestoreKnowledgeBaseRequest\x1a(.granary.v1.RestoreKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_knowledge_base_proto_rawDescOnce sync.Once
@@ -1945,11 +1978,16 @@ var file_granary_v1_knowledge_base_proto_goTypes = []any{
 	(*durationpb.Duration)(nil),           // 29: google.protobuf.Duration
 	(*Config)(nil),                        // 30: granary.v1.Config
 	(*EffectiveConfig)(nil),               // 31: granary.v1.EffectiveConfig
-	(ListOrder)(0),                        // 32: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),         // 33: google.protobuf.FieldMask
-	(*CheckKnowledgeBaseRequest)(nil),     // 34: granary.v1.CheckKnowledgeBaseRequest
-	(*CheckKnowledgeBaseResponse)(nil),    // 35: granary.v1.CheckKnowledgeBaseResponse
-	(*emptypb.Empty)(nil),                 // 36: google.protobuf.Empty
+	(*History)(nil),                       // 32: granary.v1.History
+	(ListOrder)(0),                        // 33: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),         // 34: google.protobuf.FieldMask
+	(*CheckKnowledgeBaseRequest)(nil),     // 35: granary.v1.CheckKnowledgeBaseRequest
+	(*ListRevisionsRequest)(nil),          // 36: granary.v1.ListRevisionsRequest
+	(*RestoreKnowledgeBaseRequest)(nil),   // 37: granary.v1.RestoreKnowledgeBaseRequest
+	(*CheckKnowledgeBaseResponse)(nil),    // 38: granary.v1.CheckKnowledgeBaseResponse
+	(*emptypb.Empty)(nil),                 // 39: google.protobuf.Empty
+	(*ListRevisionsResponse)(nil),         // 40: granary.v1.ListRevisionsResponse
+	(*RestoreKnowledgeBaseResponse)(nil),  // 41: granary.v1.RestoreKnowledgeBaseResponse
 }
 var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Generation.state:type_name -> granary.v1.GenerationState
@@ -1972,47 +2010,54 @@ var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	28, // 17: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
 	28, // 18: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
 	28, // 19: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
-	30, // 20: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
-	5,  // 21: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
-	26, // 22: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	29, // 23: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
-	6,  // 24: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 25: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	32, // 26: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
-	6,  // 27: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
-	6,  // 28: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	33, // 29: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
-	6,  // 30: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 31: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	2,  // 32: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
-	6,  // 33: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 34: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 35: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 36: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
-	9,  // 37: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
-	34, // 38: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
-	11, // 39: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
-	13, // 40: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
-	15, // 41: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
-	16, // 42: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
-	18, // 43: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
-	20, // 44: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
-	22, // 45: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
-	8,  // 46: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
-	10, // 47: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
-	35, // 48: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
-	12, // 49: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
-	14, // 50: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
-	36, // 51: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
-	17, // 52: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
-	19, // 53: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
-	21, // 54: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
-	23, // 55: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
-	46, // [46:56] is the sub-list for method output_type
-	36, // [36:46] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	29, // 20: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
+	32, // 21: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
+	30, // 22: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
+	5,  // 23: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
+	26, // 24: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	29, // 25: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
+	29, // 26: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
+	6,  // 27: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 28: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	33, // 29: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
+	6,  // 30: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
+	6,  // 31: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	34, // 32: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
+	6,  // 33: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 34: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	2,  // 35: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
+	6,  // 36: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 37: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 38: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 39: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
+	9,  // 40: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
+	35, // 41: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
+	11, // 42: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
+	13, // 43: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
+	15, // 44: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
+	16, // 45: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
+	18, // 46: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
+	20, // 47: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
+	22, // 48: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
+	36, // 49: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
+	37, // 50: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
+	8,  // 51: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
+	10, // 52: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
+	38, // 53: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
+	12, // 54: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
+	14, // 55: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
+	39, // 56: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
+	17, // 57: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
+	19, // 58: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
+	21, // 59: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
+	23, // 60: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
+	40, // 61: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
+	41, // 62: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
+	51, // [51:63] is the sub-list for method output_type
+	39, // [39:51] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_knowledge_base_proto_init() }
@@ -2022,6 +2067,7 @@ func file_granary_v1_knowledge_base_proto_init() {
 	}
 	file_granary_v1_check_proto_init()
 	file_granary_v1_config_proto_init()
+	file_granary_v1_history_proto_init()
 	file_granary_v1_order_proto_init()
 	file_granary_v1_permission_proto_init()
 	type x struct{}

@@ -450,7 +450,15 @@ type SearchRequest struct {
 	AllowStale bool `protobuf:"varint,8,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
 	// How many chunks of the same document come with each hit from before it, and as many
 	// from behind it: Hit.before and Hit.after.
-	Neighbours    int32 `protobuf:"varint,9,opt,name=neighbours,proto3" json:"neighbours,omitempty"`
+	Neighbours int32 `protobuf:"varint,9,opt,name=neighbours,proto3" json:"neighbours,omitempty"`
+	// Searches the documents as they were at this revision, but for those that were erased since;
+	// 0: as they are. KnowledgeBase.history tells how far back that goes.
+	AsOfRevision int64 `protobuf:"varint,10,opt,name=as_of_revision,json=asOfRevision,proto3" json:"as_of_revision,omitempty"`
+	// Searches the generation with this number, which waits to be promoted or served before;
+	// 0: the one that serves. Not together with as_of_revision.
+	Generation int64 `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
+	// A test: it is left out of the knowledge base's analytics and unanswered questions.
+	Trial         bool `protobuf:"varint,12,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,6 +556,27 @@ func (x *SearchRequest) GetNeighbours() int32 {
 	return 0
 }
 
+func (x *SearchRequest) GetAsOfRevision() int64 {
+	if x != nil {
+		return x.AsOfRevision
+	}
+	return 0
+}
+
+func (x *SearchRequest) GetGeneration() int64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *SearchRequest) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
+}
+
 type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Hits  []*Hit                 `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
@@ -565,9 +594,11 @@ type SearchResponse struct {
 	// Documents that are still on their way; unset when there are none.
 	OnTheWay *DocumentsOnTheWay `protobuf:"bytes,8,opt,name=on_the_way,json=onTheWay,proto3" json:"on_the_way,omitempty"`
 	// Nothing seems to answer the query; the hits are what comes nearest.
-	Doubtful      bool `protobuf:"varint,9,opt,name=doubtful,proto3" json:"doubtful,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Doubtful bool `protobuf:"varint,9,opt,name=doubtful,proto3" json:"doubtful,omitempty"`
+	// With as_of_revision or generation only: the revision that the knowledge base has now.
+	CurrentRevision int64 `protobuf:"varint,10,opt,name=current_revision,json=currentRevision,proto3" json:"current_revision,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
@@ -661,6 +692,13 @@ func (x *SearchResponse) GetDoubtful() bool {
 		return x.Doubtful
 	}
 	return false
+}
+
+func (x *SearchResponse) GetCurrentRevision() int64 {
+	if x != nil {
+		return x.CurrentRevision
+	}
+	return 0
 }
 
 // All fields but hit_count are those of SearchResponse.
@@ -1395,7 +1433,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\"p\n" +
 	"\x14ListFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb8\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa6\x04\n" +
 	"\rSearchRequest\x12`\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12 \n" +
 	"\x05query\x18\x02 \x01(\tB\n" +
@@ -1409,7 +1447,13 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"allowStale\x12)\n" +
 	"\n" +
 	"neighbours\x18\t \x01(\x05B\t\xbaH\x06\x1a\x04\x18\x05(\x00R\n" +
-	"neighbours\"\xe5\x02\n" +
+	"neighbours\x12-\n" +
+	"\x0eas_of_revision\x18\n" +
+	" \x01(\x03B\a\xbaH\x04\"\x02(\x00R\fasOfRevision\x12'\n" +
+	"\n" +
+	"generation\x18\v \x01(\x03B\a\xbaH\x04\"\x02(\x00R\n" +
+	"generation\x12\x14\n" +
+	"\x05trial\x18\f \x01(\bR\x05trial\"\x90\x03\n" +
 	"\x0eSearchResponse\x12#\n" +
 	"\x04hits\x18\x01 \x03(\v2\x0f.granary.v1.HitR\x04hits\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +
@@ -1420,7 +1464,9 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x05stale\x18\a \x01(\bR\x05stale\x12;\n" +
 	"\n" +
 	"on_the_way\x18\b \x01(\v2\x1d.granary.v1.DocumentsOnTheWayR\bonTheWay\x12\x1a\n" +
-	"\bdoubtful\x18\t \x01(\bR\bdoubtful\"\xa7\x02\n" +
+	"\bdoubtful\x18\t \x01(\bR\bdoubtful\x12)\n" +
+	"\x10current_revision\x18\n" +
+	" \x01(\x03R\x0fcurrentRevision\"\xa7\x02\n" +
 	"\x15ExplainSearchResponse\x12-\n" +
 	"\aexplain\x18\x01 \x01(\v2\x13.granary.v1.ExplainR\aexplain\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +

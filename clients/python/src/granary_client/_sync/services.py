@@ -401,6 +401,18 @@ class KnowledgeBaseService:
         """
         return self._connection.call("granary.v1.KnowledgeBaseService/RollBackKnowledgeBase", request, v1.RollBackKnowledgeBaseResponse, timeout)
 
+    def list_revisions(self, request: v1.ListRevisionsRequest, *, timeout: float | None = None) -> v1.ListRevisionsResponse:
+        """Lists the revisions at which searches began to see something else, the newest first."""
+        return self._connection.call("granary.v1.KnowledgeBaseService/ListRevisions", request, v1.ListRevisionsResponse, timeout)
+
+    def restore_knowledge_base(self, request: v1.RestoreKnowledgeBaseRequest, *, timeout: float | None = None) -> v1.RestoreKnowledgeBaseResponse:
+        """Gives some or all documents the content, name and metadata that they had at a revision.
+        Former content becomes a next version, which is processed as any other. Settings stay.
+        Errors: FAILED_PRECONDITION (REVISION_NOT_KEPT, REVISION_NOT_REACHED), NOT_FOUND
+        (DOCUMENT_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.KnowledgeBaseService/RestoreKnowledgeBase", request, v1.RestoreKnowledgeBaseResponse, timeout)
+
 
 class QualityService:
     """How well a knowledge base answers, and how it is used."""
@@ -469,7 +481,8 @@ class SearchService:
     def search(self, request: v1.SearchRequest, *, timeout: float | None = None) -> v1.SearchResponse:
         """Finds chunks by meaning and by words. Errors: NOT_FOUND
         (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-        QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED).
+        QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT,
+        GENERATION_STATE).
         """
         return self._connection.call("granary.v1.SearchService/Search", request, v1.SearchResponse, timeout)
 

@@ -38,6 +38,8 @@ class AskRequest(Message):
     max_tokens: int = 0
     # Ask the model also when the search says that nothing seems to answer the question.
     allow_doubtful: bool = False
+    # As in SearchRequest.
+    as_of_revision: int = 0
 
 
 class Turn(Message):

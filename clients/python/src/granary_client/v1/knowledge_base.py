@@ -6,6 +6,7 @@ import datetime
 
 from .._message import Enum, FieldMask, Message
 from .config import ChunkingConfig, Config, EffectiveConfig
+from .history import History
 from .order import ListOrder
 
 
@@ -144,6 +145,11 @@ class KnowledgeBase(Message):
     last_use_time: datetime.datetime | None = None
     # Last change of it or of one of its documents; update_time is that of name and settings. Output only.
     change_time: datetime.datetime | None = None
+    # How long a version is kept after another has replaced it, for searches as of a revision and
+    # for restores; unset: not at all. A shorter time removes at once what is older.
+    keep_versions: datetime.timedelta | None = None
+    # Output only.
+    history: History | None = None
 
 
 class CreateKnowledgeBaseRequest(Message):
@@ -165,6 +171,8 @@ class CreateKnowledgeBaseRequest(Message):
     # Both as in KnowledgeBase.
     labels: dict[str, str] = {}
     expire_after_idle: datetime.timedelta | None = None
+    # As in KnowledgeBase.
+    keep_versions: datetime.timedelta | None = None
 
 
 class CreateKnowledgeBaseResponse(Message):
@@ -219,7 +227,7 @@ class UpdateKnowledgeBaseRequest(Message):
 
     # name says which; etag, if set, must match.
     knowledge_base: KnowledgeBase | None = None
-    # Paths among display_name, description, labels, expire_after_idle, workspace, retention,
+    # Paths among display_name, description, labels, expire_after_idle, keep_versions, workspace, retention,
     # retention.max_age, retention.from, config, config.chunking, config.embedding, config.retrieval and
     # single settings such as config.retrieval.top_n. A path whose field is unset clears
     # the setting.

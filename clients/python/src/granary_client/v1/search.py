@@ -98,6 +98,14 @@ class SearchRequest(Message):
     # How many chunks of the same document come with each hit from before it, and as many
     # from behind it: Hit.before and Hit.after.
     neighbours: int = 0
+    # Searches the documents as they were at this revision, but for those that were erased since;
+    # 0: as they are. KnowledgeBase.history tells how far back that goes.
+    as_of_revision: int = 0
+    # Searches the generation with this number, which waits to be promoted or served before;
+    # 0: the one that serves. Not together with as_of_revision.
+    generation: int = 0
+    # A test: it is left out of the knowledge base's analytics and unanswered questions.
+    trial: bool = False
 
 
 class SearchResponse(Hits, Message):
@@ -119,6 +127,8 @@ class SearchResponse(Hits, Message):
     on_the_way: DocumentsOnTheWay | None = None
     # Nothing seems to answer the query; the hits are what comes nearest.
     doubtful: bool = False
+    # With as_of_revision or generation only: the revision that the knowledge base has now.
+    current_revision: int = 0
 
 
 class ExplainSearchResponse(Message):

@@ -1733,6 +1733,8 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_AddDocuments
 	//	*KnowledgeBaseCall_BatchCancel
 	//	*KnowledgeBaseCall_DropFile
+	//	*KnowledgeBaseCall_ListRevisions
+	//	*KnowledgeBaseCall_Restore
 	Operation     isKnowledgeBaseCall_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2374,6 +2376,24 @@ func (x *KnowledgeBaseCall) GetDropFile() *DropFile {
 	return nil
 }
 
+func (x *KnowledgeBaseCall) GetListRevisions() *v1.ListRevisionsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListRevisions); ok {
+			return x.ListRevisions
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetRestore() *v1.RestoreKnowledgeBaseRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_Restore); ok {
+			return x.Restore
+		}
+	}
+	return nil
+}
+
 type isKnowledgeBaseCall_Operation interface {
 	isKnowledgeBaseCall_Operation()
 }
@@ -2638,6 +2658,14 @@ type KnowledgeBaseCall_DropFile struct {
 	DropFile *DropFile `protobuf:"bytes,82,opt,name=drop_file,json=dropFile,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_ListRevisions struct {
+	ListRevisions *v1.ListRevisionsRequest `protobuf:"bytes,150,opt,name=list_revisions,json=listRevisions,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_Restore struct {
+	Restore *v1.RestoreKnowledgeBaseRequest `protobuf:"bytes,151,opt,name=restore,proto3,oneof"`
+}
+
 func (*KnowledgeBaseCall_Create) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_Get) isKnowledgeBaseCall_Operation() {}
@@ -2767,6 +2795,10 @@ func (*KnowledgeBaseCall_AddDocuments) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_BatchCancel) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_DropFile) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListRevisions) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_Restore) isKnowledgeBaseCall_Operation() {}
 
 // Where the bytes of a document's version are.
 type FoundSource struct {
@@ -3166,6 +3198,8 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_DraftCommitted
 	//	*KnowledgeBaseReply_Added
 	//	*KnowledgeBaseReply_Cancelled
+	//	*KnowledgeBaseReply_Revisions
+	//	*KnowledgeBaseReply_Restored
 	Result        isKnowledgeBaseReply_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3557,6 +3591,24 @@ func (x *KnowledgeBaseReply) GetCancelled() *v1.BatchCancelDocumentsResponse {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetRevisions() *v1.ListRevisionsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Revisions); ok {
+			return x.Revisions
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetRestored() *v1.RestoreKnowledgeBaseResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Restored); ok {
+			return x.Restored
+		}
+	}
+	return nil
+}
+
 type isKnowledgeBaseReply_Result interface {
 	isKnowledgeBaseReply_Result()
 }
@@ -3713,6 +3765,14 @@ type KnowledgeBaseReply_Cancelled struct {
 	Cancelled *v1.BatchCancelDocumentsResponse `protobuf:"bytes,81,opt,name=cancelled,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Revisions struct {
+	Revisions *v1.ListRevisionsResponse `protobuf:"bytes,150,opt,name=revisions,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Restored struct {
+	Restored *v1.RestoreKnowledgeBaseResponse `protobuf:"bytes,151,opt,name=restored,proto3,oneof"`
+}
+
 func (*KnowledgeBaseReply_Error) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_KnowledgeBase) isKnowledgeBaseReply_Result() {}
@@ -3788,6 +3848,10 @@ func (*KnowledgeBaseReply_DraftCommitted) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_Added) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Cancelled) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Revisions) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Restored) isKnowledgeBaseReply_Result() {}
 
 // What knowledge bases need to know of their tenant.
 type TenantSettings struct {
@@ -6800,7 +6864,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\x92\x03\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\x92\x03\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -6929,7 +6993,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xe4$\n" +
+	"\x04Done\"\xf6%\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12@\n" +
@@ -7009,7 +7073,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\fdelete_draft\x18O \x01(\v2\x1e.granary.v1.DeleteDraftRequestH\x00R\vdeleteDraft\x12D\n" +
 	"\radd_documents\x18P \x01(\v2\x1d.granary.node.v1.AddDocumentsH\x00R\faddDocuments\x12L\n" +
 	"\fbatch_cancel\x18Q \x01(\v2'.granary.v1.BatchCancelDocumentsRequestH\x00R\vbatchCancel\x128\n" +
-	"\tdrop_file\x18R \x01(\v2\x19.granary.node.v1.DropFileH\x00R\bdropFileB\v\n" +
+	"\tdrop_file\x18R \x01(\v2\x19.granary.node.v1.DropFileH\x00R\bdropFile\x12J\n" +
+	"\x0elist_revisions\x18\x96\x01 \x01(\v2 .granary.v1.ListRevisionsRequestH\x00R\rlistRevisions\x12D\n" +
+	"\arestore\x18\x97\x01 \x01(\v2'.granary.v1.RestoreKnowledgeBaseRequestH\x00R\arestoreB\v\n" +
 	"\toperation\"Z\n" +
 	"\vFoundSource\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\tR\x04blob\x12\x18\n" +
@@ -7036,7 +7102,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x11documents_counted\x18\x06 \x01(\x03R\x10documentsCounted\x120\n" +
 	"\x14source_bytes_counted\x18\a \x01(\x03R\x12sourceBytesCounted\x12#\n" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
-	"\bdeleting\x18\t \x01(\bR\bdeleting\"\x92\x13\n" +
+	"\bdeleting\x18\t \x01(\bR\bdeleting\"\x9f\x14\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12B\n" +
@@ -7080,7 +7146,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0edraft_estimate\x18K \x01(\v2!.granary.v1.EstimateDraftResponseH\x00R\rdraftEstimate\x12J\n" +
 	"\x0fdraft_committed\x18L \x01(\v2\x1f.granary.v1.CommitDraftResponseH\x00R\x0edraftCommitted\x12@\n" +
 	"\x05added\x18P \x01(\v2(.granary.v1.BatchCreateDocumentsResponseH\x00R\x05added\x12H\n" +
-	"\tcancelled\x18Q \x01(\v2(.granary.v1.BatchCancelDocumentsResponseH\x00R\tcancelledB\b\n" +
+	"\tcancelled\x18Q \x01(\v2(.granary.v1.BatchCancelDocumentsResponseH\x00R\tcancelled\x12B\n" +
+	"\trevisions\x18\x96\x01 \x01(\v2!.granary.v1.ListRevisionsResponseH\x00R\trevisions\x12G\n" +
+	"\brestored\x18\x97\x01 \x01(\v2(.granary.v1.RestoreKnowledgeBaseResponseH\x00R\brestoredB\b\n" +
 	"\x06result\"\x9c\x02\n" +
 	"\x0eTenantSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x129\n" +
@@ -7447,83 +7515,87 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.CommitDraftRequest)(nil),               // 117: granary.v1.CommitDraftRequest
 	(*v1.DeleteDraftRequest)(nil),               // 118: granary.v1.DeleteDraftRequest
 	(*v1.BatchCancelDocumentsRequest)(nil),      // 119: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 120: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 121: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 122: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 123: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 124: granary.v1.SearchResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 125: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 126: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 127: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 128: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 129: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 130: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 131: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 132: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 133: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 134: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 135: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 136: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 137: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 138: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 139: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 140: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 141: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 142: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 143: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 144: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 145: granary.v1.BatchCancelDocumentsResponse
-	(*v1.Config)(nil),                           // 146: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 147: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 148: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 149: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 150: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 151: granary.v1.Webhook
-	(*v1.CreateApiKeyRequest)(nil),              // 152: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 153: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 154: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 155: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 156: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 157: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 158: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 159: granary.v1.RoleBinding
-	(*v1.RemoveRoleBindingRequest)(nil),         // 160: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 161: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 162: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 163: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 164: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 165: granary.v1.DeleteWorkspaceRequest
-	(*v1.CreateTenantRequest)(nil),              // 166: granary.v1.CreateTenantRequest
-	(*v1.UpdateTenantRequest)(nil),              // 167: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 168: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 169: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 170: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 171: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 172: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 173: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 174: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 175: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 176: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 177: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 178: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 179: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 180: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 181: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 182: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 183: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 184: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 185: granary.v1.File
-	(*v1.Tenant)(nil),                           // 186: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 187: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 188: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 189: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 190: granary.v1.ListRoleBindingsResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 191: granary.v1.ListWorkspacesResponse
-	(*v1.Usage)(nil),                            // 192: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 193: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 194: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 195: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 196: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.ListRevisionsRequest)(nil),             // 120: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 121: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListDocumentsResponse)(nil),            // 122: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 123: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 124: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 125: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 126: granary.v1.SearchResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 127: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 128: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 129: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 130: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 131: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 132: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 133: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 134: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 135: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 136: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 137: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 138: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 139: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 140: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 141: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 142: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 143: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 144: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 145: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 146: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 147: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 148: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 149: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 150: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 151: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 152: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 153: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 154: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 155: granary.v1.Webhook
+	(*v1.CreateApiKeyRequest)(nil),              // 156: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 157: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 158: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 159: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 160: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 161: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 162: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 163: granary.v1.RoleBinding
+	(*v1.RemoveRoleBindingRequest)(nil),         // 164: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 165: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 166: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 167: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 168: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 169: granary.v1.DeleteWorkspaceRequest
+	(*v1.CreateTenantRequest)(nil),              // 170: granary.v1.CreateTenantRequest
+	(*v1.UpdateTenantRequest)(nil),              // 171: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 172: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 173: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 174: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 175: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 176: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 177: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 178: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 179: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 180: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 181: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 182: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 183: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 184: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 185: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 186: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 187: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 188: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 189: granary.v1.File
+	(*v1.Tenant)(nil),                           // 190: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 191: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 192: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 193: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 194: granary.v1.ListRoleBindingsResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 195: granary.v1.ListWorkspacesResponse
+	(*v1.Usage)(nil),                            // 196: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 197: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 198: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 199: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 200: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	61,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -7618,147 +7690,151 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	6,   // 89: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
 	119, // 90: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
 	7,   // 91: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	2,   // 92: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	67,  // 93: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	9,   // 94: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	63,  // 95: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	120, // 96: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	121, // 97: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	122, // 98: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	25,  // 99: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	123, // 100: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	124, // 101: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	12,  // 102: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	23,  // 103: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	125, // 104: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	126, // 105: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	127, // 106: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	128, // 107: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	129, // 108: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	130, // 109: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	131, // 110: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	132, // 111: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	69,  // 112: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	133, // 113: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	134, // 114: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	135, // 115: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	136, // 116: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	72,  // 117: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	137, // 118: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	16,  // 119: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	27,  // 120: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	29,  // 121: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	138, // 122: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	139, // 123: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	140, // 124: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	141, // 125: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	142, // 126: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	143, // 127: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	144, // 128: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	145, // 129: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	146, // 130: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	147, // 131: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	148, // 132: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	32,  // 133: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	149, // 134: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	150, // 135: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	151, // 136: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	148, // 137: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	1,   // 138: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	64,  // 139: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	39,  // 140: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	64,  // 141: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	152, // 142: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	42,  // 143: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	64,  // 144: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	64,  // 145: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	61,  // 146: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	61,  // 147: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 148: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	153, // 149: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	154, // 150: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	43,  // 151: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	44,  // 152: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	45,  // 153: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	155, // 154: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	14,  // 155: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	37,  // 156: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	41,  // 157: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	40,  // 158: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	156, // 159: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	157, // 160: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	158, // 161: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	159, // 162: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	160, // 163: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	161, // 164: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	162, // 165: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	163, // 166: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	164, // 167: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	165, // 168: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	166, // 169: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	167, // 170: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	168, // 171: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	169, // 172: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	170, // 173: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	171, // 174: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	172, // 175: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	173, // 176: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	46,  // 177: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	174, // 178: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	51,  // 179: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	56,  // 180: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	175, // 181: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	55,  // 182: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	50,  // 183: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	53,  // 184: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	49,  // 185: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	176, // 186: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	34,  // 187: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	177, // 188: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	178, // 189: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	179, // 190: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	180, // 191: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	35,  // 192: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	181, // 193: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	182, // 194: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	183, // 195: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	33,  // 196: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	184, // 197: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	4,   // 198: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	185, // 199: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	146, // 200: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	164, // 201: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	159, // 202: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	2,   // 203: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	64,  // 204: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	61,  // 205: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	2,   // 206: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	186, // 207: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	31,  // 208: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	187, // 209: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	23,  // 210: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	38,  // 211: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	188, // 212: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	189, // 213: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	190, // 214: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	164, // 215: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	191, // 216: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	47,  // 217: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	192, // 218: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	52,  // 219: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	57,  // 220: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	193, // 221: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	54,  // 222: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	36,  // 223: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	194, // 224: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	195, // 225: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	196, // 226: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	63,  // 227: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	228, // [228:228] is the sub-list for method output_type
-	228, // [228:228] is the sub-list for method input_type
-	228, // [228:228] is the sub-list for extension type_name
-	228, // [228:228] is the sub-list for extension extendee
-	0,   // [0:228] is the sub-list for field type_name
+	120, // 92: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	121, // 93: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	2,   // 94: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	67,  // 95: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	9,   // 96: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	63,  // 97: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	122, // 98: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	123, // 99: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	124, // 100: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	25,  // 101: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	125, // 102: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	126, // 103: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	12,  // 104: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	23,  // 105: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	127, // 106: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	128, // 107: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	129, // 108: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	130, // 109: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	131, // 110: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	132, // 111: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	133, // 112: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	134, // 113: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	69,  // 114: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	135, // 115: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	136, // 116: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	137, // 117: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	138, // 118: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	72,  // 119: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	139, // 120: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	16,  // 121: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	27,  // 122: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	29,  // 123: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	140, // 124: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	141, // 125: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	142, // 126: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	143, // 127: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	144, // 128: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	145, // 129: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	146, // 130: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	147, // 131: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	148, // 132: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	149, // 133: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	150, // 134: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	151, // 135: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	152, // 136: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	32,  // 137: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	153, // 138: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	154, // 139: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	155, // 140: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	152, // 141: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	1,   // 142: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	64,  // 143: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	39,  // 144: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	64,  // 145: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	156, // 146: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	42,  // 147: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	64,  // 148: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	64,  // 149: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	61,  // 150: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	61,  // 151: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	0,   // 152: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	157, // 153: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	158, // 154: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	43,  // 155: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	44,  // 156: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	45,  // 157: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	159, // 158: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	14,  // 159: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	37,  // 160: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	41,  // 161: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	40,  // 162: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	160, // 163: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	161, // 164: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	162, // 165: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	163, // 166: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	164, // 167: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	165, // 168: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	166, // 169: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	167, // 170: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	168, // 171: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	169, // 172: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	170, // 173: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	171, // 174: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	172, // 175: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	173, // 176: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	174, // 177: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	175, // 178: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	176, // 179: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	177, // 180: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	46,  // 181: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	178, // 182: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	51,  // 183: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	56,  // 184: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	179, // 185: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	55,  // 186: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	50,  // 187: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	53,  // 188: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	49,  // 189: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	180, // 190: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	34,  // 191: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	181, // 192: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	182, // 193: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	183, // 194: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	184, // 195: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	35,  // 196: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	185, // 197: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	186, // 198: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	187, // 199: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	33,  // 200: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	188, // 201: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	4,   // 202: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	189, // 203: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	150, // 204: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	168, // 205: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	163, // 206: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	2,   // 207: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	64,  // 208: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	61,  // 209: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	2,   // 210: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	190, // 211: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	31,  // 212: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	191, // 213: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	23,  // 214: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	38,  // 215: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	192, // 216: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	193, // 217: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	194, // 218: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	168, // 219: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	195, // 220: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	47,  // 221: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	196, // 222: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	52,  // 223: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	57,  // 224: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	197, // 225: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	54,  // 226: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	36,  // 227: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	198, // 228: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	199, // 229: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	200, // 230: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	63,  // 231: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	232, // [232:232] is the sub-list for method output_type
+	232, // [232:232] is the sub-list for method input_type
+	232, // [232:232] is the sub-list for extension type_name
+	232, // [232:232] is the sub-list for extension extendee
+	0,   // [0:232] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -7832,6 +7908,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_AddDocuments)(nil),
 		(*KnowledgeBaseCall_BatchCancel)(nil),
 		(*KnowledgeBaseCall_DropFile)(nil),
+		(*KnowledgeBaseCall_ListRevisions)(nil),
+		(*KnowledgeBaseCall_Restore)(nil),
 	}
 	file_granary_node_v1_node_proto_msgTypes[30].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
@@ -7872,6 +7950,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_DraftCommitted)(nil),
 		(*KnowledgeBaseReply_Added)(nil),
 		(*KnowledgeBaseReply_Cancelled)(nil),
+		(*KnowledgeBaseReply_Revisions)(nil),
+		(*KnowledgeBaseReply_Restored)(nil),
 	}
 	file_granary_node_v1_node_proto_msgTypes[48].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),

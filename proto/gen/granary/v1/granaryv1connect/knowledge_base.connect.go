@@ -55,6 +55,12 @@ const (
 	// KnowledgeBaseServiceRollBackKnowledgeBaseProcedure is the procedure name of the
 	// KnowledgeBaseService's RollBackKnowledgeBase RPC.
 	KnowledgeBaseServiceRollBackKnowledgeBaseProcedure = "/granary.v1.KnowledgeBaseService/RollBackKnowledgeBase"
+	// KnowledgeBaseServiceListRevisionsProcedure is the procedure name of the KnowledgeBaseService's
+	// ListRevisions RPC.
+	KnowledgeBaseServiceListRevisionsProcedure = "/granary.v1.KnowledgeBaseService/ListRevisions"
+	// KnowledgeBaseServiceRestoreKnowledgeBaseProcedure is the procedure name of the
+	// KnowledgeBaseService's RestoreKnowledgeBase RPC.
+	KnowledgeBaseServiceRestoreKnowledgeBaseProcedure = "/granary.v1.KnowledgeBaseService/RestoreKnowledgeBase"
 )
 
 var (
@@ -138,6 +144,22 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	knowledgeBaseServiceListRevisionsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_knowledge_base_proto.Services().ByName("KnowledgeBaseService").Methods().ByName("ListRevisions"),
+			Procedure:        KnowledgeBaseServiceListRevisionsProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	knowledgeBaseServiceRestoreKnowledgeBaseSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_knowledge_base_proto.Services().ByName("KnowledgeBaseService").Methods().ByName("RestoreKnowledgeBase"),
+			Procedure:        KnowledgeBaseServiceRestoreKnowledgeBaseProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
 )
 
 // KnowledgeBaseServiceClient is a client for the granary.v1.KnowledgeBaseService service.
@@ -171,6 +193,13 @@ type KnowledgeBaseServiceClient interface {
 	// Has searches see again what they saw before the last promotion. What they saw until now
 	// is kept up to date, and can be promoted again. Errors: FAILED_PRECONDITION (GENERATION_STATE).
 	RollBackKnowledgeBase(context.Context, *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error)
+	// Lists the revisions at which searches began to see something else, the newest first.
+	ListRevisions(context.Context, *v1.ListRevisionsRequest) (*v1.ListRevisionsResponse, error)
+	// Gives some or all documents the content, name and metadata that they had at a revision.
+	// Former content becomes a next version, which is processed as any other. Settings stay.
+	// Errors: FAILED_PRECONDITION (REVISION_NOT_KEPT, REVISION_NOT_REACHED), NOT_FOUND
+	// (DOCUMENT_NOT_FOUND).
+	RestoreKnowledgeBase(context.Context, *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error)
 }
 
 // NewKnowledgeBaseServiceClient constructs a client for the granary.v1.KnowledgeBaseService
@@ -210,6 +239,13 @@ type KnowledgeBaseServiceHandler interface {
 	// Has searches see again what they saw before the last promotion. What they saw until now
 	// is kept up to date, and can be promoted again. Errors: FAILED_PRECONDITION (GENERATION_STATE).
 	RollBackKnowledgeBase(context.Context, *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error)
+	// Lists the revisions at which searches began to see something else, the newest first.
+	ListRevisions(context.Context, *v1.ListRevisionsRequest) (*v1.ListRevisionsResponse, error)
+	// Gives some or all documents the content, name and metadata that they had at a revision.
+	// Former content becomes a next version, which is processed as any other. Settings stay.
+	// Errors: FAILED_PRECONDITION (REVISION_NOT_KEPT, REVISION_NOT_REACHED), NOT_FOUND
+	// (DOCUMENT_NOT_FOUND).
+	RestoreKnowledgeBase(context.Context, *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error)
 }
 
 // RegisterKnowledgeBaseServiceHandler registers svc as the granary.v1.KnowledgeBaseService
@@ -227,6 +263,8 @@ func RegisterKnowledgeBaseServiceHandler(server *connect.Server, svc KnowledgeBa
 		connect.Method{Spec: knowledgeBaseServiceControlRebuildSpec(), Handler: adapter.controlRebuild},
 		connect.Method{Spec: knowledgeBaseServicePromoteRebuildSpec(), Handler: adapter.promoteRebuild},
 		connect.Method{Spec: knowledgeBaseServiceRollBackKnowledgeBaseSpec(), Handler: adapter.rollBackKnowledgeBase},
+		connect.Method{Spec: knowledgeBaseServiceListRevisionsSpec(), Handler: adapter.listRevisions},
+		connect.Method{Spec: knowledgeBaseServiceRestoreKnowledgeBaseSpec(), Handler: adapter.restoreKnowledgeBase},
 	)
 }
 
@@ -271,6 +309,14 @@ func (UnimplementedKnowledgeBaseServiceHandler) PromoteRebuild(context.Context, 
 
 func (UnimplementedKnowledgeBaseServiceHandler) RollBackKnowledgeBase(context.Context, *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.KnowledgeBaseService.RollBackKnowledgeBase is not implemented")
+}
+
+func (UnimplementedKnowledgeBaseServiceHandler) ListRevisions(context.Context, *v1.ListRevisionsRequest) (*v1.ListRevisionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.KnowledgeBaseService.ListRevisions is not implemented")
+}
+
+func (UnimplementedKnowledgeBaseServiceHandler) RestoreKnowledgeBase(context.Context, *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.KnowledgeBaseService.RestoreKnowledgeBase is not implemented")
 }
 
 type knowledgeBaseServiceClient struct {
@@ -352,6 +398,22 @@ func (c *knowledgeBaseServiceClient) PromoteRebuild(ctx context.Context, req *v1
 func (c *knowledgeBaseServiceClient) RollBackKnowledgeBase(ctx context.Context, req *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error) {
 	var res v1.RollBackKnowledgeBaseResponse
 	if err := c.client.CallUnary(ctx, knowledgeBaseServiceRollBackKnowledgeBaseSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *knowledgeBaseServiceClient) ListRevisions(ctx context.Context, req *v1.ListRevisionsRequest) (*v1.ListRevisionsResponse, error) {
+	var res v1.ListRevisionsResponse
+	if err := c.client.CallUnary(ctx, knowledgeBaseServiceListRevisionsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *knowledgeBaseServiceClient) RestoreKnowledgeBase(ctx context.Context, req *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error) {
+	var res v1.RestoreKnowledgeBaseResponse
+	if err := c.client.CallUnary(ctx, knowledgeBaseServiceRestoreKnowledgeBaseSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -473,6 +535,30 @@ func (h knowledgeBaseServiceHandler) rollBackKnowledgeBase(ctx context.Context, 
 		return err
 	}
 	res, err := h.svc.RollBackKnowledgeBase(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h knowledgeBaseServiceHandler) listRevisions(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListRevisionsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListRevisions(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h knowledgeBaseServiceHandler) restoreKnowledgeBase(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RestoreKnowledgeBaseRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RestoreKnowledgeBase(ctx, &req)
 	if err != nil {
 		return err
 	}

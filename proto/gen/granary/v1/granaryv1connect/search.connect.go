@@ -74,7 +74,8 @@ var (
 type SearchServiceClient interface {
 	// Finds chunks by meaning and by words. Errors: NOT_FOUND
 	// (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED).
+	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT,
+	// GENERATION_STATE).
 	Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error)
 	// Searches as Search does, and tells how instead of what was found: which way was taken, why,
 	// and how long each step took. It counts as a search, and is never answered from a cache.
@@ -99,7 +100,8 @@ func NewSearchServiceClient(client *connect.Client) SearchServiceClient {
 type SearchServiceHandler interface {
 	// Finds chunks by meaning and by words. Errors: NOT_FOUND
 	// (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED).
+	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT,
+	// GENERATION_STATE).
 	Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error)
 	// Searches as Search does, and tells how instead of what was found: which way was taken, why,
 	// and how long each step took. It counts as a search, and is never answered from a cache.
