@@ -2,7 +2,7 @@
 # Runs the benchmarks, each beside its peer or its limit in the same run, and
 # prints one Markdown table. About twenty minutes on two cores that do nothing
 # else; BENCH_LARGE=1 runs the sizes of the goals, which takes more than an hour.
-# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 console store.
+# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 console store.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,9 +16,9 @@ go build -o "$granary" ./cmd/granary
 
 if [ -n "${BENCH_LARGE:-}" ]; then
 	export GRANARY_BENCH_LARGE=1
-	p1_time=25x p2_time=50000x p3_docs=10000 p3_latency=5000 flood_docs=10000 p4_time=1s p5_tenants=100000 store_time=20000x bulk_time=50x p6_lasts=30s p7_kills=30 console_docs=100000
+	p1_time=25x p2_time=50000x p3_docs=10000 p3_latency=5000 flood_docs=10000 p4_time=1s p5_tenants=100000 store_time=20000x bulk_time=50x p6_lasts=30s p7_kills=30 console_docs=100000 p9_chunks=1000,10000,100000
 else
-	p1_time=7x p2_time=10000x p3_docs=2000 p3_latency=500 flood_docs=3000 p4_time=200ms p5_tenants=10000 store_time=3000x bulk_time=8x p6_lasts=10s p7_kills=6 console_docs=10000
+	p1_time=7x p2_time=10000x p3_docs=2000 p3_latency=500 flood_docs=3000 p4_time=200ms p5_tenants=10000 store_time=3000x bulk_time=8x p6_lasts=10s p7_kills=6 console_docs=10000 p9_chunks=1000,10000
 fi
 
 # One part that fails must not cost the results of the others.
@@ -26,7 +26,7 @@ failed=0
 part() {
 	local name=$1
 	shift
-	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 console store} " in *" $name "*) ;; *) return 0 ;; esac
+	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 console store} " in *" $name "*) ;; *) return 0 ;; esac
 	echo "== $name" >&2
 	"$@" >>"$table" || { echo "bench: $name failed" >&2; failed=1; }
 }
@@ -53,6 +53,10 @@ part p6 "$bench" placement
 part p6 "$bench" scale -granary "$granary" -lasts "$p6_lasts"
 part p7 "$bench" failover -granary "$granary" -kills "$p7_kills"
 part p8 "$bench" quota
+part p9 "$bench" engine -granary "$granary" -chunks "$p9_chunks" -peer-up-to 100000 -rates given,first,builtin
+if [ -n "${BENCH_LARGE:-}" ]; then
+	part p9 "$bench" engine -granary "$granary" -chunks 1000000 -per-document 200 -memory 2000
+fi
 part console "$bench" console -granary "$granary" -docs "$console_docs"
 part store gobench "encrypted beside plain, embedded store, in turns; ratio = plain time / sealed time" ./storage/sealed '^BenchmarkSealed(Append|Activate)$' "$store_time"
 part store gobench "encrypted beside plain, embedded store; 2,000 chunks with vectors, blobs of 8 MiB, an index of 16 MiB" ./storage/sealed '^BenchmarkSealed(Chunks|Blobs|Index)$' "$bulk_time"

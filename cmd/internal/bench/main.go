@@ -15,6 +15,7 @@
 //	go run ./cmd/internal/bench flood -granary bin/granary -docs 10000
 //	go run ./cmd/internal/bench console -granary bin/granary -docs 100000
 //	go run ./cmd/internal/bench hot -granary bin/granary
+//	go run ./cmd/internal/bench engine -granary bin/granary -chunks 10000,100000 -rates given,builtin
 //	go run ./cmd/internal/bench quota -tenants 100000
 //	go run ./cmd/internal/bench large -docs 1000
 //	go run ./cmd/internal/bench vectors -qdrant /usr/local/bin/qdrant
@@ -74,6 +75,8 @@ func run(ctx context.Context, args []string) error {
 			return console(ctx, args[1:])
 		case "hot":
 			return hot(ctx, args[1:])
+		case "engine", "p9":
+			return engine(ctx, args[1:])
 		case "levels":
 			return levels(ctx, args[1:])
 		case "quota", "p8":
@@ -89,7 +92,7 @@ func run(ctx context.Context, args []string) error {
 			return nil
 		}
 	}
-	return errors.New("usage: bench ingest|idle|quota|placement|scale|failover|flood|console|hot|levels|large|vectors|report|header [flags]")
+	return errors.New("usage: bench ingest|idle|quota|placement|scale|failover|flood|console|hot|engine|levels|large|vectors|report|header [flags]")
 }
 
 // header begins the table.

@@ -1,0 +1,211 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// engineFlags are those of bench engine.
+type engineFlags struct {
+	granary, sizes, data, settings, rates string
+	perDoc, sentences, questions          int
+	peerUpTo, recallTo                    int
+	memory                                int64
+	idle                                  time.Duration
+}
+
+// engineBench is what all sizes share.
+type engineBench struct {
+	engineFlags
+	corpus  *corpus
+	given   *givenVectors
+	service string       // the settings by which a server asks for given vectors
+	asked   atomic.Int64 // questions so far: none is asked twice
+}
+
+// engine measures one large knowledge base through the API of the real program (P9).
+func engine(ctx context.Context, args []string) (err error) {
+	b := &engineBench{given: newGivenVectors()}
+	if err := b.parse(args); err != nil {
+		return err
+	}
+	if b.data == "" {
+		if b.data, err = os.MkdirTemp("", "granary-engine-*"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(b.data)) }()
+	}
+	service := httptest.NewServer(b.given)
+	defer service.Close()
+	b.corpus = newCorpus(b.perDoc, b.sentences)
+	b.service = fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}", service.URL, dims)
+	comma := func(r rune) bool { return r == ',' }
+	for size := range strings.FieldsFuncSeq(b.sizes, comma) {
+		chunks, err := strconv.Atoi(size)
+		if err != nil || chunks < 100 {
+			return fmt.Errorf("-chunks: %q is no number from 100 on", size)
+		}
+		if err := b.on("given", b.service, chunks).measure(ctx); err != nil {
+			return err
+		}
+	}
+	models := map[string]string{"given": b.service, "first": "embedding: {second_model: none}", "builtin": "embedding: {provider: builtin}"}
+	for model := range strings.FieldsFuncSeq(b.rates, comma) {
+		if models[model] == "" {
+			return fmt.Errorf("-rates: no model %q", model)
+		}
+		if err := b.on(model, models[model], rateChunks).measureRates(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *engineFlags) parse(args []string) error {
+	fs := flag.NewFlagSet("engine", flag.ContinueOnError)
+	fs.StringVar(&f.granary, "granary", "bin/granary", "the program")
+	fs.StringVar(&f.sizes, "chunks", "1000,10000", "sizes of the knowledge base; empty: none")
+	fs.IntVar(&f.perDoc, "per-document", 5, "chunks of a document; with some hundreds the ingest is quickest")
+	fs.IntVar(&f.sentences, "sentences", 8, "of 14 words, in a chunk; fewer make the ingest quicker")
+	fs.StringVar(&f.rates, "rates", "", "models for the rates at 539 chunks, of: given,first,builtin (first: without the second model)")
+	fs.IntVar(&f.questions, "questions", 1000, "for each figure; a quarter of them one at a time")
+	fs.StringVar(&f.data, "data", "", "a folder that is kept: what is in it is not ingested again")
+	fs.Int64Var(&f.memory, "memory", 0, "MB: sets GOMEMLIMIT as a container of that size would, and fails if more was ever resident")
+	fs.StringVar(&f.settings, "settings", "", "more of the server's settings, in YAML")
+	fs.DurationVar(&f.idle, "idle", 0, "to wait before memory is read")
+	fs.IntVar(&f.recallTo, "recall-up-to", 100_000, "the largest size at which recall is measured")
+	fs.IntVar(&f.peerUpTo, "peer-up-to", 0, "the largest size at which pgvector is measured, too")
+	if err := fs.Parse(args); err != nil {
+		return err
+	}
+	if f.perDoc < 1 || f.perDoc > 4000 || f.sentences < 1 || f.sentences > 8 || f.questions < 4 {
+		return errors.New("-per-document is 1 to 4000, -sentences 1 to 8, and -questions at least 4")
+	}
+	return nil
+}
+
+// engineRun is one knowledge base of a size.
+type engineRun struct {
+	*engineBench
+	server *engineServer
+	model  string
+	chunks int
+}
+
+func (b *engineBench) on(model, settings string, chunks int) engineRun {
+	s := &engineServer{granary: b.granary, settings: settings + "\n" + b.settings + "\n", memory: b.memory * 1e6}
+	s.dir = filepath.Join(b.data, fmt.Sprintf("%s-%d-%d-%d", model, chunks, b.perDoc, b.sentences))
+	return engineRun{b, s, model, chunks}
+}
+
+func (r engineRun) row(what, figure, peer, ratio string) {
+	row(fmt.Sprintf("P9: %d chunks, %s", r.chunks, what), figure, peer, ratio,
+		fmt.Sprintf("vectors: %s, %d chunks of %d words a document; %s", r.model, r.perDoc, r.sentences*sentenceWords, machine()))
+}
+
+func (r engineRun) kept() bool {
+	_, err := os.Stat(r.server.dir)
+	return err == nil
+}
+
+func times[T ~int64 | ~float64](a, b T) string { return fmt.Sprintf("%.2f ×", float64(a)/float64(b)) }
+
+func (r engineRun) measure(ctx context.Context) (err error) {
+	s := r.server
+	defer s.stop()
+	var ingested resident
+	if !r.kept() {
+		if ingested, err = r.ingest(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.firstAnswer(ctx); err != nil {
+		return err
+	}
+	restarted, err := r.atRest(ctx)
+	if err != nil {
+		return err
+	}
+	if ingested.all > 0 {
+		r.row("resident after the ingest", ingested.String(), "after a restart "+restarted.String(), times(ingested.all, restarted.all)+" (goal 1.2)")
+	} else {
+		r.row("resident after a restart", restarted.String(), "–", "–")
+	}
+	if err := errors.Join(r.searches(ctx, byWords), r.searches(ctx, byBoth), r.besidePeer(ctx)); err != nil {
+		return err
+	}
+	s.stop()
+	if s.memory == 0 {
+		r.row("most ever resident", megabytes(s.peak), "–", "–")
+		return nil
+	}
+	r.row("most ever resident", megabytes(s.peak), "the limit "+megabytes(s.memory), times(s.peak, s.memory))
+	if s.peak > s.memory {
+		return errors.New("the server did not keep within -memory")
+	}
+	return nil
+}
+
+// ingest is the first life of a server, and gives the memory that it kept in the end.
+func (r engineRun) ingest(ctx context.Context) (memory resident, err error) {
+	s := r.server
+	if err := s.start(ctx); err != nil {
+		return memory, err
+	}
+	m := newMeter()
+	text, err := s.fill(ctx, r.corpus, r.chunks)
+	if err != nil {
+		return memory, err
+	}
+	used := m.read()
+	if memory, err = r.atRest(ctx); err != nil {
+		return memory, err
+	}
+	cpu := s.stop()
+	r.row("ingest", fmt.Sprintf("%.1f s; %.1f s CPU from start to stop, %s a chunk", used.wall.Seconds(), cpu.Seconds(), ms(cpu/time.Duration(r.chunks))),
+		fmt.Sprintf("client and embedding service %.1f s CPU", used.cpu.Seconds()), "–")
+	size, err := s.onDisk()
+	int8s := int64(r.chunks) * dims
+	r.row("on disk", megabytes(size), fmt.Sprintf("3 × %s of text + %s of int8 vectors", megabytes(text), megabytes(int8s)), times(size, 3*text+int8s)+" (goal 1)")
+	return memory, err
+}
+
+// atRest reads the memory of a server that has the whole corpus, and has answered some searches.
+func (r engineRun) atRest(ctx context.Context) (resident, error) {
+	k, err := r.server.state(ctx)
+	if err == nil && k.GetChunkCount() != int64(r.chunks) {
+		err = fmt.Errorf("%s has %d chunks instead of %d", r.server.dir, k.GetChunkCount(), r.chunks)
+	}
+	for i := 0; i < 20 && err == nil; i++ {
+		_, err = r.server.search(ctx, r.request(byBoth))
+	}
+	if err := errors.Join(err, r.server.calm(ctx), pause(ctx, r.idle)); err != nil {
+		return resident{}, err
+	}
+	return r.server.resident()
+}
+
+// firstAnswer starts the server, and asks it before anything else has woken the knowledge base.
+func (r engineRun) firstAnswer(ctx context.Context) error {
+	const goal = 200 * time.Millisecond
+	if err := r.server.start(ctx); err != nil {
+		return err
+	}
+	first, err := underLoad(1, 1, r.server.cpu, func() error {
+		_, err := r.server.search(ctx, r.request(byBoth))
+		return err
+	})
+	if err == nil {
+		r.row("first answer after a restart", fmt.Sprintf("%s, %s CPU", ms(first.p50), first.cpu), "goal at 100,000: "+goal.String(), times(first.p50, goal))
+	}
+	return err
+}

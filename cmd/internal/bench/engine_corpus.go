@@ -1,0 +1,109 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// The shape of a corpus.
+const (
+	corpusFields  = 64
+	fieldTopics   = 32
+	topicWords    = 64
+	syllable      = 3 // letters
+	topicEnding   = "ing"
+	sentenceWords = 14
+	topicRun      = 5 // passages in a row that have one topic
+)
+
+// corpus makes any number of passages that look like English to an index. Four words in five
+// follow Zipf's law over some 100,000, of which the frequent ones are real. The fifth belongs to
+// a topic, and its first two syllables name field and topic. It is safe for concurrent use.
+type corpus struct {
+	general   []string // by rank
+	syllables []string
+	perDoc    int // passages
+	sentences int // of a passage; up to 8 are one chunk, by the default settings
+}
+
+func newCorpus(perDoc, sentences int) *corpus {
+	c := &corpus{general: strings.Fields(words), perDoc: perDoc, sentences: sentences}
+	for _, w := range c.general {
+		if len(w) >= syllable && !slices.Contains(c.syllables, w[:syllable]) {
+			c.syllables = append(c.syllables, w[:syllable])
+		}
+	}
+	var made []string
+	for _, a := range c.syllables {
+		for _, b := range c.syllables {
+			made = append(made, a+b, a+b+"ted", a+b+"er", a+b+"nds")
+		}
+	}
+	rand.New(rand.NewPCG(1, 1)).Shuffle(len(made), func(i, j int) { made[i], made[j] = made[j], made[i] })
+	c.general = append(c.general, made...)
+	return c
+}
+
+// zipf draws a rank below n, each about as often as its inverse.
+func zipf(r *rand.Rand, n int) int {
+	return min(n, int(math.Exp(r.Float64()*math.Log(float64(n+1))))) - 1
+}
+
+func (c *corpus) topicOf(passage int) int {
+	return rand.New(rand.NewPCG(uint64(passage/topicRun), 2)).IntN(corpusFields * fieldTopics)
+}
+
+func (c *corpus) topicWord(r *rand.Rand, topic int) string {
+	return c.syllables[topic/fieldTopics] + c.syllables[topic%fieldTopics] + c.syllables[zipf(r, topicWords)] + topicEnding
+}
+
+// passage is mostly about the topic of its neighbours, and a little about another.
+func (c *corpus) passage(n int) string {
+	r := rand.New(rand.NewPCG(uint64(n), 3))
+	own := c.topicOf(n)
+	topics := [...]int{own, own, r.IntN(corpusFields * fieldTopics)}
+	b := make([]byte, 0, 1024)
+	for i := range c.sentences * sentenceWords {
+		start := len(b)
+		if r.IntN(5) == 0 {
+			b = append(b, c.topicWord(r, topics[r.IntN(len(topics))])...)
+		} else {
+			b = append(b, c.general[zipf(r, len(c.general))]...)
+		}
+		switch i % sentenceWords {
+		case 0:
+			b[start] -= 'a' - 'A'
+		case sentenceWords - 1:
+			b = append(b, '.')
+		}
+		b = append(b, ' ')
+	}
+	return string(b[:len(b)-1])
+}
+
+func (c *corpus) documents(chunks int) int { return (chunks + c.perDoc - 1) / c.perDoc }
+
+// document is Markdown with a section for each passage, of a corpus that has so many chunks.
+func (c *corpus) document(doc, chunks int) string {
+	var b strings.Builder
+	for n := doc * c.perDoc; n < min(chunks, (doc+1)*c.perDoc); n++ {
+		fmt.Fprintf(&b, "## Part %d\n\n%s\n\n", n%c.perDoc+1, c.passage(n))
+	}
+	return b.String()
+}
+
+// question has nine words: two of some passage's topic, one that is frequent and no stop word,
+// and three as they come. Two numbers next to never give the same question.
+func (c *corpus) question(n, chunks int) string {
+	const firstFrequent, frequent = 65, 30 // ranks
+	r := rand.New(rand.NewPCG(uint64(n), 4))
+	topic := c.topicOf(r.IntN(chunks))
+	out := []string{"how does the", c.topicWord(r, topic), c.general[firstFrequent+r.IntN(frequent)], c.topicWord(r, topic)}
+	for range 3 {
+		out = append(out, c.general[zipf(r, len(c.general))])
+	}
+	return strings.Join(out, " ")
+}

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"granary.dev/granary/storage/pgtest"
+)
+
+// wantedRecall is what the peer is tuned to reach.
+const wantedRecall = 0.95
+
+// nearestTexts is how a server did that was asked for the texts of the ten nearest passages, one
+// question at a time.
+type nearestTexts struct {
+	loaded
+	recall float64
+}
+
+func (n nearestTexts) String() string {
+	return fmt.Sprintf("p50 %s, %s CPU, recall@10 %.3f", ms(n.p50), ms(n.cpu), n.recall)
+}
+
+func (r engineRun) nearest(t *truth, cpu func() (time.Duration, error), find func(string) ([]string, error)) (out nearestTexts, err error) {
+	if out.recall, err = t.recall(find); err != nil {
+		return out, err
+	}
+	out.loaded, err = underLoad(1, r.questions/4, cpu, func() error {
+		_, err := find(r.request(byVectors).GetQuery())
+		return err
+	})
+	return out, err
+}
+
+// besidePeer searches by vectors alone, which is what the peer does.
+func (r engineRun) besidePeer(ctx context.Context) error {
+	if r.chunks > max(r.recallTo, r.peerUpTo) {
+		return nil
+	}
+	t := newTruth(r.given, r.corpus, r.chunks)
+	ours, err := r.nearest(t, r.server.cpu, func(question string) (texts []string, err error) {
+		req := r.request(byVectors)
+		req.Query, req.Retrieval.Diversity = question, new(0.0)
+		res, err := r.server.search(ctx, req)
+		for _, h := range res.GetHits() {
+			texts = append(texts, h.GetText())
+		}
+		return texts, err
+	})
+	if err != nil {
+		return err
+	}
+	peer, ratio := "–", "–"
+	if r.chunks <= r.peerUpTo {
+		theirs, how, err := r.pgvector(ctx, t)
+		switch {
+		case errors.Is(err, pgx.ErrNoRows):
+			note("No peer: set %s to the programs of a PostgreSQL that has pgvector.", pgtest.EnvBinaries)
+		case err != nil:
+			return err
+		default:
+			peer, ratio = how+": "+theirs.String(), times(theirs.cpu, ours.cpu)
+		}
+	}
+	r.row("new questions by vectors, one connection", ours.String(), peer, ratio)
+	return nil
+}
+
+// pgvector measures a private PostgreSQL with all in its memory, and the narrowest search that
+// has the wanted recall. Without the extension the error is [pgx.ErrNoRows].
+func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, how string, err error) {
+	room := fmt.Sprintf("%dMB", 128+r.chunks/150)
+	server, err := pgtest.Start(ctx, pgtest.Options{TCP: true, Settings: []string{"shared_buffers=" + room, "maintenance_work_mem=" + room,
+		"max_parallel_workers=0", "enable_seqscan=off", "jit=off"}}) // one process does all, and its time is read
+	if err != nil {
+		return out, "", err
+	}
+	defer func() { err = errors.Join(err, server.Stop()) }()
+	conn, err := pgx.Connect(ctx, server.URL("postgres"))
+	if err != nil {
+		return out, "", err
+	}
+	defer func() { err = errors.Join(err, conn.Close(ctx)) }()
+	version, err := r.fillPeer(ctx, conn)
+	if err != nil {
+		return out, "", err
+	}
+	cpu := func() (time.Duration, error) { return cpuOfProcess(int(conn.PgConn().PID())) }
+	built, err := cpu()
+	find := func(question string) ([]string, error) {
+		rows, _ := conn.Query(ctx, "SELECT text FROM chunks ORDER BY embedding <=> $1 LIMIT 10", string(appendVector(nil, r.given.of(question))))
+		return pgx.CollectRows(rows, pgx.RowTo[string])
+	}
+	width := 0
+	for next := 20; err == nil && out.recall < wantedRecall && width < 1000; next += next / 2 {
+		width = min(next, 1000) // the most that it takes
+		if _, err = conn.Exec(ctx, fmt.Sprintf("SET hnsw.ef_search = %d", width)); err == nil {
+			out.recall, err = t.recall(find)
+		}
+	}
+	if err == nil {
+		out, err = r.nearest(t, cpu, find)
+	}
+	return out, fmt.Sprintf("pgvector %s (HNSW, filled in %.1f s CPU, ef_search %d)", version, built.Seconds(), width), err
+}
+
+// fillPeer stores the same passages and vectors, and makes the index.
+func (r engineRun) fillPeer(ctx context.Context, conn *pgx.Conn) (version string, err error) {
+	if err := conn.QueryRow(ctx, "SELECT default_version FROM pg_available_extensions WHERE name = 'vector'").Scan(&version); err != nil {
+		return "", err
+	}
+	_, err = conn.Exec(ctx, fmt.Sprintf(`CREATE EXTENSION vector; CREATE TABLE chunks (text text, embedding vector(%d));
+		ALTER TABLE chunks ALTER text SET STORAGE PLAIN, ALTER embedding SET STORAGE PLAIN`, dims))
+	if err != nil {
+		return "", err
+	}
+	from, to := io.Pipe()
+	defer func() { _ = from.Close() }()
+	go func() {
+		var err error
+		for n := 0; n < r.chunks && err == nil; n++ {
+			text := r.corpus.passage(n)
+			_, err = fmt.Fprintf(to, "%s\t%s\n", text, appendVector(nil, r.given.of(text)))
+		}
+		_ = to.CloseWithError(err)
+	}()
+	if _, err := conn.PgConn().CopyFrom(ctx, from, "COPY chunks FROM STDIN"); err != nil {
+		return "", err
+	}
+	_, err = conn.Exec(ctx, "CREATE INDEX ON chunks USING hnsw (embedding vector_cosine_ops); ANALYZE chunks")
+	return version, err
+}
