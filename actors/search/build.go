@@ -26,6 +26,7 @@ func BuildSegment(docs []SegmentDoc) (*Segment, error) {
 	if !s.orderByID() {
 		return nil, fmt.Errorf("%w: two documents with one id", ErrInvalidDocument)
 	}
+	s.measure()
 	return s, nil
 }
 
@@ -47,7 +48,8 @@ func (s *Segment) WithVectors(embeddings []pipeline.Embedding) (*Segment, error)
 		}
 	}
 	out := *s
-	out.vectors = v.finish()
+	out.vectors = v.finish(never)
+	out.measure()
 	return &out, nil
 }
 
@@ -266,12 +268,12 @@ func (b *builder) finish() *Segment {
 		d.postings = w.out
 		d.starts = append(d.starts, uint32(len(d.postings)))
 	}
-	d.blob, d.postings = slices.Clip(d.blob), slices.Clip(d.postings)
+	d.blob, d.postings = tight(d.blob), tight(d.postings)
 	d.mark()
 	s.terms, s.said = d, newDescriptions(b.said)
-	s.lengths, s.pages = slices.Clip(s.lengths), slices.Clip(s.pages)
+	s.lengths, s.pages = tight(s.lengths), tight(s.pages)
 	s.names = newNameWords(s.nameKeys())
-	s.vectors = b.vectors.finish()
+	s.vectors = b.vectors.finish(never)
 	for l := range b.known {
 		s.languages = append(s.languages, l)
 	}

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"math/bits"
 	"slices"
@@ -10,11 +11,13 @@ import (
 // below; eight of a tier become one. So a segment is rewritten once per tier, and
 // ten thousand documents that arrived one by one end in a few dozen segments. A
 // segment of which a third is dead is rewritten by itself, which bounds how far
-// document frequencies, counted with the dead, can be off.
+// document frequencies, counted with the dead, can be off. No merge makes more than
+// the node's budget allows, so a large index stays in several segments.
 const (
-	tierWidth    = 8   // segments of one tier that start a merge
-	mergeAtMost  = 128 // segments in one merge
-	smallSegment = 16  // chunks; the lowest tier
+	tierWidth    = 8       // segments of one tier that start a merge
+	mergeAtMost  = 128     // segments in one merge
+	smallSegment = 16      // chunks; the lowest tier
+	largeSegment = 1 << 18 // chunks that a merge makes at most
 )
 
 func tierOf(s *segView) int {
@@ -26,8 +29,17 @@ func mostlyDead(s *segView) bool {
 	return s.dead*3 > s.seg.Chunks() || s.deadCount*3 > len(s.seg.docs) && s.seg.Chunks() == 0
 }
 
-// pickMerge returns the segments to merge next, nil when there is nothing to do.
-func pickMerge(segs []segView) []segView {
+// due returns the segments to merge next, nil when there is nothing to do.
+func (x *Index) due() []segView {
+	v := x.View()
+	if v.Err() != nil {
+		return nil
+	}
+	return pickMerge(v.segs, x.options.Memory.mergeBudget())
+}
+
+// pickMerge applies the policy. budget is in bytes, without the planes.
+func pickMerge(segs []segView, budget int64) []segView {
 	var counts [12]int
 	for i := range segs {
 		counts[min(tierOf(&segs[i]), len(counts)-1)]++
@@ -37,14 +49,17 @@ func pickMerge(segs []segView) []segView {
 			continue
 		}
 		var picked []segView
-		chunks := 0
+		chunks, bytes := 0, int64(0)
 		for i := range segs {
 			if tierOf(&segs[i]) != tier || len(picked) == mergeAtMost {
 				continue
 			}
-			if chunks += segs[i].seg.Chunks(); chunks > MaxSegmentChunks {
-				break
+			s := segs[i].seg
+			// One of more than half of what is allowed is done with: it could only grow by little.
+			if max(chunks, s.Chunks())+s.Chunks() > largeSegment || max(bytes, s.fixed)+s.fixed > budget {
+				continue
 			}
+			chunks, bytes = chunks+s.Chunks(), bytes+s.fixed
 			picked = append(picked, segs[i])
 		}
 		if len(picked) > 1 {
@@ -62,12 +77,12 @@ func pickMerge(segs []segView) []segView {
 // mergeLoop merges until nothing is left to merge or the index is closed.
 func (x *Index) mergeLoop() {
 	for {
-		picked := pickMerge(x.view.Load().segs)
+		picked := x.due()
 		if len(picked) > 0 {
-			x.mergeOnce(picked)
+			_ = x.mergeOnce(x.ctx, picked) // closed or unreadable: nothing is due then
 		}
 		x.mu.Lock()
-		if x.ctx.Err() != nil || len(pickMerge(x.view.Load().segs)) == 0 {
+		if x.ctx.Err() != nil || len(x.due()) == 0 {
 			x.merged()
 			x.mu.Unlock()
 			return
@@ -76,18 +91,34 @@ func (x *Index) mergeLoop() {
 	}
 }
 
-// mergeOnce merges picked beside the running index and then puts the result in
-// their place, with what has died in them or was described anew meanwhile.
-func (x *Index) mergeOnce(picked []segView) {
-	merged, moved := mergeSegments(picked, func() bool { return x.ctx.Err() != nil })
-	if x.ctx.Err() != nil {
-		return
+// mergeOnce merges picked beside the running index, and puts the result in their place.
+func (x *Index) mergeOnce(ctx context.Context, picked []segView) error {
+	room := &lease{of: x.options.Memory}
+	defer room.end()
+	var bytes int64
+	for i := range picked {
+		bytes += picked[i].seg.fixed
 	}
+	if err := room.awaitTurn(ctx, bytes); err != nil {
+		return err
+	}
+	merged, moved := mergeSegments(picked, room, func() bool { return ctx.Err() != nil || x.ctx.Err() != nil })
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
-		return
+		return ErrClosed
 	}
+	if err := cmp.Or(ctx.Err(), (&View{segs: picked}).Err()); err != nil {
+		return err
+	}
+	room.end() // or it would count twice
+	x.replace(picked, merged, moved)
+	return nil
+}
+
+// replace puts merged in the place of picked, with what has died in them or was described
+// anew meanwhile. The caller holds mu.
+func (x *Index) replace(picked []segView, merged *Segment, moved [][]int) {
 	now := x.view.Load()
 	e := edit{view: &View{}}
 	e.begin()
@@ -122,10 +153,35 @@ func (x *Index) mergeOnce(picked []segView) {
 // Compact waits for merges under way and then makes one segment of all, for
 // instance before a snapshot. It returns [ErrClosed] after Close, or ctx's error.
 func (x *Index) Compact(ctx context.Context) error {
-	for {
-		if err := ctx.Err(); err != nil {
-			return err
+	return x.alone(ctx, func() error {
+		v := x.View()
+		if len(v.segs) == 0 || len(v.segs) == 1 && v.segs[0].deadCount == 0 || v.chunks > MaxSegmentChunks {
+			return nil
 		}
+		return x.mergeOnce(ctx, v.segs)
+	})
+}
+
+// Purge rewrites the segments that have dead documents: later views and their snapshots have
+// nothing of what was removed or replaced before the call. Errors are those of Compact.
+func (x *Index) Purge(ctx context.Context) error {
+	return x.alone(ctx, func() error {
+		segs := slices.Clone(x.View().segs)
+		for i := range segs {
+			if segs[i].deadCount > 0 {
+				if err := x.mergeOnce(ctx, segs[i:i+1]); err != nil {
+					return err
+				}
+			}
+			segs[i] = segView{} // so that only one at a time is in memory twice
+		}
+		return nil
+	})
+}
+
+// alone waits for merges under way, and keeps others out while merge runs.
+func (x *Index) alone(ctx context.Context, merge func() error) error {
+	for ctx.Err() == nil {
 		x.mu.Lock()
 		if x.closed {
 			x.mu.Unlock()
@@ -139,16 +195,14 @@ func (x *Index) Compact(ctx context.Context) error {
 			}
 			continue
 		}
-		segs := x.view.Load().segs
-		if len(segs) == 0 || len(segs) == 1 && segs[0].deadCount == 0 || x.view.Load().chunks > MaxSegmentChunks {
-			x.mu.Unlock()
-			return nil
-		}
-		x.merging = make(chan struct{}) // keeps the background merge out
+		x.merging = make(chan struct{})
 		x.mu.Unlock()
-		x.mergeOnce(segs)
+		err := merge()
 		x.mu.Lock()
 		x.merged()
+		x.startMerging()
 		x.mu.Unlock()
+		return err
 	}
+	return ctx.Err()
 }

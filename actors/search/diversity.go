@@ -72,11 +72,11 @@ func (v *vectorSet) between(a, b uint32) (float64, bool) {
 	}
 	stride := v.stride()
 	values := make([]int16, stride)
-	for k, x := range v.high[i*stride : (i+1)*stride] {
+	for k, x := range v.high.rows(i, i+1, nil) {
 		values[k] = int16(x)
 	}
 	var out [1]int32
-	dotRows(values, v.high[j*stride:(j+1)*stride], out[:])
+	v.high.dot(values, j, out[:])
 	return float64(out[0]) * float64(v.scales[i]) * float64(v.scales[j]), true
 }
 

@@ -16,6 +16,14 @@ type Options struct {
 	// Scanners is the node's allowance for spreading one large scan over several
 	// cores, shared by its indexes. Nil: every search runs on its own goroutine.
 	Scanners *Scanners
+	// Memory is the node's cap, against which the index counts until it is closed. Nil: none.
+	Memory *Memory
+	// GiveWay asks the owner to close the index, since others need its room. It must not
+	// block, and the owner may decline. Nil: the index stays.
+	GiveWay func(*Index)
+	// Authentic tells [Load] that nobody can have forged the snapshot. Its checksum then stands
+	// in for the checks that read every posting.
+	Authentic bool
 }
 
 // Index is the search index of one knowledge base. All methods may be called
@@ -28,18 +36,23 @@ type Index struct {
 	ctx     context.Context // ends merges
 	stop    context.CancelFunc
 	merges  sync.WaitGroup
+	options Options
+	member  *member // of options.Memory
 }
 
 // New returns an empty index at revision 0. It starts no goroutine.
 func New(opt Options) *Index {
-	return newIndex(&View{shared: &shared{scanner: opt.Scanners}})
+	return newIndex(&View{shared: &shared{scanner: opt.Scanners}}, opt)
 }
 
-func newIndex(v *View) *Index {
+func newIndex(v *View, opt Options) *Index {
 	v.arrange()
-	x := &Index{}
+	x := &Index{options: opt}
 	x.ctx, x.stop = context.WithCancel(context.Background())
 	x.view.Store(v)
+	if opt.Memory != nil {
+		opt.Memory.join(x)
+	}
 	return x
 }
 
@@ -89,6 +102,7 @@ func (x *Index) Renew(by *Index) error {
 	by.mu.Lock()
 	by.closed = true
 	by.stop()
+	by.account()
 	by.mu.Unlock()
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -97,6 +111,7 @@ func (x *Index) Renew(by *Index) error {
 	}
 	next := *by.View()
 	x.view.Store(&next)
+	x.account()
 	return nil
 }
 
@@ -108,7 +123,13 @@ func (x *Index) publish(segs []segView, revision uint64) {
 	next := &View{segs: segs, revision: revision, dated: old.dated, shared: old.shared}
 	next.arrange()
 	x.view.Store(next)
-	if x.merging == nil && !x.closed && len(pickMerge(segs)) > 0 {
+	x.account()
+	x.startMerging()
+}
+
+// startMerging begins what is due. The caller holds mu.
+func (x *Index) startMerging() {
+	if x.merging == nil && !x.closed && len(x.due()) > 0 {
 		x.merging = make(chan struct{})
 		x.merges.Go(x.mergeLoop)
 	}
@@ -125,6 +146,7 @@ func (x *Index) Close() {
 	x.mu.Lock()
 	x.closed = true
 	x.stop()
+	x.account()
 	x.mu.Unlock()
 	x.merges.Wait()
 }

@@ -27,10 +27,13 @@ var (
 func Load(r io.Reader, opt Options) (*Index, error) {
 	d := newDecoder(r)
 	v := &View{shared: &shared{scanner: opt.Scanners}}
-	if err := d.run(v); err != nil {
+	d.room.of, d.authentic = opt.Memory, opt.Authentic
+	err := d.run(v)
+	d.room.end()
+	if err != nil {
 		return nil, err
 	}
-	return newIndex(v), nil
+	return newIndex(v, opt), nil
 }
 
 // decoder reads values and remembers the first error; after it, everything reads
@@ -40,6 +43,10 @@ type decoder struct {
 	sum  *crcWriter
 	left uint64 // bytes of the payload not read yet
 	err  error
+
+	room      lease
+	authentic bool
+	scratch   [256]byte
 }
 
 func newDecoder(r io.Reader) *decoder {
@@ -55,7 +62,7 @@ func (d *decoder) run(v *View) error {
 		return d.err
 	case magic != snapshotMagic:
 		return fmt.Errorf("%w: not a snapshot", ErrCorrupt)
-	case version != snapshotVersion && version != datedVersion:
+	case version < datedVersion || version > snapshotVersion:
 		return fmt.Errorf("%w: %d", ErrVersion, version)
 	}
 	v.dated = version == datedVersion
@@ -69,6 +76,8 @@ func (d *decoder) run(v *View) error {
 		if chunks += s.seg.Chunks(); chunks > math.MaxInt32 {
 			return fmt.Errorf("%w: too many chunks", ErrCorrupt)
 		}
+		s.seg.measure()
+		d.room.take(s.seg.fixed)
 		v.segs = append(v.segs, s)
 	}
 	if d.err == nil && d.left != 0 {
@@ -79,7 +88,7 @@ func (d *decoder) run(v *View) error {
 	if got := d.u32(); d.err == nil && got != sum {
 		d.fail("wrong checksum")
 	}
-	if d.err == nil && !uniqueLive(v.segs) {
+	if d.err == nil && !d.authentic && !uniqueLive(v.segs) {
 		d.fail("a document is live twice")
 	}
 	return d.err
@@ -118,49 +127,47 @@ func (d *decoder) take(n int) []byte {
 	if d.err != nil || n == 0 {
 		return nil
 	}
-	const first = 8 << 20
+	first := 8 << 20
+	if d.authentic {
+		first = n
+	}
 	out := make([]byte, min(n, first))
-	for at := 0; ; {
-		if _, err := io.ReadFull(d.r, out[at:]); err != nil {
-			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-				d.fail("cut short")
-			} else {
-				d.err = fmt.Errorf("search: read snapshot: %w", err)
-			}
-			return nil
-		}
-		_, _ = d.sum.Write(out[at:]) // never fails
+	for at := 0; d.fill(out[at:]); {
 		if at = len(out); at == n {
-			break
+			return out
 		}
 		more := make([]byte, min(n, 4*len(out)))
 		copy(more, out)
 		out = more
 	}
-	d.left -= uint64(n)
-	return out
+	return nil
+}
+
+// fill reads len(p) bytes, and tells whether they came.
+func (d *decoder) fill(p []byte) bool {
+	if uint64(len(p)) > d.left {
+		d.fail("cut short")
+	}
+	if d.err != nil {
+		return false
+	}
+	switch _, err := io.ReadFull(d.r, p); {
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+		d.fail("cut short")
+	case err != nil:
+		d.err = fmt.Errorf("search: read snapshot: %w", err)
+	}
+	_, _ = d.sum.Write(p) // never fails
+	d.left -= uint64(len(p))
+	return d.err == nil
 }
 
 // number reads n ≤ 8 bytes as a little-endian number.
 func (d *decoder) number(n int) uint64 {
-	var buf [8]byte
-	if d.err == nil && uint64(n) > d.left {
-		d.fail("cut short")
-	}
-	if d.err != nil {
+	if clear(d.scratch[:8]); !d.fill(d.scratch[:n]) {
 		return 0
 	}
-	if _, err := io.ReadFull(d.r, buf[:n]); err != nil {
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			d.fail("cut short")
-		} else {
-			d.err = fmt.Errorf("search: read snapshot: %w", err)
-		}
-		return 0
-	}
-	_, _ = d.sum.Write(buf[:n]) // never fails
-	d.left -= uint64(n)
-	return binary.LittleEndian.Uint64(buf[:])
+	return binary.LittleEndian.Uint64(d.scratch[:])
 }
 
 func (d *decoder) u8() uint8 { return uint8(d.number(1)) }
@@ -169,7 +176,16 @@ func (d *decoder) u32() uint32 { return uint32(d.number(4)) }
 
 func (d *decoder) u64() uint64 { return d.number(8) }
 
-func (d *decoder) text() string { return string(d.blob()) }
+func (d *decoder) text() string {
+	n := int(d.u32())
+	if n < 0 || n > len(d.scratch) {
+		return string(d.take(n))
+	}
+	if !d.fill(d.scratch[:n]) {
+		return ""
+	}
+	return string(d.scratch[:n])
+}
 
 func (d *decoder) blob() []byte { return d.take(int(d.u32())) }
 
@@ -197,7 +213,7 @@ func (d *decoder) segment() segView {
 	if docs > MaxSegmentChunks || chunks > MaxSegmentChunks {
 		d.fail("a segment is too large")
 	}
-	s := &Segment{}
+	s := &Segment{docs: make([]docMeta, 0, min(uint64(docs), d.left, 1<<16))}
 	v := segView{seg: s}
 	var said []*described
 	for i := 0; i < docs && d.err == nil; i++ {
@@ -211,7 +227,7 @@ func (d *decoder) segment() segView {
 			v.deadDocs.set(uint32(i))
 		}
 	}
-	s.docs, s.said = slices.Clip(s.docs), newDescriptions(said)
+	s.docs, s.said = tight(s.docs), newDescriptions(said)
 	s.docStart = d.words(docs, 0)
 	if d.err == nil && (!rising(s.docStart, chunks) || !s.orderByID()) {
 		d.fail("the documents of a segment do not fit together")
@@ -219,7 +235,8 @@ func (d *decoder) segment() segView {
 	if d.err == nil {
 		s.countLanguages()
 	}
-	if d.u8() != 0 {
+	flags := d.u8()
+	if flags&hasPages != 0 {
 		s.pages = d.words(chunks)
 	}
 	raw := d.take(2 * chunks)
@@ -232,15 +249,28 @@ func (d *decoder) segment() segView {
 		s.languages = append(s.languages, d.text())
 	}
 	s.terms = d.terms(chunks)
-	if d.err == nil {
-		s.names = newNameWords(s.nameKeys())
-	}
+	s.names = d.names(s, flags&hasNames != 0)
 	for i := d.u32(); i > 0 && d.err == nil; i-- {
 		s.vectors = append(s.vectors, d.vectors(chunks))
 	}
 	d.checkVectors(s.vectors)
 	d.bury(&v)
 	return v
+}
+
+// names reads the words of the documents' names, or makes them if they are not stored.
+func (d *decoder) names(s *Segment, stored bool) *nameWords {
+	if !stored && d.err == nil {
+		return newNameWords(s.nameKeys())
+	}
+	raw := d.take(8 * int(d.u32()))
+	keys := make([]uint64, len(raw)/8)
+	for i := range keys {
+		if keys[i] = binary.LittleEndian.Uint64(raw[8*i:]); int(keys[i]&(1<<docBits-1)) >= len(s.docs) {
+			d.fail("the name of a document that is not there")
+		}
+	}
+	return newNameWords(keys)
 }
 
 // bury makes the bitmaps of a segment's dead whole.
@@ -287,7 +317,7 @@ func (d *decoder) terms(chunks int) termDict {
 		return termDict{}
 	}
 	for i := range n {
-		if i > 0 && string(t.term(i-1)) >= string(t.term(i)) || !validPostings(t.list(i), chunks) {
+		if i > 0 && string(t.term(i-1)) >= string(t.term(i)) || !d.authentic && !validPostings(t.list(i), chunks) {
 			d.fail("a term is out of order or its postings are broken")
 			return termDict{}
 		}
@@ -297,13 +327,15 @@ func (d *decoder) terms(chunks int) termDict {
 }
 
 func (d *decoder) vectors(chunks int) vectorSet {
-	v := vectorSet{space: pipeline.Space(d.u8()), dims: int(d.u32())}
+	space, shape := d.u8(), d.u32()
+	v := vectorSet{space: pipeline.Space(space), dims: int(shape &^ (lacksLow | hasCodes))}
 	n := int(d.u32())
 	if v.dims < 1 || v.dims > MaxDims || n < 1 {
 		d.fail("a vector set of a wrong size")
 		return v
 	}
 	v.chunks = d.words(n)
+	v.scales = make([]float32, 0, len(v.chunks))
 	for _, bits := range d.words(n) {
 		scale := math.Float32frombits(bits)
 		if math.IsNaN(float64(scale)) || scale < 0 || scale > math.MaxFloat32 {
@@ -312,12 +344,34 @@ func (d *decoder) vectors(chunks int) vectorSet {
 		v.scales = append(v.scales, scale)
 		v.widest = max(v.widest, scale)
 	}
-	v.scales = slices.Clip(v.scales)
-	v.high, v.low = asInt8(d.take(n*v.stride())), asInt8(d.take(n*v.stride()))
+	v.high = d.plane(len(v.chunks), v.stride())
+	if shape&lacksLow == 0 {
+		v.low = d.plane(len(v.chunks), v.stride())
+	}
 	if d.err == nil && (!slices.IsSorted(v.chunks) || int(v.chunks[n-1]) >= chunks) {
 		d.fail("vectors of chunks that are not there")
 	}
+	switch {
+	case d.err != nil:
+	case shape&hasCodes != 0:
+		d.codes(&v)
+	default:
+		v.code(never)
+	}
 	return v
+}
+
+// plane reads rows to where there is room for them.
+func (d *decoder) plane(rows, stride int) *plane {
+	w := planeWriter{stride: stride, file: d.room.place(rows, stride)}
+	if w.file == nil {
+		return newPlane(stride, asInt8(d.take(rows*stride)))
+	}
+	block := make([]byte, planeBlock*stride)
+	for ; rows > 0 && d.fill(block[:min(rows, planeBlock)*stride]); rows -= planeBlock {
+		w.write(asInt8(block[:min(rows, planeBlock)*stride]))
+	}
+	return w.finish()
 }
 
 // checkVectors holds the order that findVectors and merges rely on.

@@ -8,8 +8,8 @@ import (
 // mergeSegments makes one segment of the live documents of segs, in order. moved
 // tells for each source where its documents went, -1 for the dead. The result is
 // nil when nothing lives or when stop said so.
-func mergeSegments(segs []segView, stop func() bool) (out *Segment, moved [][]int) {
-	m := merger{segs: segs, chunkAt: make([][]int32, len(segs)), moved: make([][]int, len(segs))}
+func mergeSegments(segs []segView, room *lease, stop func() bool) (out *Segment, moved [][]int) {
+	m := merger{segs: segs, room: room, out: &Segment{}, chunkAt: make([][]int32, len(segs)), moved: make([][]int, len(segs))}
 	m.documents()
 	if len(m.out.docs) == 0 {
 		return nil, m.moved
@@ -18,29 +18,29 @@ func mergeSegments(segs []segView, stop func() bool) (out *Segment, moved [][]in
 	m.out.orderByID()
 	m.out.countLanguages()
 	m.names()
-	for i := range segs {
-		if stop() {
-			return nil, m.moved
-		}
-		m.copyVectors(i)
-	}
-	if !m.words(stop) {
+	if !m.words(stop) || !m.vectors(stop) {
 		return nil, m.moved
 	}
-	return &m.out, m.moved
+	m.out.measure()
+	return m.out, m.moved
 }
+
+// never stops nothing.
+func never() bool { return false }
 
 type merger struct {
 	segs    []segView
 	chunkAt [][]int32 // per source: chunk → chunk in out, -1 when dead
 	moved   [][]int   // per source: document → document in out, -1 when dead
 	said    []*described
-	out     Segment
+	room    *lease
+	// out is no part of the merger: else it would keep its sources alive, and they theirs.
+	out *Segment
 }
 
 // documents lays out documents and chunks.
 func (m *merger) documents() {
-	s := &m.out
+	s := m.out
 	s.docStart = append(s.docStart, 0)
 	pages := slices.ContainsFunc(m.segs, func(v segView) bool { return v.seg.pages != nil })
 	for i := range m.segs {
@@ -75,6 +75,7 @@ func (m *merger) documents() {
 		}
 	}
 	slices.Sort(s.languages)
+	s.docs, s.docStart, s.lengths, s.pages = tight(s.docs), tight(s.docStart), tight(s.lengths), tight(s.pages)
 }
 
 func (s *Segment) page(chunk uint32) uint32 {
@@ -82,35 +83,6 @@ func (s *Segment) page(chunk uint32) uint32 {
 		return 0
 	}
 	return s.pages[chunk]
-}
-
-// copyVectors moves the quantised rows as they are.
-func (m *merger) copyVectors(i int) {
-	b := vectorBuilder{sets: m.out.vectors}
-	for j := range m.segs[i].seg.vectors {
-		from := &m.segs[i].seg.vectors[j]
-		to := findVectors(b.sets, from.space, from.dims)
-		if to == nil {
-			b.sets = append(b.sets, vectorSet{space: from.space, dims: from.dims})
-			to = &b.sets[len(b.sets)-1]
-		}
-		stride := from.stride()
-		for k := 0; k < len(from.chunks); {
-			end := k // rows [k, end) live and stand together
-			for end < len(from.chunks) && m.chunkAt[i][from.chunks[end]] >= 0 {
-				to.chunks = append(to.chunks, uint32(m.chunkAt[i][from.chunks[end]]))
-				end++
-			}
-			to.scales = append(to.scales, from.scales[k:end]...)
-			to.high = append(to.high, from.high[k*stride:end*stride]...)
-			to.low = append(to.low, from.low[k*stride:end*stride]...)
-			k = end + 1
-		}
-		if len(to.chunks) == 0 {
-			b.sets = slices.DeleteFunc(b.sets, func(v vectorSet) bool { return len(v.chunks) == 0 })
-		}
-	}
-	m.out.vectors = b.finish()
 }
 
 // names moves the words of names with their documents.
@@ -151,7 +123,7 @@ func (m *merger) words(stop func() bool) bool {
 	for i := len(h)/2 - 1; i >= 0; i-- {
 		sink(h, i)
 	}
-	out := termDict{blob: make([]byte, 0, blob), postings: make([]byte, 0, postings), offsets: []uint32{0}, starts: []uint32{0}}
+	out := termDict{blob: make([]byte, 0, blob), postings: make([]byte, 0, postings+postings/32), offsets: []uint32{0}, starts: []uint32{0}}
 	var group []cursor
 	var hits []occurrence
 	for n := 0; len(h) > 0; n++ {
@@ -177,7 +149,7 @@ func (m *merger) words(stop func() bool) bool {
 		out.offsets = append(out.offsets, uint32(len(out.blob)))
 		out.starts = append(out.starts, uint32(len(out.postings)))
 	}
-	out.blob, out.postings = slices.Clip(out.blob), slices.Clip(out.postings)
+	out.blob, out.postings, out.offsets, out.starts = tight(out.blob), tight(out.postings), tight(out.offsets), tight(out.starts)
 	out.mark()
 	m.out.terms = out
 	return true

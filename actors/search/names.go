@@ -42,7 +42,7 @@ func appendNameKeys(keys []uint64, doc uint32, name string, s *stemmer) []uint64
 
 func newNameWords(keys []uint64) *nameWords {
 	slices.Sort(keys)
-	return &nameWords{keys: slices.Clip(slices.Compact(keys))}
+	return &nameWords{keys: tight(slices.Compact(keys))}
 }
 
 // rename takes the words of a document's former name for those of its new one.

@@ -188,7 +188,7 @@ func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error
 // rows scans the rows of one task.
 func (s *scan) rows(t task, top *topK) {
 	src := &s.sources[t.source]
-	set, stride := src.set, src.set.stride()
+	set := src.set
 	var out [scanBlock]int32
 	for from := t.from; from < t.to; {
 		to := min(from+scanBlock, t.to)
@@ -197,7 +197,7 @@ func (s *scan) rows(t task, top *topK) {
 				continue
 			}
 		}
-		dotRows(src.query.values, set.high[from*stride:to*stride], out[:to-from])
+		set.high.dot(src.query.values, from, out[:to-from])
 		for i := 0; i < to-from; i++ {
 			score := float32(out[i]) * set.scales[from+i] * src.query.scale
 			if score < top.floor {

@@ -9,7 +9,7 @@ import (
 )
 
 // Search answers q from this state. It returns ctx's error when ctx ends first,
-// errors that wrap [ErrInvalidQuery], those of [Query.Texts], and an [*OutsideError]; nothing
+// errors that wrap [ErrInvalidQuery] or [ErrUnreadable], those of [Query.Texts], and an [*OutsideError]; nothing
 // else can fail.
 func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	q, err := q.complete()
@@ -19,6 +19,9 @@ func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	r := run{view: v, query: q}
 	if err := r.do(ctx); err != nil {
 		return Result{}, fmt.Errorf("search: %w", err)
+	}
+	if err := v.Err(); err != nil {
+		return Result{}, err
 	}
 	return r.result, nil
 }

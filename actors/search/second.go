@@ -23,6 +23,9 @@ func (v *View) SecondOf(id, attempt string) [][]float32 {
 	for i := from; i < to; i++ {
 		out[set.chunks[i]-chunks.from] = set.vector(i)
 	}
+	if v.Err() != nil {
+		return nil
+	}
 	return out
 }
 
@@ -49,9 +52,12 @@ func (v *View) second(id string) (set *vectorSet, chunks chunkRange, from, to in
 
 // vector gives back what was quantised.
 func (v *vectorSet) vector(i int) []float32 {
-	out, at := make([]float32, v.dims), i*v.stride()
+	out, high, low := make([]float32, v.dims), v.high.rows(i, i+1, nil), make([]int8, v.dims)
+	if v.low != nil {
+		low = v.low.rows(i, i+1, nil)
+	}
 	for j := range out {
-		out[j] = v.scales[i] * (float32(v.high[at+j]) + float32(v.low[at+j])/lowUnits)
+		out[j] = v.scales[i] * (float32(high[j]) + float32(low[j])/lowUnits)
 	}
 	return out
 }

@@ -69,6 +69,7 @@ type Segment struct {
 	vectors   []vectorSet    // ordered by space and dims, one each
 	languages []string       // of the chunks, sorted, "" included
 	spoken    map[string]int // chunks of the documents in each language
+	fixed     int64          // bytes that cannot move to disk, as it was made
 }
 
 // Documents returns the number of documents in the segment.
@@ -148,11 +149,20 @@ func (d *termDict) search(term string) int {
 
 // bytes is the memory the segment holds, in bytes, without the small change.
 func (s *Segment) bytes() int64 {
+	n := s.fixed
+	for i := range s.vectors {
+		n += int64(len(s.vectors[i].high.resident()) + len(s.vectors[i].low.resident()))
+	}
+	return n
+}
+
+// measure counts all but the planes, when the segment is whole.
+func (s *Segment) measure() {
 	n := int64(len(s.byID)+len(s.docStart)+len(s.pages)+len(s.terms.offsets)+len(s.terms.starts)) * 4
 	n += int64(len(s.lengths))*2 + int64(len(s.names.all()))*8 + int64(len(s.terms.blob)+len(s.terms.postings))
 	for i := range s.vectors {
 		v := &s.vectors[i]
-		n += int64(len(v.high)+len(v.low)) + int64(len(v.chunks)+len(v.scales))*4
+		n += v.codeBytes() + int64(len(v.chunks)+len(v.scales))*4
 	}
 	for i := range s.docs {
 		d := &s.docs[i]
@@ -162,7 +172,7 @@ func (s *Segment) bytes() int64 {
 			n += pairOverhead + int64(len(p.key)+len(p.value))
 		}
 	}
-	return n + segmentOverhead
+	s.fixed = n + segmentOverhead
 }
 
 // Sizes of the fixed parts on a 64-bit machine.

@@ -2,10 +2,12 @@ package search
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"io"
 	"math"
+	"slices"
 	"unsafe"
 )
 
@@ -17,9 +19,18 @@ import (
 // stream of bytes: whoever stores it encrypts it.
 const (
 	snapshotMagic   = "GRNINDEX"
-	snapshotVersion = 2
-	datedVersion    = 1 // the same, with terms by the rules of the first release
+	snapshotVersion = 3 // 2 is the same without the flags but hasPages
+	datedVersion    = 1 // as 2, with terms by the rules of the first release
 	snapshotHeader  = len(snapshotMagic) + 4 + 8
+)
+
+// Flags of a segment, and of a set of vectors above its dimensions.
+const (
+	hasPages = 1
+	hasNames = 2 // the words of names follow the terms
+
+	lacksLow = 1 << 31
+	hasCodes = 1 << 30 // they follow the planes
 )
 
 // castagnoli is computed by the processor on the machines we run on.
@@ -35,11 +46,40 @@ func (c *crcWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// WriteTo writes a snapshot of v and returns the number of bytes written. Errors
-// are those of w.
-func (v *View) WriteTo(w io.Writer) (int64, error) {
+// Snapshot is a view that is ready to be written. What is said of its documents stands still,
+// so its size is known beforehand.
+type Snapshot struct {
+	view    View
+	payload int64
+}
+
+// Snapshot reads every document of v: call it outside the mailbox.
+func (v *View) Snapshot() *Snapshot {
+	s := &Snapshot{view: View{segs: slices.Clone(v.segs), revision: v.revision, dated: v.dated}}
+	for i := range v.segs {
+		still := *v.segs[i].seg
+		still.said = make(descriptions, len(still.docs))
+		for d := range still.said {
+			still.said[d].Store(v.segs[i].seg.said[d].Load())
+		}
+		still.names = newNameWords(still.nameKeys())
+		s.view.segs[i].seg = &still
+	}
 	size := &encoder{dry: true}
-	size.view(v)
+	size.view(&s.view)
+	s.payload = size.n
+	return s
+}
+
+// Size is how many bytes WriteTo writes.
+func (s *Snapshot) Size() int64 { return int64(snapshotHeader) + s.payload + crc32.Size }
+
+// WriteTo writes a snapshot of v, see [Snapshot.WriteTo].
+func (v *View) WriteTo(w io.Writer) (int64, error) { return v.Snapshot().WriteTo(w) }
+
+// WriteTo returns the number of bytes written. Errors are those of w, or wrap [ErrUnreadable].
+func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
+	v := &s.view
 	sum := newChecksum()
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	e := &encoder{w: io.MultiWriter(buffered, sum)}
@@ -49,8 +89,9 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	} else {
 		e.u32(snapshotVersion)
 	}
-	e.u64(uint64(size.n))
+	e.u64(uint64(s.payload))
 	e.view(v)
+	e.err = cmp.Or(e.err, v.Err())
 	e.u32(sum.sum)
 	if e.err == nil {
 		e.err = buffered.Flush()
@@ -64,6 +105,7 @@ type encoder struct {
 	n       int64
 	err     error
 	dry     bool
+	dated   bool // as the first release reads it
 	scratch [4096]byte
 }
 
@@ -75,7 +117,7 @@ func (e *encoder) raw(p []byte) {
 	_, e.err = e.w.Write(p)
 }
 
-func (e *encoder) u8(x uint8) { e.raw([]byte{x}) }
+func (e *encoder) u8(x uint8) { e.raw(append(e.scratch[:0], x)) }
 
 func (e *encoder) u32(x uint32) { e.raw(binary.LittleEndian.AppendUint32(e.scratch[:0], x)) }
 
@@ -83,7 +125,7 @@ func (e *encoder) u64(x uint64) { e.raw(binary.LittleEndian.AppendUint64(e.scrat
 
 func (e *encoder) text(s string) {
 	e.u32(uint32(len(s)))
-	e.raw([]byte(s))
+	e.raw(append(e.scratch[:0], s...))
 }
 
 func (e *encoder) blob(p []byte) {
@@ -103,6 +145,7 @@ func (e *encoder) words(x []uint32) {
 }
 
 func (e *encoder) view(v *View) {
+	e.dated = v.dated
 	e.u64(v.revision)
 	e.u32(uint32(len(v.segs)))
 	for i := range v.segs {
@@ -123,12 +166,8 @@ func (e *encoder) segment(v *segView) {
 		}
 	}
 	e.words(s.docStart[1:])
-	if s.pages == nil {
-		e.u8(0)
-	} else {
-		e.u8(1)
-		e.words(s.pages)
-	}
+	e.u8(uint8(flagIf(s.pages != nil, hasPages) | flagIf(!e.dated, hasNames)))
+	e.words(s.pages)
 	for _, n := range s.lengths {
 		e.raw(binary.LittleEndian.AppendUint16(e.scratch[:0], n))
 	}
@@ -143,9 +182,26 @@ func (e *encoder) segment(v *segView) {
 	}
 	e.blob(s.terms.blob)
 	e.blob(s.terms.postings)
+	if !e.dated {
+		e.names(s.names.all())
+	}
 	e.u32(uint32(len(s.vectors)))
 	for i := range s.vectors {
 		e.vectors(&s.vectors[i])
+	}
+}
+
+func flagIf(set bool, flag uint32) uint32 {
+	if set {
+		return flag
+	}
+	return 0
+}
+
+func (e *encoder) names(keys []uint64) {
+	e.u32(uint32(len(keys)))
+	for _, k := range keys {
+		e.u64(k)
 	}
 }
 
@@ -168,14 +224,29 @@ func (e *encoder) doc(d *docMeta, said *described) {
 
 func (e *encoder) vectors(v *vectorSet) {
 	e.u8(uint8(v.space))
-	e.u32(uint32(v.dims))
+	low, coded := v.low != nil || e.dated, v.codeBytes() > 0 && !e.dated
+	e.u32(uint32(v.dims) | flagIf(!low, lacksLow) | flagIf(coded, hasCodes))
 	e.u32(uint32(len(v.chunks)))
 	e.words(v.chunks)
 	for _, f := range v.scales {
 		e.u32(math.Float32bits(f))
 	}
-	e.raw(asBytes(v.high))
-	e.raw(asBytes(v.low))
+	e.plane(v, v.high)
+	if low {
+		e.plane(v, v.low)
+	}
+	if coded {
+		e.codes(v)
+	}
+}
+
+func (e *encoder) plane(v *vectorSet, p *plane) {
+	if e.dry || e.err != nil {
+		e.n += int64(len(v.chunks)) * int64(v.stride())
+		return
+	}
+	var buf []int8
+	v.blocks(p, 0, len(v.chunks), &buf, func(rows []int8) { e.raw(asBytes(rows)) })
 }
 
 // asBytes views int8 as the bytes they are.

@@ -21,8 +21,8 @@ type vectorSet struct {
 	dims   int
 	chunks []uint32 // vector → chunk; rises, a chunk's windows stand together
 	scales []float32
-	high   []int8
-	low    []int8
+	high   *plane
+	low    *plane  // nil: all zeros, as for vectors that came as int8
 	widest float32 // largest of scales, which bounds the error of the high plane
 }
 
@@ -67,7 +67,7 @@ func (b *vectorBuilder) reserve(embeddings []pipeline.Embedding) {
 		}
 		bytes := n * strideOf(s.dims)
 		b.sets = append(b.sets, vectorSet{space: s.space, dims: s.dims, chunks: make([]uint32, 0, n), scales: make([]float32, 0, n),
-			high: make([]int8, 0, bytes), low: make([]int8, 0, bytes)})
+			high: newPlane(strideOf(s.dims), make([]int8, 0, bytes))})
 	}
 }
 
@@ -89,15 +89,17 @@ func (b *vectorBuilder) add(chunk uint32, e *pipeline.Embedding) error {
 	return nil
 }
 
-func (b *vectorBuilder) finish() []vectorSet {
+func (b *vectorBuilder) finish(stop func() bool) []vectorSet {
 	slices.SortFunc(b.sets, func(x, y vectorSet) int {
 		return cmp.Or(cmp.Compare(x.space, y.space), cmp.Compare(x.dims, y.dims))
 	})
 	for i := range b.sets {
 		v := &b.sets[i]
-		v.chunks, v.scales = slices.Clip(v.chunks), slices.Clip(v.scales)
-		v.high, v.low = slices.Clip(v.high), slices.Clip(v.low)
+		v.chunks, v.scales = tight(v.chunks), tight(v.scales)
+		v.high.tighten()
+		v.low.tighten()
 		v.widest = slices.Max(v.scales) // a set is never empty
+		v.code(stop)
 	}
 	return b.sets
 }
@@ -113,16 +115,24 @@ func (v *vectorSet) push(chunk uint32, x []float32) bool {
 		largest = max(largest, a)
 	}
 	scale := largest / 127
-	at := len(v.high)
-	v.high = append(v.high, make([]int8, v.stride())...)
-	v.low = append(v.low, make([]int8, v.stride())...)
-	if scale > 0 {
-		high, low := v.high[at:at+len(x)], v.low[at:at+len(x)]
-		for i, f := range x {
-			units := float64(f) / scale
-			h := math.Round(units)
-			high[i] = int8(h)
-			low[i] = int8(math.Round((units - h) * lowUnits))
+	if v.high == nil {
+		v.high = newPlane(v.stride(), nil)
+	}
+	high, low := v.high.grow(), []int8(nil)
+	if v.low != nil {
+		low = v.low.grow()
+	}
+	for i := 0; i < len(x) && scale > 0; i++ {
+		units := float64(x[i]) / scale
+		h := math.Round(units)
+		high[i] = int8(h)
+		if rest := int8(math.Round((units - h) * lowUnits)); rest != 0 {
+			if low == nil {
+				all := v.high.resident()
+				v.low = newPlane(v.stride(), make([]int8, len(all)-len(high), cap(all)))
+				low = v.low.grow()
+			}
+			low[i] = rest
 		}
 	}
 	v.chunks = append(v.chunks, chunk)
@@ -160,12 +170,12 @@ func quantizeQuery(x []float32) queryVector {
 
 // exact returns the cosine of q with vector i from both planes.
 func (v *vectorSet) exact(q *queryVector, i int) float32 {
-	var out [1]int32
-	stride := v.stride()
-	dotRows(q.values, v.high[i*stride:(i+1)*stride], out[:])
-	high := float64(out[0])
-	dotRows(q.values, v.low[i*stride:(i+1)*stride], out[:])
-	return float32((high + float64(out[0])/lowUnits) * float64(v.scales[i]) * float64(q.scale))
+	var high, low [1]int32
+	v.high.dot(q.values, i, high[:])
+	if v.low != nil {
+		v.low.dot(q.values, i, low[:])
+	}
+	return float32((float64(high[0]) + float64(low[0])/lowUnits) * float64(v.scales[i]) * float64(q.scale))
 }
 
 // best returns the highest cosine among the windows of a chunk and its window,

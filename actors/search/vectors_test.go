@@ -205,7 +205,7 @@ func TestP4_TwoPlanesHoldAVectorToHalfAStepOfTheLowOne(t *testing.T) {
 		set.push(0, x)
 		worst := 0.0
 		for i := range x {
-			back := float64(set.scales[0]) * (float64(set.high[i]) + float64(set.low[i])/lowUnits)
+			back := float64(set.scales[0]) * (float64(set.high.resident()[i]) + float64(set.low.resident()[i])/lowUnits)
 			worst = max(worst, math.Abs(back-float64(x[i])))
 		}
 		if limit := float64(set.scales[0]) / lowUnits * 0.51; worst > limit {

@@ -77,8 +77,8 @@ func (v *View) Extract(id string) (*Segment, bool) {
 	source.deadChunks = newBitmap(source.seg.Chunks())
 	source.deadChunks.setRange(0, source.seg.docStart[doc])
 	source.deadChunks.setRange(source.seg.docStart[doc+1], uint32(source.seg.Chunks()))
-	merged, _ := mergeSegments([]segView{source}, func() bool { return false })
-	return merged, merged != nil
+	merged, _ := mergeSegments([]segView{source}, &lease{}, never)
+	return merged, merged != nil && v.Err() == nil
 }
 
 // Stats says how large a view is.
@@ -100,10 +100,42 @@ func (v *View) Stats() Stats {
 		s.Chunks += sv.seg.Chunks() - sv.dead
 		s.DeadChunks += sv.dead
 		s.Vectors += sv.seg.Vectors()
-		s.Bytes += sv.seg.bytes() + int64(len(sv.deadDocs)+len(sv.deadChunks))*8
 	}
-	s.Segments = len(v.segs)
+	s.Segments, s.Bytes = len(v.segs), v.bytes()
 	return s
+}
+
+func (v *View) bytes() (n int64) {
+	for i := range v.segs {
+		sv := &v.segs[i]
+		n += sv.seg.bytes() + int64(len(sv.deadDocs)+len(sv.deadChunks))*8
+	}
+	return n
+}
+
+// Err wraps [ErrUnreadable] once vectors of this view could not be read; else it is nil.
+func (v *View) Err() error {
+	for i := range v.segs {
+		for j := range v.segs[i].seg.vectors {
+			set := &v.segs[i].seg.vectors[j]
+			if err := cmp.Or(set.high.err(), set.low.err()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Attempts yields the id and the attempt of each live document.
+func (v *View) Attempts(yield func(id, attempt string) bool) {
+	for i := range v.segs {
+		sv := &v.segs[i]
+		for j := range sv.seg.docs {
+			if d := &sv.seg.docs[j]; !sv.deadDocs.has(uint32(j)) && !yield(d.id, d.attempt) {
+				return
+			}
+		}
+	}
 }
 
 // Pending returns how many live chunks have no vector in any space: 0 when the
