@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/actors/pipeline/embed"
 	"granary.dev/granary/actors/pipeline/service"
 	"granary.dev/granary/actors/pipeline/site"
+	"granary.dev/granary/actors/search"
 	"granary.dev/granary/tracing"
 )
 
@@ -119,6 +120,8 @@ type Deps struct {
 	Former    Embedder     // of those that were made with its model, or in the first release; nil: all have Embedder
 	Cache     *cache.Cache // of what is asked for again and again; nil: none
 	Second    Second       // scores the best candidates of knowledge bases with Embedder's model anew; nil: nobody does
+	// Indexes caps the memory of all search indexes; nil: nothing does.
+	Indexes *search.Memory
 	// Outage tells whether Embedder can be asked; nil: it always can.
 	Outage func() service.Outage
 	// Reranker puts hits in their last order; nil: they keep that of the search itself.
@@ -138,6 +141,7 @@ type Deps struct {
 	NewVectors string
 
 	ChildrenPerKB int            // documents a knowledge base processes at a time; 0: three more than processors, at most 9
+	LargeIndex    int            // chunks for which an index is saved while it is in use; 0: 16,384
 	Retry         kb.RetryPolicy // zero means kb.DefaultRetry
 	Now           func() time.Time
 	Jitter        func() float64 // [0, 1)

@@ -331,8 +331,12 @@ func (s *store) SaveIndex(ctx context.Context, fence journal.Fence, data []byte)
 	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error { return s.Store.SaveIndex(ctx, fence, data) })
 }
 
-func (s *store) LoadIndex(ctx context.Context, id journal.Identity) (data []byte, err error) {
-	err = s.f.run(op{ctx: ctx, name: "LoadIndex", grain: id}, func() (e error) { data, e = s.Store.LoadIndex(ctx, id); return e })
+func (s *store) SaveIndexFrom(ctx context.Context, fence journal.Fence, r io.Reader, size int64) error {
+	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error { return s.Store.SaveIndexFrom(ctx, fence, r, size) })
+}
+
+func (s *store) OpenIndex(ctx context.Context, id journal.Identity) (data io.ReadCloser, err error) {
+	err = s.f.run(op{ctx: ctx, name: "LoadIndex", grain: id}, func() (e error) { data, e = s.Store.OpenIndex(ctx, id); return e })
 	return data, err
 }
 

@@ -73,6 +73,9 @@ type setup struct {
 	outage   func() service.Outage
 	outside  bool // new knowledge bases have their vectors in a store of their own
 	reranker actors.Reranker
+	indexes  int64 // bytes for all of them; 0: no cap
+
+	largeIndex int // in chunks
 }
 
 // bubble runs a test against a fresh world.
@@ -129,6 +132,7 @@ func (w *world) start() {
 		Chunks: &chunks{w.disk, f}, Asker: grainAsker, Parser: parser{f}, Fetcher: fetcher{f}, Sites: site.New(w.web), Courier: w.mail, Embedder: embedder{f: f},
 		Slots: actors.NewScheduler(orDefault(w.setup.slots, 4)), EmbedSlots: actors.NewScheduler(orDefault(w.setup.slots, 4)), Logger: log, Tier: w.setup.tier,
 		ChildrenPerKB: w.setup.children, Retry: w.setup.retry, Jitter: func() float64 { return 0 }, Meters: w.meters(), Full: w.setup.full, Outage: w.setup.outage, Reranker: w.setup.reranker}
+	deps.Indexes, deps.LargeIndex = w.capIndexes(log), w.setup.largeIndex
 	if w.setup.outside {
 		deps.Vectors, deps.NewVectors = &points{w.points, f}, kb.VectorsQdrant
 	}

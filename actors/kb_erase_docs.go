@@ -144,7 +144,7 @@ func (g *kbGrain) removeBatch(batch []deletion) {
 		garbage.Attempts = append(garbage.Attempts, del.Garbage.Attempts...)
 		garbage.Blobs = append(garbage.Blobs, del.Garbage.Blobs...)
 	}
-	if ix := g.work.index; ix != nil && ix.saving {
+	if g.work.snapshots.saving != nil {
 		g.soon(savingRetry, func() { g.removeBatch(batch) })
 		return
 	}
@@ -170,6 +170,7 @@ func (g *kbGrain) removeBatch(batch []deletion) {
 			g.again("documents not erased yet", err, func() { g.removeBatch(batch) })
 			return
 		}
+		g.work.snapshots.erased = true
 		if ix := g.work.index; ix != nil {
 			ix.changes++
 		}

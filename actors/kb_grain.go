@@ -62,6 +62,8 @@ type kbWork struct {
 	searches     *searchlog.Recorder // nil until somebody searches
 	lastSearches bool                // a drain waits until they are saved
 
+	snapshots indexSnapshots
+
 	index         *kbIndex   // nil until somebody searches or ingests
 	background    int        // pieces of work beside the mailbox
 	uncollected   int        // pieces of garbage, also of decisions that are not committed
@@ -204,6 +206,8 @@ func (g *kbGrain) receive(ctx actor.Context) {
 		g.indexLoaded(ctx, m)
 	case *indexRenewedMsg:
 		g.indexRenewed(m)
+	case *giveWayMsg:
+		g.giveWay(m.idx)
 	case *besideMsg:
 		g.besideLoaded(ctx, m)
 	case *builtMsg:
@@ -298,6 +302,7 @@ func (g *kbGrain) resume(ctx actor.Context) {
 func (g *kbGrain) afterCommit(ctx actor.Context, done []*write) {
 	g.busy()
 	g.applyIndex(done)
+	g.checkpointIndex()
 	g.freed(done)
 	for _, wr := range done {
 		var left kb.Garbage // of events that change any number of documents

@@ -34,8 +34,8 @@ type kbIndex struct {
 	waiting  []func(error)               // searches that came while it loads
 	docs     *sync.Map                   // id → *kb.Document: what searches may show, read beside the mailbox
 	changes  int                         // applied since the last snapshot
-	saving   bool
-	gone     atomic.Bool // dropped: what a search on it finds may be deleted by now
+	searches atomic.Int32                // under way
+	gone     atomic.Bool                 // dropped: what a search on it finds may be deleted by now
 	cancel   context.CancelFunc
 	renewal  *renewal     // nil when none is under way
 	answers  *cache.Group // of searches on the index as it is; nil: none yet
@@ -88,11 +88,15 @@ type indexLoadedMsg struct {
 // ensureIndex runs f when the index is ready, loading it if need be.
 func (g *kbGrain) ensureIndex(f func(error)) {
 	w := g.busy()
+	g.dropUnreadableIndex()
 	if w.index == nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		w.index = newIndex(g.servingModel(), g.kb.Serving().Vectors)
 		w.index.cancel = cancel
 		g.loadIndex(ctx, true)
+	}
+	if w.index.idx != nil {
+		w.index.idx.Use()
 	}
 	switch {
 	case f == nil:
@@ -160,7 +164,7 @@ func keyOf(d *kb.Document, model string) liveKey {
 // loadIndex brings the index to what is wanted now, on a goroutine of its own.
 func (g *kbGrain) loadIndex(ctx context.Context, first bool) {
 	ix := g.work.index
-	l := &indexLoader{deps: g.deps.of(g.kb), id: g.id, scope: g.scope(), fence: g.fence, bare: ix.vectors != "",
+	l := &indexLoader{deps: g.deps.of(g.kb), id: g.id, scope: g.scope(), fence: g.fence, bare: ix.vectors != "", giveWay: g.askToGiveWay,
 		idx: ix.idx, loaded: ix.loaded, wanted: g.wanted(), revision: uint64(g.committed), first: first && len(g.kb.UID()) > 0}
 	go func() {
 		err := l.run(ctx)
@@ -215,6 +219,7 @@ func (g *kbGrain) indexLoaded(ctx actor.Context, m *indexLoadedMsg) {
 		ix.docs.Store(d.ID, d)
 	}
 	ix.moved()
+	ix.idx.Use()
 	ix.ready = true
 	waiting := ix.waiting
 	ix.waiting = nil
@@ -222,6 +227,7 @@ func (g *kbGrain) indexLoaded(ctx actor.Context, m *indexLoadedMsg) {
 		f(nil)
 	}
 	g.renewIndex(ix)
+	g.checkpointIndex()
 	g.startSecond()
 }
 
@@ -229,17 +235,10 @@ func (g *kbGrain) indexLoaded(ctx actor.Context, m *indexLoadedMsg) {
 // must be read for it. Runs leave their segments, so that under steady ingestion
 // the index still gets ready.
 func (ix *kbIndex) catchUp(b *search.Batch, wanted []*kb.Document) (missing bool) {
-	want := make(map[string]bool, len(wanted))
 	for _, d := range wanted {
-		want[d.ID] = true
 		missing = ix.take(b, d) || missing
 	}
-	for id := range ix.loaded {
-		if !want[id] {
-			b.Remove = append(b.Remove, id)
-			delete(ix.loaded, id)
-		}
-	}
+	b.Remove = append(b.Remove, forgetOthers(ix.loaded, wanted)...)
 	return missing
 }
 

@@ -80,7 +80,7 @@ func (g *kbGrain) loadBeside(s *beside) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.loading, s.ix.cancel = true, cancel
 	l := &indexLoader{deps: g.deps.with(s.generation.Model), id: g.id, scope: g.scope(), fence: g.fence, bare: s.ix.vectors != "", idx: s.ix.idx, loaded: s.ix.loaded,
-		wanted: g.asIn(s.generation), revision: uint64(g.committed)}
+		giveWay: g.askToGiveWay, wanted: g.asIn(s.generation), revision: uint64(g.committed)}
 	if ix := g.work.index; ix != nil && ix.idx != nil && l.deps.Second != nil {
 		l.former = ix.idx.View()
 	}
@@ -158,7 +158,8 @@ func (g *kbGrain) swapIndex(done []*write) bool {
 	for _, d := range wanted {
 		next.docs.Store(d.ID, d)
 	}
-	next.changes++ // the snapshot is that of the former generation
+	next.changes++            // the snapshot is that of the former generation
+	w.snapshots.erased = true // of documents that went while it did not serve
 	if old != nil {
 		g.keepFormerIndex(old)
 	}

@@ -17,7 +17,7 @@ func (g *kbGrain) atRest() bool {
 	return w == nil || (len(w.children) == 0 && len(w.sites) == 0 && w.toRun.empty() && len(w.watchers) == 0 && len(w.revisionWaiters) == 0 && len(w.exports) == 0 &&
 		len(w.storageWaiters) == 0 && !w.askingStorage && len(w.settingsWaiters) == 0 && w.background == 0 && !w.askingSettings && !w.sweeping &&
 		!g.owesBuilds() && (w.beside == nil || !w.beside.loading) &&
-		(w.index == nil || w.index.ready && !w.index.saving && w.index.renewal == nil))
+		w.snapshots.saving == nil && (w.index == nil || w.index.ready && w.index.renewal == nil))
 }
 
 // trim frees what an idle knowledge base does not need: the index goes to its
@@ -41,7 +41,7 @@ func (g *kbGrain) dropWork() {
 	if w == nil {
 		return
 	}
-	for _, t := range []*time.Timer{w.retry, w.grace} {
+	for _, t := range []*time.Timer{w.retry, w.grace, w.snapshots.look} {
 		if t != nil {
 			t.Stop()
 		}
@@ -118,7 +118,7 @@ func (g *kbGrain) leaveWhenDrained() {
 		leave() // the next owner reads so little faster than this one writes it
 		return
 	}
-	g.saveIndex(handOffSave, leave)
+	g.saveIndexToLeave(leave)
 }
 
 // worthSaving is how many changed documents the index is saved for at a hand-over.

@@ -62,7 +62,9 @@ func (g *kbGrain) search(c call, r *granaryv1.SearchRequest, stale bool) {
 			q.message = g.otherModel()
 		}
 		q.answers, q.state, q.revision = ix.asked(g.deps.Cache, g.id), g.calm(), g.committed
+		ix.searches.Add(1)
 		go func() {
+			defer ix.searches.Add(-1)
 			ctx, span := tracing.Start(c.Context(), "kb_search")
 			q.span, q.told.Trace = span, tracing.ID(ctx)
 			reply, err := q.run(ctx)
@@ -329,6 +331,9 @@ func (q *query) fail(err error) error {
 }
 
 func searchError(err error) error {
+	if errors.Is(err, search.ErrUnreadable) {
+		return &unapplied{kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the index has to be loaded again; try again").After(kbIndexRetry)}
+	}
 	if errors.Is(err, search.ErrInvalidQuery) {
 		return errorOf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, err)
 	}

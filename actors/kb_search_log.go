@@ -71,7 +71,7 @@ func (g *kbGrain) saveSearches(timeout time.Duration, then func()) {
 
 // saveForRest stores what an idle knowledge base has in memory only.
 func (g *kbGrain) saveForRest(then func()) {
-	g.saveSearches(commitTimeout, func() { g.saveIndex(loadTimeout, then) })
+	g.saveSearches(commitTimeout, func() { g.saveIndex(indexSaveTimeout, then) })
 }
 
 // endSearchLog takes the recorder from a deleted knowledge base, for who erases it.

@@ -89,7 +89,7 @@ func (p *secondPass) ended() {
 	if p.ix.second.again {
 		p.g.startSecond()
 	} else if p.done >= worthSaving {
-		p.g.saveIndex(loadTimeout, func() {})
+		p.g.saveIndex(indexSaveTimeout, func() {})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/actors/search"
 )
 
 // Stats count what the grains of a node did since its start, and what they do now.
@@ -22,6 +23,8 @@ type Stats struct {
 	Queue  kb.Queue // documents of the knowledge bases in memory that are not done
 	Places PlaceStats
 	Slots  SlotStats
+
+	Indexes search.MemoryStats
 
 	// How tries to tell webhooks of an event ended: it was taken, it is tried again, or it was given up.
 	Delivered, Undelivered, GivenUp int64
@@ -42,6 +45,7 @@ type SlotStats struct{ Total, InUse, Waiting int64 }
 // Stats reads the counters. It costs a look at each tenant that is at work.
 func (g *Grains) Stats() Stats {
 	s := g.deps.counts.stats()
+	s.Indexes = g.deps.Indexes.Stats()
 	s.Places = g.deps.places.stats()
 	if g.deps.Slots != nil {
 		s.Slots = g.deps.Slots.Stats()

@@ -21,6 +21,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 )
 
@@ -238,6 +239,11 @@ type Store interface {
 	SaveIndex(ctx context.Context, f Fence, data []byte) error
 	// LoadIndex returns the stored search index; ErrNotFound when none.
 	LoadIndex(ctx context.Context, id Identity) ([]byte, error)
+	// SaveIndexFrom is SaveIndex of size bytes that are read as they are written.
+	SaveIndexFrom(ctx context.Context, f Fence, r io.Reader, size int64) error
+	// OpenIndex is LoadIndex with a few megabytes in memory at a time. Reading fails with
+	// ErrCorrupt, at the end at the latest, if the index is damaged or was replaced meanwhile.
+	OpenIndex(ctx context.Context, id Identity) (io.ReadCloser, error)
 	// DueWakeups lists up to limit wake-ups due at now, the most overdue first.
 	DueWakeups(ctx context.Context, now time.Time, limit int) ([]DueWakeup, error)
 	// Erase removes everything of the grain but its owner row and its head

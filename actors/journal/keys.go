@@ -82,8 +82,6 @@ type SealedStore interface {
 	// OpenSealedBlob gives the bytes as they are stored. note is nil for a blob that was
 	// written unsealed; then info is whole and the bytes are verified as usual.
 	OpenSealedBlob(ctx context.Context, tenant, id string) (body io.ReadCloser, info BlobInfo, note []byte, err error)
-	// SaveIndexFrom is [Store.SaveIndex] of size bytes that are read as they are written.
-	SaveIndexFrom(ctx context.Context, f Fence, r io.Reader, size int64) error
 }
 
 // SealedRow is a row with a value that a sealing layer wrote.

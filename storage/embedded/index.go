@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 const (
@@ -34,7 +35,7 @@ func (s *Store) SaveIndex(ctx context.Context, f journal.Fence, data []byte) err
 	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
 }
 
-// SaveIndexFrom implements journal.SealedStore.
+// SaveIndexFrom implements journal.Store.
 func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, r io.Reader, size int64) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
@@ -231,4 +232,28 @@ func (s *Store) readParts(ctx context.Context, id journal.Identity, r indexRow) 
 			return nil
 		})
 	return data, n == r.parts, err
+}
+
+// OpenIndex implements journal.Store. Each part is a read of its own, so a slow reader holds
+// no connection.
+func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadCloser, error) {
+	if err := checkIdentity(id); err != nil {
+		return nil, err
+	}
+	row, err := s.readIndexRow(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	fetch := func(n int, buf []byte) ([]byte, error) {
+		err := s.read.each(ctx, `
+			SELECT data FROM index_parts WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = ?4 AND part = ?5`,
+			[]any{id.Tenant, id.Kind, id.ID, row.gen, n}, func(rows *sql.Rows) error {
+				var part sql.RawBytes
+				err := rows.Scan(&part)
+				buf = append(buf, part...)
+				return classify(err)
+			})
+		return buf, err
+	}
+	return s.codec.Open(codec.Parts{Name: "search index of " + id.String(), Inline: row.inline, Count: row.parts, Sum: row.sum, Fetch: fetch}), nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 const (
@@ -66,7 +67,7 @@ func (s *Store) SaveIndex(ctx context.Context, f journal.Fence, data []byte) err
 	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
 }
 
-// SaveIndexFrom implements journal.SealedStore.
+// SaveIndexFrom implements journal.Store.
 func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, r io.Reader, size int64) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
@@ -216,4 +217,32 @@ func (s *Store) LoadIndex(ctx context.Context, id journal.Identity) ([]byte, err
 		return nil, fmt.Errorf("%w: search index of %s", journal.ErrCorrupt, id)
 	}
 	return data, nil
+}
+
+// OpenIndex implements journal.Store. Each part is a read of its own, so a slow reader holds
+// no connection.
+func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadCloser, error) {
+	if err := checkIdentity(id); err != nil {
+		return nil, err
+	}
+	p := codec.Parts{Name: "search index of " + id.String()}
+	var gen, sum int64
+	err := s.row(ctx, id.Tenant, `SELECT gen, parts, sum, data FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
+		[]any{id.Tenant, id.Kind, id.ID}, &gen, &p.Count, &sum, &p.Inline)
+	if isNoRows(err) {
+		return nil, fmt.Errorf("%w: %s", journal.ErrNotFound, p.Name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.Sum = uint32(sum)
+	p.Fetch = func(n int, _ []byte) (part []byte, err error) {
+		err = s.bulk.of(id.Tenant).read(ctx, func(ctx context.Context, q querier) error {
+			return q.QueryRow(ctx, `
+				SELECT (SELECT data FROM index_parts WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $4 AND part = $5)`,
+				id.Tenant, id.Kind, id.ID, gen, n).Scan(&part)
+		})
+		return part, err
+	}
+	return s.codec.Open(p), nil
 }

@@ -1,9 +1,11 @@
 package sealed
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 
@@ -22,10 +24,15 @@ func indexThing(id journal.Identity, head []byte) []byte {
 	return grainPlace("index", id, string(head))
 }
 
-// SaveIndex implements journal.Store. It is sealed as it is written, a frame at a time.
+// SaveIndex implements journal.Store.
 func (s *Store) SaveIndex(ctx context.Context, f journal.Fence, data []byte) error {
+	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
+}
+
+// SaveIndexFrom implements journal.Store. It is sealed as it is written, a frame at a time.
+func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, src io.Reader, size int64) error {
 	if f.Identity.Tenant == "" {
-		return s.Inner.SaveIndex(ctx, f, data)
+		return s.Inner.SaveIndexFrom(ctx, f, src, size)
 	}
 	if _, err := s.keysOf(ctx, f.Identity.Tenant); err != nil {
 		return err
@@ -35,10 +42,10 @@ func (s *Store) SaveIndex(ctx context.Context, f journal.Fence, data []byte) err
 	if _, err := rand.Read(head[headLen:]); err != nil {
 		return fmt.Errorf("sealed: number of an index: %w", err)
 	}
-	head = binary.LittleEndian.AppendUint64(head, uint64(len(data)))
-	r := &indexSealer{s: s, ctx: ctx, tenant: f.Identity.Tenant, thing: indexThing(f.Identity, head), data: data,
-		left: frames(int64(len(data))), out: head}
-	return s.SaveIndexFrom(ctx, f, r, int64(indexHead)+framedSize(int64(len(data))))
+	head = binary.LittleEndian.AppendUint64(head, uint64(size))
+	r := &indexSealer{s: s, ctx: ctx, tenant: f.Identity.Tenant, thing: indexThing(f.Identity, head), src: src, size: size,
+		left: frames(size), plain: make([]byte, min(frameSize, size)), out: head}
+	return s.Inner.SaveIndexFrom(ctx, f, r, int64(indexHead)+framedSize(size))
 }
 
 // indexSealer reads an index as it is stored.
@@ -47,7 +54,9 @@ type indexSealer struct {
 	ctx    context.Context
 	tenant string
 	thing  []byte
-	data   []byte // not sealed yet
+	src    io.Reader
+	size   int64  // not sealed yet
+	plain  []byte // for its memory
 	left   int64  // frames
 	next   int64
 	frame  []byte // for its memory
@@ -60,12 +69,15 @@ func (r *indexSealer) Read(p []byte) (int, error) {
 		if r.left == 0 {
 			return 0, io.EOF
 		}
-		plain := r.data[:min(frameSize, len(r.data))]
-		var err error
+		plain := r.plain[:min(frameSize, r.size)]
+		_, err := io.ReadFull(r.src, plain)
+		if err != nil {
+			return 0, fmt.Errorf("sealed: read index to save: %w", err)
+		}
 		if r.frame, err = r.s.sealFrame(r.ctx, r.tenant, r.frame[:0], plain, r.thing, r.next, r.left == 1); err != nil {
 			return 0, err
 		}
-		r.out, r.data = r.frame, r.data[len(plain):]
+		r.out, r.size = r.frame, r.size-int64(len(plain))
 		r.next++
 		r.left--
 	}
@@ -74,45 +86,50 @@ func (r *indexSealer) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// LoadIndex implements journal.Store. What it opens takes the place of what was
-// stored, so that the whole is in memory once.
+// LoadIndex implements journal.Store.
 func (s *Store) LoadIndex(ctx context.Context, id journal.Identity) ([]byte, error) {
 	b, err := s.Inner.LoadIndex(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	if !codec.Sealed(b) {
+	r, err := s.unsealIndex(ctx, id, bytes.NewReader(b))
+	if err != nil {
+		return nil, err
+	}
+	out := bytes.NewBuffer(make([]byte, 0, len(b)+bytes.MinRead))
+	if _, err := out.ReadFrom(r); err != nil {
+		return nil, fmt.Errorf("search index of %s: %w", id, err)
+	}
+	return out.Bytes(), nil
+}
+
+// OpenIndex implements journal.Store. No byte is given out before its frame has opened.
+func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadCloser, error) {
+	stored, err := s.Inner.OpenIndex(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.unsealIndex(ctx, id, stored)
+	if err != nil {
+		return nil, errors.Join(err, stored.Close())
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{r, stored}, nil
+}
+
+func (s *Store) unsealIndex(ctx context.Context, id journal.Identity, stored io.Reader) (io.Reader, error) {
+	head := make([]byte, indexHead)
+	n, err := io.ReadFull(stored, head)
+	size := int64(binary.LittleEndian.Uint64(head[headLen+indexNumber:]))
+	switch {
+	case err != nil && !cutOff(err):
+		return nil, err
+	case !codec.Sealed(head[:n]):
 		return nil, s.unreadable(id.Tenant, "index", errUnsealed)
-	}
-	if len(b) < indexHead {
+	case n < indexHead || size < 0:
 		return nil, s.unreadable(id.Tenant, "index", errTampered)
 	}
-	thing := indexThing(id, b[:indexHead])
-	size := int64(binary.LittleEndian.Uint64(b[headLen+indexNumber:]))
-	if size < 0 || size > int64(len(b)) || int64(len(b)) != indexHead+framedSize(size) {
-		return nil, s.unreadable(id.Tenant, "index", errTampered)
-	}
-	out, rest := b[:0], b[indexHead:]
-	for n, left := int64(0), frames(size); left > 0; n, left = n+1, left-1 {
-		if len(rest) < frameHead {
-			return nil, s.unreadable(id.Tenant, "index", errTampered)
-		}
-		length := int64(binary.LittleEndian.Uint32(rest))
-		if length > int64(len(rest)-frameHead) {
-			return nil, s.unreadable(id.Tenant, "index", errTampered)
-		}
-		plain, err := s.openFrame(ctx, id.Tenant, rest[frameHead:frameHead+length], thing, n, left == 1)
-		if err != nil {
-			return nil, fmt.Errorf("search index of %s: %w", id, err)
-		}
-		rest = rest[frameHead+length:]
-		if len(out)+len(plain) > len(b)-len(rest) {
-			return nil, s.unreadable(id.Tenant, "index", errTampered)
-		}
-		out = append(out, plain...)
-	}
-	if int64(len(out)) != size {
-		return nil, s.unreadable(id.Tenant, "index", errTampered)
-	}
-	return out, nil
+	return &frameReader{s: s, ctx: ctx, tenant: id.Tenant, thing: indexThing(id, head), src: stored, left: frames(size)}, nil
 }

@@ -232,13 +232,13 @@ func indexFromReader(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, id)
 	for _, n := range []int{0, 1, 256 << 10, 256<<10 + 1, 1 << 20, 3<<20 + 7} {
 		want := noise(uint64(n), n)
-		must(t, s.Sealed.SaveIndexFrom(s.ctx, f, bytes.NewReader(want), int64(n)))
+		must(t, s.Journal.SaveIndexFrom(s.ctx, f, bytes.NewReader(want), int64(n)))
 		got, err := s.Journal.LoadIndex(s.ctx, id)
 		must(t, err)
 		if !bytes.Equal(got, want) {
 			t.Fatalf("index of %d bytes came back different", n)
 		}
-		if s.Sealed.SaveIndexFrom(s.ctx, f, bytes.NewReader(want), int64(n)+1) == nil {
+		if s.Journal.SaveIndexFrom(s.ctx, f, bytes.NewReader(want), int64(n)+1) == nil {
 			t.Fatal("an index that ends early was saved")
 		}
 		if got, err = s.Journal.LoadIndex(s.ctx, id); err != nil || !bytes.Equal(got, want) {

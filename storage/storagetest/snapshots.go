@@ -2,6 +2,7 @@ package storagetest
 
 import (
 	"bytes"
+	"io"
 	"testing"
 	"time"
 
@@ -83,6 +84,13 @@ func (s *suite) wantIndex(t *testing.T, id journal.Identity, want []byte) {
 	must(t, err)
 	if !bytes.Equal(got, want) {
 		t.Fatalf("index of %d bytes differs from the one of %d", len(got), len(want))
+	}
+	r, err := s.Journal.OpenIndex(s.ctx, id)
+	must(t, err)
+	got, err = io.ReadAll(r)
+	must(t, r.Close())
+	if err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("read in pieces, index of %d bytes differs from the one of %d: %v", len(got), len(want), err)
 	}
 }
 

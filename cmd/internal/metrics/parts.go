@@ -70,6 +70,11 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 		gauge("granary_processing_slots", "Units of work this node does at a time.", func(s s) int64 { return s.Slots.Total }),
 		gauge("granary_processing_slots_in_use", "Units of work that are being done.", func(s s) int64 { return s.Slots.InUse }),
 		gauge("granary_processing_slots_waiting", "Units of work that wait for a slot.", func(s s) int64 { return s.Slots.Waiting }),
+		gauge("granary_indexes", "Search indexes in memory.", func(s s) int64 { return s.Indexes.Indexes }),
+		gauge("granary_index_memory_bytes", "Memory of search indexes, with their merges and loads.", func(s s) int64 { return s.Indexes.Held }),
+		gauge("granary_index_memory_limit_bytes", "The cap on it, memory.indexes.", func(s s) int64 { return s.Indexes.Limit }),
+		gauge("granary_index_disk_bytes", "Vectors that are searched on disk for lack of memory.", func(s s) int64 { return s.Indexes.OnDisk }),
+		counter("granary_index_evictions_total", "Search indexes that left memory to make room for others.", func(s s) int64 { return s.Indexes.GaveWay }),
 		gauge("granary_embedding_away", "1 while the embedding service cannot be asked: documents wait, searches are by words.",
 			func(s s) float64 { return truth(s.EmbedderAway) }),
 	}

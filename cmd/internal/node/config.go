@@ -180,8 +180,11 @@ type ParseConfig struct {
 	WallTime time.Duration `yaml:"wall_time"`
 }
 
-// MemoryConfig says how long idle knowledge bases keep what.
+// MemoryConfig says how much knowledge bases keep in memory, and for how long.
 type MemoryConfig struct {
+	// Indexes caps all search indexes of the node, in bytes, at least 16 MiB. Default: a third
+	// of the server's memory.
+	Indexes int64 `yaml:"indexes"`
 	// TrimAfter: an idle one gives its index back. Default 5m.
 	TrimAfter time.Duration `yaml:"trim_after"`
 	// PassivateAfter: an idle one leaves memory. Default 30m.
@@ -253,7 +256,7 @@ func (c Config) Complete() (Completed, error) {
 	out.defaultBounds()
 	out.defaultRedis()
 	out.defaultCluster()
-	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkAnswers(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkEncryption())
+	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkAnswers(), out.checkMemory(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkEncryption())
 }
 
 // defaultBounds fills times and sizes. How many parser processes there are, and how large, is

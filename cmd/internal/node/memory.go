@@ -3,11 +3,15 @@ package node
 import (
 	"cmp"
 	"log/slog"
+	"math"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 
 	"granary.dev/granary/actors/pipeline/sandbox"
+	"granary.dev/granary/actors/search"
 	"granary.dev/granary/cmd/internal/container"
+	"granary.dev/granary/cmd/internal/metrics"
 )
 
 // leastParser is what a parser of PDFs needs.
@@ -45,4 +49,43 @@ func (c *Completed) fitContainer(log *slog.Logger) {
 		debug.SetMemoryLimit(b.server)
 	}
 	log.Info("memory is that of the container", "bytes", memory, "server", b.server, "parsers", b.parsers, "of_each", b.each)
+}
+
+const (
+	// leastIndexes also catches a number that was meant as megabytes.
+	leastIndexes = 16 << 20
+	// assumedMemory is that of a machine that does not tell.
+	assumedMemory = 8 << 30
+)
+
+func (c *Completed) checkMemory() error {
+	if n := c.Memory.Indexes; n != 0 && n < leastIndexes {
+		return configErrorf("memory.indexes: %d bytes are less than %d (16 MiB)", n, leastIndexes)
+	}
+	return nil
+}
+
+// serverMemory is what the server itself may use: GOMEMLIMIT, which follows the container
+// unless somebody has set it, or the machine's.
+func serverMemory() int64 {
+	limit := debug.SetMemoryLimit(-1)
+	if all, known := metrics.MemoryLimit(); known {
+		return min(limit, int64(all))
+	}
+	if limit == math.MaxInt64 {
+		return assumedMemory
+	}
+	return limit
+}
+
+// capIndexes keeps the indexes within memory.indexes until the node stops. The default leaves
+// a third to documents' states and the cache, and a third to Go's collector.
+func (n *Node) capIndexes() (*search.Memory, error) {
+	dir := filepath.Join(n.cfg.Data, "cache", "vectors")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	m := search.NewMemory(cmp.Or(n.cfg.Memory.Indexes, max(serverMemory()/3, leastIndexes)), dir, n.log)
+	n.beside("indexes", m.Run)
+	return m, nil
 }

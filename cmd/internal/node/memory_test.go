@@ -1,6 +1,10 @@
 package node
 
-import "testing"
+import (
+	"errors"
+	"runtime/debug"
+	"testing"
+)
 
 // H1: a small container on a large machine is not filled by parsers.
 func TestTheMemoryOfAContainerIsDivided_H1(t *testing.T) {
@@ -26,5 +30,18 @@ func TestTheMemoryOfAContainerIsDivided_H1(t *testing.T) {
 		if b.parsers != c.parsers || b.each != c.each || b.server/mib != c.server/mib {
 			t.Errorf("%s: %d parsers of %d MiB, %d MiB for the server", name, b.parsers, b.each/mib, b.server/mib)
 		}
+	}
+}
+
+func TestTheCapOnIndexesIsCheckedAndFollowsTheLimit_N2(t *testing.T) {
+	for bytes, good := range map[int64]bool{0: true, leastIndexes: true, 512: false, -1: false} {
+		if _, err := (Config{Dev: true, Memory: MemoryConfig{Indexes: bytes}}).Complete(); errors.Is(err, ErrConfig) == good {
+			t.Errorf("%d bytes: %v", bytes, err)
+		}
+	}
+	less := serverMemory() - 1<<20
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(less))
+	if got := serverMemory(); got != less {
+		t.Errorf("%d bytes with a GOMEMLIMIT of %d", got, less)
 	}
 }

@@ -170,6 +170,9 @@ func (n *Node) startGrains(ctx context.Context) error {
 		return err
 	}
 	deps.Courier = n.courier
+	if deps.Indexes, err = n.capIndexes(); err != nil {
+		return err
+	}
 	deps.Vectors, deps.NewVectors, deps.Tracer = vectors, ofNew, n.tracer
 	if remote, ok := embedder.(*embed.Remote); ok {
 		deps.EmbedSlots, deps.Outage = actors.NewScheduler(0), remote.Outage

@@ -1,0 +1,96 @@
+package codec
+
+import (
+	"fmt"
+	"io"
+
+	"granary.dev/granary/actors/journal"
+)
+
+// Parts is something that is stored in a row, or in numbered parts beside it.
+type Parts struct {
+	Name   string // for errors
+	Inline []byte
+	Count  int
+	Sum    uint32
+	// Fetch gives a part, for which it may use the room of buf. One that is not there is empty.
+	Fetch func(n int, buf []byte) ([]byte, error)
+}
+
+// partsAhead is how many parts are being fetched while one is read.
+const partsAhead = 2
+
+type fetched struct {
+	data []byte
+	err  error
+}
+
+type partReader struct {
+	Parts
+	codec      *Codec
+	asked      int
+	coming     []chan fetched
+	part, rest []byte
+	read       uint32 // checksum so far
+	err        error
+}
+
+// Open reads the parts in order. The reader fails with journal.ErrCorrupt where one is
+// missing, and at the end if the checksum is another.
+func (c *Codec) Open(p Parts) io.ReadCloser {
+	r := &partReader{Parts: p, codec: c, rest: p.Inline, read: c.Sum(p.Inline)}
+	for range partsAhead {
+		r.ask(nil)
+	}
+	return r
+}
+
+func (r *partReader) ask(buf []byte) {
+	if r.asked == r.Count {
+		return
+	}
+	n, done := r.asked, make(chan fetched, 1)
+	r.asked, r.coming = n+1, append(r.coming, done)
+	go func() {
+		data, err := r.Fetch(n, buf)
+		if err == nil && len(data) == 0 {
+			err = fmt.Errorf("%w: %s lacks parts", journal.ErrCorrupt, r.Name)
+		}
+		done <- fetched{data, err}
+	}()
+}
+
+// Read implements io.Reader.
+func (r *partReader) Read(p []byte) (int, error) {
+	if len(r.rest) == 0 && r.err == nil {
+		r.err = r.next()
+	}
+	n := copy(p, r.rest)
+	r.rest = r.rest[n:]
+	return n, r.err
+}
+
+func (r *partReader) next() error {
+	if len(r.coming) == 0 {
+		if r.read != r.Sum {
+			return fmt.Errorf("%w: %s", journal.ErrCorrupt, r.Name)
+		}
+		return io.EOF
+	}
+	got := <-r.coming[0]
+	if r.coming = r.coming[1:]; got.err != nil {
+		return got.err
+	}
+	r.ask(r.part[:0])
+	r.part, r.rest, r.read = got.data, got.data, r.codec.SumMore(r.read, got.data)
+	return nil
+}
+
+// Close waits for what is being fetched.
+func (r *partReader) Close() error {
+	for _, done := range r.coming {
+		<-done
+	}
+	r.coming = nil
+	return nil
+}
