@@ -22,6 +22,9 @@
 //   - Apply costs the number of segments plus what changed, never the index.
 //   - Vectors are compared only within one space and one number of dimensions.
 //   - Every candidate of a search has both its exact scores before fusion.
+//   - An index counts against its [Memory] until Close. Vectors on disk are sealed, and
+//     answer exactly as in memory or fail with [ErrUnreadable].
 //   - No goroutine runs while there is nothing to merge, and none after Close.
-//   - Load of any bytes gives an index or a typed error, never a panic.
+//   - Load of any bytes gives an index or a typed error, never a panic, unless the
+//     caller vouches for them ([Options.Authentic]).
 package search
