@@ -168,8 +168,8 @@ func (q *query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 		return nil, ctx.Err()
 	}
 	q.told.Wait += time.Since(turn)
-	if q.language = q.request.GetLanguage(); q.language == "" {
-		q.language = q.view().Language(q.request.GetQuery())
+	if q.language = q.request.GetLanguage(); q.language == "" && (q.eff.Mode != kb.ModeKeyword || q.request.GetExplain()) {
+		q.language = q.view().Language(q.request.GetQuery()) // for models: words are searched in all languages of the index
 	}
 	vectors, err := q.embed(ctx)
 	if err != nil {

@@ -1,6 +1,8 @@
 package actors
 
 import (
+	"sync"
+
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/cache"
@@ -14,8 +16,11 @@ import (
 // have expired since. Who may search is decided before.
 
 // answer is what is kept of a search. All who ask share it: it is read only.
+//
+// Most questions are asked once. So it stays encoded until it is asked for, and the garbage
+// collector need not walk through hundreds of objects for each.
 type answer struct {
-	response *granaryv1.SearchResponse
+	response func() *granaryv1.SearchResponse
 	hits     []search.Hit // whose documents it shows
 }
 
@@ -55,7 +60,7 @@ func (q *query) answered(key []string) *granaryv1.SearchResponse {
 	if !ok {
 		return nil
 	}
-	return a.response
+	return a.response()
 }
 
 // keep keeps an answer for the next who asks, unless it would be a better one then. It gives
@@ -73,6 +78,17 @@ func (q *query) keep(key []string, out *granaryv1.SearchResponse, found []search
 	if len(shown) != len(out.GetHits()) { // something has changed just now
 		return nil
 	}
-	q.answers.Keep(&answer{out, shown}, proto.Size(out)+hitBytes*(1+len(shown)), key...)
+	encoded, err := proto.Marshal(out)
+	if err != nil {
+		return nil
+	}
+	response := sync.OnceValue(func() *granaryv1.SearchResponse {
+		r := new(granaryv1.SearchResponse)
+		if proto.Unmarshal(encoded, r) != nil {
+			return nil // and the search is made anew
+		}
+		return r
+	})
+	q.answers.Keep(&answer{response, shown}, len(encoded)+hitBytes*(1+len(shown)), key...)
 	return shown
 }

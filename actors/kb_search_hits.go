@@ -34,7 +34,7 @@ func (q *query) hits(ctx context.Context, found []search.Hit) (out []*granaryv1.
 		return nil, moved, nil
 	}
 	refs = append(refs, q.neighbours(refs)...)
-	rows, err := q.texts(ctx, refs)
+	rows, err := q.shownTexts(ctx, refs)
 	textless := err != nil && q.request.GetAllowStale() && ctx.Err() == nil
 	switch {
 	case textless:
@@ -90,8 +90,11 @@ func (q *query) hit(h search.Hit, d *kb.Document, row journal.Chunk) *granaryv1.
 		Parts: &granaryv1.ScoreParts{Bm25: h.Parts.BM25, Keyword: h.Parts.Keyword, Vector: h.Parts.Cosine, HasVector: h.Parts.HasVector},
 	}
 	marks, part := q.highlighter.Show(row.Text, row.Language)
-	for _, r := range marks {
-		out.Highlights = append(out.Highlights, &granaryv1.Range{Start: int32(r.Start), End: int32(r.End)})
+	ranges := make([]granaryv1.Range, len(marks))
+	out.Highlights = make([]*granaryv1.Range, len(marks))
+	for i, r := range marks {
+		ranges[i].Start, ranges[i].End = int32(r.Start), int32(r.End)
+		out.Highlights[i] = &ranges[i]
 	}
 	out.SnippetHtml = search.Mark(row.Text, part, marks)
 	return out

@@ -15,6 +15,8 @@ type Group struct {
 	kb     string
 	number string // part of its keys: no two groups share values
 	since  int    // the moment at which it began
+	most   int    // keys
+	pieces *Group // nil: this group is the pieces of another
 
 	mu    sync.Mutex
 	keys  []sum
@@ -25,6 +27,9 @@ type Group struct {
 // its values, and begins anew.
 const maxGroup = 4096
 
+// maxPieces is the same for its pieces.
+const maxPieces = 4 * maxGroup
+
 var groups atomic.Uint64
 
 // Group makes a group of values of a knowledge base.
@@ -32,11 +37,26 @@ func (c *Cache) Group(kind Kind, tenant, kb string) *Group {
 	if c == nil {
 		return nil
 	}
-	return &Group{cache: c, kind: kind, tenant: tenant, kb: kb, number: string(binary.AppendUvarint(nil, groups.Add(1))), since: c.moment()}
+	g := c.group(kind, tenant, kb, maxGroup)
+	g.pieces = c.group(kind, tenant, kb, maxPieces)
+	return g
+}
+
+// Pieces is the group of what the values of g are made from. It ends with g, and what is looked
+// for in it counts neither as a hit nor as a miss.
+func (g *Group) Pieces() *Group {
+	if g == nil {
+		return nil
+	}
+	return g.pieces
+}
+
+func (c *Cache) group(kind Kind, tenant, kb string, most int) *Group {
+	return &Group{cache: c, most: most, kind: kind, tenant: tenant, kb: kb, number: string(binary.AppendUvarint(nil, groups.Add(1))), since: c.moment()}
 }
 
 func (g *Group) sum(parts []string) sum {
-	return KeyOf(g.tenant, append([]string{"group", g.number}, parts...)...).sum
+	return KeyOf(g.tenant, append(append(make([]string, 0, 8), "group", g.number), parts...)...).sum
 }
 
 // Find returns what was kept for the parts, if it is there and still holds.
@@ -48,9 +68,11 @@ func Find[V any](g *Group, holds func(V) bool, parts ...string) (v V, ok bool) {
 		v, ok = k.value.(V)
 		ok = ok && holds(v)
 	}
-	if ok {
+	switch {
+	case g.pieces == nil:
+	case ok:
 		g.cache.hits[g.kind].Add(1)
-	} else {
+	default:
 		g.cache.misses[g.kind].Add(1)
 	}
 	return v, ok
@@ -67,7 +89,7 @@ func (g *Group) Keep(value any, bytes int, parts ...string) {
 	if g.ended || g.cache.droppedSince(g.since, g.kept(nil, 0)) {
 		return
 	}
-	if len(g.keys) >= maxGroup {
+	if len(g.keys) >= g.most {
 		g.forget()
 	}
 	g.keys = append(g.keys, key)
@@ -89,6 +111,7 @@ func (g *Group) End() {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.pieces.End()
 	g.ended = true
 	g.forget()
 }

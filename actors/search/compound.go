@@ -19,10 +19,6 @@ type part struct {
 
 // word emits the word or compound at start and returns where it ends.
 func (t *tokenizer) word(text string, start int) int {
-	if end := simpleWord(text, start); end > 0 {
-		t.emitSpan(text, start, end, token{stem: true, counted: true})
-		return end
-	}
 	t.parts = t.parts[:0]
 	end := t.read(text, start)
 	for len(t.parts) < maxParts {
@@ -42,13 +38,18 @@ func (t *tokenizer) word(text string, start int) int {
 }
 
 // simpleWord returns where the word at start ends if it is what most are: small letters,
-// perhaps behind a capital one, and then a space. Else it returns 0.
+// perhaps behind a capital one, and then white space, perhaps behind a full stop or comma.
+// Else it returns 0. The first letter is of ASCII.
 func simpleWord(text string, start int) int {
 	end := start + 1
 	for end < len(text) && text[end]-'a' < 26 {
 		end++
 	}
-	if n := end - start; n < 2 || n > maxTokenRunes || end < len(text) && text[end] != ' ' || text[start] >= utf8.RuneSelf || isDigit(text[start]) {
+	space := end
+	if end < len(text) && (text[end] == '.' || text[end] == ',') {
+		space++
+	}
+	if n := end - start; n < 2 || n > maxTokenRunes || space < len(text) && text[space] != ' ' && text[space] != '\n' {
 		return 0
 	}
 	return end

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sort"
@@ -21,7 +20,10 @@ const fewDocuments = 20
 // spread moves chunks down that are like better ones of their document, so that others
 // have a place among the first. items are in the order of their scores. The best chunk of
 // each document keeps its worth, and so the documents come in the order they had.
-func spread[T any](v *View, diversity float64, items []T, read func(T) (document string, chunk uint32, score float64)) {
+//
+// Only the first n items mean anything afterwards. A chunk never gains, so it is compared with no
+// more once it is out of these.
+func spread[T any](v *View, diversity float64, n int, items []T, read func(T) (document string, chunk uint32, score float64)) {
 	if diversity == 0 {
 		return
 	}
@@ -30,25 +32,32 @@ func spread[T any](v *View, diversity float64, items []T, read func(T) (document
 		worth float64
 	}
 	better := make(map[string][]uint32)
-	order := make([]valued, len(items))
-	for i, item := range items {
+	first := make([]valued, 0, min(n, len(items))+1)
+	out := func(worth float64) bool { return len(first) == n && worth <= first[n-1].worth }
+	for _, item := range items {
 		document, chunk, worth := read(item)
+		if out(worth) {
+			break
+		}
 		for _, b := range better[document] {
-			worth *= 1 - diversity*v.likeness(b, chunk)
+			if worth *= 1 - diversity*v.likeness(b, chunk); out(worth) {
+				break
+			}
 		}
 		better[document] = append(better[document], chunk)
-		order[i] = valued{item, worth}
+		at := sort.Search(len(first), func(i int) bool { return first[i].worth < worth })
+		first = slices.Insert(first, at, valued{item, worth})
+		first = first[:min(n, len(first))]
 	}
-	slices.SortStableFunc(order, func(a, b valued) int { return cmp.Compare(b.worth, a.worth) })
-	for i := range order {
-		items[i] = order[i].item
+	for i := range first {
+		items[i] = first[i].item
 	}
 }
 
 // Spread moves chunks down that are like better ones of their document, for hits of this
 // result that were given other scores and are in their order.
 func (r *Result) Spread(hits []Hit, diversity float64) {
-	spread(r.view, diversity, hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
+	spread(r.view, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
 }
 
 // likeness says how alike two chunks of one document are, 0..1.
@@ -97,7 +106,10 @@ func (r *run) others(ctx context.Context, words []scored, near []nearest) ([]sco
 	if !ok {
 		return words, near, nil
 	}
-	further := r.view.bestWords(r.scores, left, limit).items
+	further, err := r.words.best(ctx, left, limit)
+	if err != nil {
+		return nil, nil, err
+	}
 	words = append(words, further...)
 	if r.known != nil {
 		more, err := r.outside(ctx, left, further, true)
@@ -113,22 +125,12 @@ func (r *run) others(ctx context.Context, words []scored, near []nearest) ([]sco
 // without returns the allowed chunks of all documents but those of both lists, and false
 // when these are not few.
 func (r *run) without(words []scored, near []nearest) ([]bitmap, bool) {
-	taken := make(map[*docMeta]bool)
-	left := make([]bitmap, len(r.view.segs))
-	for i, allowed := range r.allowed {
-		if left[i] = slices.Clone(allowed); allowed == nil {
-			left[i] = bitmap(nil).without(r.view.segs[i].seg.Chunks())
-		}
-	}
+	taken := make([]chunkRange, 0, fewDocuments) // of the view
 	few := func(chunk uint32) bool {
-		at := r.view.segmentAt(chunk)
-		s := &r.view.segs[at]
-		doc := s.seg.docOf(chunk - s.base)
-		if !taken[&s.seg.docs[doc]] {
-			taken[&s.seg.docs[doc]] = true
-			for c := s.seg.docStart[doc]; c < s.seg.docStart[doc+1]; c++ {
-				left[at][c>>6] &^= 1 << (c & 63)
-			}
+		if !slices.ContainsFunc(taken, func(d chunkRange) bool { return d.from <= chunk && chunk < d.to }) {
+			s := r.view.segmentOf(chunk)
+			doc := s.seg.docOf(chunk - s.base)
+			taken = append(taken, chunkRange{s.base + s.seg.docStart[doc], s.base + s.seg.docStart[doc+1]})
 		}
 		return len(taken) < fewDocuments
 	}
@@ -140,6 +142,19 @@ func (r *run) without(words []scored, near []nearest) ([]bitmap, bool) {
 	for _, n := range near {
 		if !few(n.chunk) {
 			return nil, false
+		}
+	}
+	left := make([]bitmap, len(r.view.segs))
+	for i, allowed := range r.allowed {
+		if left[i] = slices.Clone(allowed); allowed == nil {
+			left[i] = bitmap(nil).without(r.view.segs[i].seg.Chunks())
+		}
+	}
+	for _, d := range taken {
+		at := r.view.segmentAt(d.from)
+		base := r.view.segs[at].base
+		for c := d.from - base; c < d.to-base; c++ {
+			left[at][c>>6] &^= 1 << (c & 63)
 		}
 	}
 	return left, true

@@ -19,10 +19,10 @@ func Highlight(text, query, language string) []Range {
 // for each language. It is not safe for concurrent use.
 type Highlighter struct {
 	query   string
-	rest    string            // outside quotation marks
-	phrases []string          // inside, as spelt
-	words   map[string]wanted // by language
-	others  map[string]wanted // of them, those outside quotation marks
+	rest    string             // outside quotation marks
+	phrases []string           // inside, as spelt
+	words   map[string]*wanted // by language
+	others  map[string]*wanted // of them, those outside quotation marks
 
 	// Weights is what the words of the query count when a snippet is chosen, by default
 	// all the same.
@@ -31,7 +31,7 @@ type Highlighter struct {
 
 // NewHighlighter returns a highlighter of query.
 func NewHighlighter(query string) *Highlighter {
-	h := &Highlighter{query: query, words: make(map[string]wanted), others: make(map[string]wanted)}
+	h := &Highlighter{query: query, words: make(map[string]*wanted), others: make(map[string]*wanted)}
 	var quoted []string
 	quoted, h.rest = cutQuotes(cutText(query, MaxQueryBytes))
 	for _, q := range quoted {
@@ -57,7 +57,7 @@ func (h *Highlighter) matches(text, language string) []match {
 		words = h.queryWords(query, language)
 		known[language] = words
 	}
-	matches = append(matches, matchesIn(text, words, language)...)
+	matches = matchesIn(text, words, matches)
 	slices.SortFunc(matches, func(a, b match) int {
 		if a.Start != b.Start {
 			return a.Start - b.Start
@@ -68,7 +68,7 @@ func (h *Highlighter) matches(text, language string) []match {
 }
 
 func merge(matches []match) []Range {
-	var out []Range
+	out := slices.Grow([]Range(nil), len(matches))
 	for _, m := range matches {
 		if n := len(out); n > 0 && m.Start <= out[n-1].End {
 			out[n-1].End = max(out[n-1].End, m.End)
@@ -112,10 +112,14 @@ type wanted struct {
 	forms   map[string]int // index term → place of the word
 	begin   map[string]int // single characters of dense scripts
 	weights []float64      // by place
+	sieve   sieve
+	stemmer *stemmer
+	seen    map[string]int // words of texts that passed the sieve → place, or -1
 }
 
-func (h *Highlighter) queryWords(query, language string) wanted {
-	w := wanted{forms: make(map[string]int), begin: make(map[string]int)}
+func (h *Highlighter) queryWords(query, language string) *wanted {
+	w := &wanted{forms: make(map[string]int), begin: make(map[string]int), seen: make(map[string]int),
+		sieve: newSieve(language), stemmer: newStemmer(language)}
 	for i, q := range analyzeQuery(query, []string{language}) {
 		weight, ok := h.Weights[q.word]
 		if !ok && h.Weights == nil {
@@ -124,6 +128,7 @@ func (h *Highlighter) queryWords(query, language string) wanted {
 		w.weights = append(w.weights, max(weight, leastWeight))
 		for _, f := range q.forms {
 			w.forms[f.term] = i
+			w.sieve.add(f.term)
 		}
 		if q.begin {
 			w.begin[q.word] = i
@@ -133,10 +138,10 @@ func (h *Highlighter) queryWords(query, language string) wanted {
 }
 
 // find returns the word that a token of a text is, -1 if none.
-func (w *wanted) find(t token, s *stemmer) int {
+func (w *wanted) find(t token) int {
 	terms := []string{string(t.text)}
 	if !t.dense && !t.name {
-		terms = s.terms(terms[0], t.stem)
+		terms = w.stemmer.terms(terms[0], t.stem)
 	}
 	for _, term := range terms {
 		if word, ok := w.forms[term]; ok {
@@ -146,14 +151,13 @@ func (w *wanted) find(t token, s *stemmer) int {
 	return -1
 }
 
-func matchesIn(text string, words wanted, language string) []match {
+// matchesIn appends where text has the words.
+func matchesIn(text string, words *wanted, out []match) []match {
 	if len(words.forms) == 0 {
-		return nil
+		return out
 	}
-	var out []match
-	st := newStemmer(language)
-	known := make(map[string]int) // words of the text seen before
-	t := tokenizer{emit: func(t token) {
+	out = slices.Grow(out, 8)
+	t := tokenizer{only: &words.sieve, emit: func(t token) {
 		if t.dense && len(words.begin) > 0 {
 			_, size := utf8.DecodeRune(t.text)
 			if word, ok := words.begin[string(t.text[:size])]; ok {
@@ -162,10 +166,13 @@ func matchesIn(text string, words wanted, language string) []match {
 				return
 			}
 		}
-		word, ok := known[string(t.text)]
+		if !words.sieve.passes(t.text) {
+			return
+		}
+		word, ok := words.seen[string(t.text)]
 		if !ok {
-			word = words.find(t, st)
-			known[string(t.text)] = word
+			word = words.find(t)
+			words.seen[string(t.text)] = word
 		}
 		if word >= 0 {
 			out = append(out, match{Range{t.start, t.end}, word, words.weights[word]})

@@ -2,7 +2,6 @@ package search
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"math"
 )
@@ -27,6 +26,8 @@ type wordList struct {
 	seg   int
 	list  []byte
 	share float32 // of the word's weight
+	term  int     // its place in the segment
+	skips []skip  // once a chunk was looked up
 }
 
 // namedDoc is a document whose name has a word.
@@ -43,6 +44,7 @@ type accumulator struct {
 	scores  []float32
 	touched []uint32 // chunks with a score are touched[:n]; one longer than scores
 	n       int
+	near    []scored // room for [wordScores.leading]
 }
 
 func (s *shared) accumulator(chunks int) *accumulator {
@@ -66,23 +68,20 @@ func (s *shared) release(a *accumulator) {
 }
 
 // lookUp finds the posting lists of the words and their idf.
-func (v *View) lookUp(words []queryTerm) (terms []wordTerm, postings int) {
-	terms = make([]wordTerm, 0, len(words))
+func (v *View) lookUp(words []queryTerm) []wordTerm {
+	terms := make([]wordTerm, 0, len(words))
 	for _, w := range words {
-		t := wordTerm{queryTerm: w}
+		t := wordTerm{queryTerm: w, lists: make([]wordList, 0, min(len(v.segs), 16))}
 		for i := range v.segs {
 			for _, f := range w.forms {
 				t.read(i, &v.segs[i], f)
 			}
 		}
-		for _, l := range t.lists {
-			postings += postingCount(l.list)
-		}
 		t.df = min(t.df, v.chunks)
 		t.idf = idf(t.df, v.chunks)
 		terms = append(terms, t)
 	}
-	return terms, postings
+	return terms
 }
 
 // read adds what a segment has of one form.
@@ -92,7 +91,7 @@ func (t *wordTerm) read(at int, s *segView, f form) {
 		if term := d.term(i); string(term) != f.term && (!t.begin || !bytes.HasPrefix(term, []byte(f.term))) {
 			break
 		}
-		t.lists = append(t.lists, wordList{at, d.list(i), f.share})
+		t.lists = append(t.lists, wordList{seg: at, list: d.list(i), share: f.share, term: i})
 		if f.share > 1-foldedShare { // the spelling of a folded word is among these
 			t.df += postingCount(d.list(i))
 		}
@@ -117,35 +116,6 @@ func bound(terms []wordTerm) float64 {
 		sum += terms[i].idf * (bm25K1 + 1)
 	}
 	return sum
-}
-
-// scoreWords adds the BM25 of every chunk to a.
-func (v *View) scoreWords(ctx context.Context, terms []wordTerm, a *accumulator) error {
-	average := 1.0
-	if v.total > 0 {
-		average = float64(v.total) / float64(v.chunks)
-	}
-	fixed, perTerm := float32(bm25K1*(1-bm25B)), float32(bm25K1*bm25B/average)
-	for i := range terms {
-		weight := float32(terms[i].idf * (bm25K1 + 1))
-		for _, l := range terms[i].lists {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			s := &v.segs[l.seg]
-			scorer{
-				into: a, base: s.base, lengths: s.seg.lengths,
-				weight: weight * l.share, fixed: fixed, perTerm: perTerm,
-			}.add(l.list)
-		}
-		for _, n := range terms[i].named {
-			s := &v.segs[n.seg]
-			for c := s.seg.docStart[n.doc]; c < s.seg.docStart[n.doc+1]; c++ {
-				a.add(s.base+c, weight*n.share*nameShare)
-			}
-		}
-	}
-	return nil
 }
 
 // nameShare is what a word in a document's name counts for each of its chunks, next to
@@ -197,25 +167,13 @@ func (s scorer) add(list []byte) {
 		if score == 0 {
 			found++
 		}
-		scores[chunk] = score + s.weight*frequency/(frequency+s.fixed+s.perTerm*float32(lengths[chunk]))
+		scores[chunk] = score + worth(s.weight, frequency, s.fixed, s.perTerm, lengths[chunk])
 	}
 	s.into.n = found
 }
 
-// bestWords returns the limit best chunks that are allowed and have a score.
-func (v *View) bestWords(a *accumulator, allowed []bitmap, limit int) *topK {
-	top := newTopK(v, limit, 0)
-	at := 0 // the segment that the last chunk was in: lists go segment by segment
-	for _, c := range a.touched[:a.n] {
-		if a.scores[c] < top.floor || a.scores[c] == 0 {
-			continue
-		}
-		if s := &v.segs[at]; c < s.base || int(c-s.base) >= s.seg.Chunks() {
-			at = v.segmentAt(c)
-		}
-		if allowed[at] == nil || allowed[at].has(c-v.segs[at].base) {
-			top.offer(scored{score: a.scores[c], chunk: c})
-		}
-	}
-	return top
+// worth is what a word adds to the score of a chunk. The conversion keeps a compiler from fusing
+// the product into the sum in one place and not in another.
+func worth(weight, frequency, fixed, perTerm float32, length uint16) float32 {
+	return weight * frequency / (frequency + fixed + float32(perTerm*float32(length)))
 }

@@ -74,15 +74,40 @@ func (v *View) speaksFor(language string, chunks int, question string) float64 {
 // having returns how many chunks of documents in a language have a term, judged by the
 // first of them that have it.
 func (s *Segment) having(term, language string) float64 {
+	spoken := s.spoken[language]
+	if spoken == 0 {
+		return 0
+	}
 	at := s.terms.search(term)
 	if at == s.terms.len() || string(s.terms.term(at)) != term {
 		return 0
 	}
 	list := s.terms.list(at)
-	read, found, doc := 0, 0, 0
+	switch n := postingCount(list); {
+	case spoken == s.Chunks():
+		return float64(n)
+	case n < skipEvery:
+		return s.sample(list, language)
+	}
+	known, ok := s.terms.learnt.spoken.Load(spokenTerm{at, language})
+	if !ok {
+		known = s.sample(list, language)
+		s.terms.learnt.spoken.Store(spokenTerm{at, language}, known)
+	}
+	return known.(float64)
+}
+
+// spokenTerm is the place of a term, and a language.
+type spokenTerm struct {
+	at       int
+	language string
+}
+
+func (s *Segment) sample(list []byte, language string) float64 {
+	read, found, doc := 0, 0, uint32(0)
 	for p := readPostings(list); read < sampledTexts && p.next(); read++ {
-		for int64(s.docStart[doc+1]) <= p.chunk {
-			doc++
+		if int64(s.docStart[doc+1]) <= p.chunk {
+			doc = s.docOf(uint32(p.chunk))
 		}
 		if s.docs[doc].language == language {
 			found++

@@ -31,11 +31,14 @@ func (r *run) phrases(ctx context.Context) error {
 	var list []phrase
 	for _, q := range quoted {
 		p := phrase{text: spell(q).text}
-		p.words, _ = r.view.lookUp(phraseWords(q, r.view.languagesFor(r.query.Language)))
+		p.words = r.view.lookUp(phraseWords(q, r.view.languagesFor(r.query.Language)))
 		list = append(list, p)
 	}
 	if len(list) == 0 {
 		return nil
+	}
+	if err := r.words.read(ctx, len(r.words.unread)); err != nil {
+		return err
 	}
 	asked := r.having(list)
 	texts, err := r.query.Texts(ctx, asked.hits)
@@ -88,7 +91,7 @@ func (r *run) having(list []phrase) asked {
 		}
 		for c, ok := any.next(0); ok; c, ok = any.next(c + 1) {
 			if r.allowed[i] == nil || r.allowed[i].has(c) {
-				found = append(found, scored{chunk: s.base + c, score: r.scores.scores[s.base+c]})
+				found = append(found, scored{chunk: s.base + c, score: r.words.of(s.base + c)})
 			}
 		}
 	}
@@ -171,7 +174,7 @@ func (r *run) allowOnly(chunks []uint32) {
 	for _, c := range chunks {
 		at := r.view.segmentAt(c)
 		r.allowed[at].set(c - r.view.segs[at].base)
-		r.scores.add(c, float32(weight))
+		r.words.sums.add(c, float32(weight))
 	}
 	r.bound += weight
 	r.result.Plan.Allowed = len(chunks)

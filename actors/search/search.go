@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -35,7 +36,7 @@ type run struct {
 	allowed []bitmap // per segment; nil: all chunks
 	terms   []wordTerm
 	bound   float64
-	scores  *accumulator
+	words   *wordScores
 	scan    *scan              // nil: none, or outside
 	known   map[uint32]nearest // chunks with the cosines that came from outside; nil: none were asked for
 	found   []candidate
@@ -61,8 +62,8 @@ func (r *run) do(ctx context.Context) error {
 	r.result.Revision, r.result.view = v.revision, v
 	plan.Kernel = kernel()
 	plan.Segments = len(v.segs)
-	r.scores = v.shared.accumulator(v.chunks)
-	defer v.shared.release(r.scores)
+	sums := v.shared.accumulator(v.chunks)
+	defer v.shared.release(sums)
 
 	clock := time.Now()
 	step := func(d *time.Duration) {
@@ -70,7 +71,7 @@ func (r *run) do(ctx context.Context) error {
 		*d, clock = now.Sub(clock), now
 	}
 	if r.query.Mode != ModeVector {
-		r.terms, plan.Postings = v.lookUp(analyzeQuery(r.query.Text, v.languagesFor(r.query.Language)))
+		r.terms = v.lookUp(analyzeQuery(r.query.Text, v.languagesFor(r.query.Language)))
 		r.terms, r.bound = focus(r.terms)
 		r.result.Weights = make(map[string]float64, len(r.terms))
 		for i := range r.terms {
@@ -82,9 +83,7 @@ func (r *run) do(ctx context.Context) error {
 		return err
 	}
 	step(&plan.FilterTime)
-	if err := v.scoreWords(ctx, r.terms, r.scores); err != nil {
-		return err
-	}
+	r.words = v.scoreWords(r.terms, sums)
 	if r.query.Mode != ModeVector {
 		if err := r.phrases(ctx); err != nil {
 			return err
@@ -94,14 +93,17 @@ func (r *run) do(ctx context.Context) error {
 	if r.query.Mode == ModeKeyword && r.query.Diversity == 0 {
 		limit = r.query.TopN // nothing can change the order
 	}
-	words := v.bestWords(r.scores, r.allowed, limit)
+	words, err := r.words.best(ctx, r.allowed, limit)
+	if err != nil {
+		return err
+	}
 	step(&plan.KeywordTime)
-	near, err := r.vectors(ctx, words.items)
+	near, err := r.vectors(ctx, words)
 	if err != nil {
 		return err
 	}
 	step(&plan.VectorTime)
-	found, near, err := r.others(ctx, words.items, near)
+	found, near, err := r.others(ctx, words, near)
 	if err != nil {
 		return err
 	}
@@ -202,11 +204,12 @@ func (r *run) decide() {
 func (r *run) gather(words []scored, near []nearest) {
 	plan := &r.result.Plan
 	plan.KeywordCandidates, plan.VectorCandidates = len(words), len(near)
+	plan.Postings = r.words.postings
 	r.found = make([]candidate, 0, len(words)+len(near))
 	seen := make(map[uint32]bool, len(near))
 	for _, n := range near {
 		seen[n.chunk] = true
-		r.found = append(r.found, candidate{chunk: n.chunk, bm25: float64(r.scores.scores[n.chunk]), near: n, embedded: true})
+		r.found = append(r.found, candidate{chunk: n.chunk, bm25: float64(r.words.of(n.chunk)), near: n, embedded: true})
 	}
 	for _, w := range words {
 		if seen[w.chunk] {
@@ -245,7 +248,9 @@ func (r *run) compare(a, b *candidate) int {
 	if a.score != b.score {
 		return cmp.Compare(b.score, a.score)
 	}
-	return r.view.order(a.chunk, b.chunk)
+	r.locate(a)
+	r.locate(b)
+	return cmp.Or(strings.Compare(a.doc.id, b.doc.id), cmp.Compare(a.chunk, b.chunk))
 }
 
 // order lists the candidates, best first.
@@ -258,13 +263,37 @@ func (r *run) order() []*candidate {
 	return order
 }
 
+// front is the beginning of the order, as far as hits can come from it: up to the best chunk of as
+// many documents as hits are wanted. To order equals takes their documents, so the rest is spared.
+func (r *run) front() []*candidate {
+	scores := make([]float64, len(r.found))
+	for i := range r.found {
+		scores[i] = r.found[i].score
+	}
+	slices.Sort(scores)
+	for n := 2 * r.query.TopN; n < len(scores); n *= 2 {
+		front, documents := make([]*candidate, 0, n), make(map[*docMeta]bool, n)
+		for i := range r.found {
+			if c := &r.found[i]; c.score >= scores[len(scores)-n] {
+				r.locate(c)
+				front, documents[c.doc] = append(front, c), true
+			}
+		}
+		if len(documents) >= r.query.TopN {
+			slices.SortFunc(front, r.compare)
+			return front
+		}
+	}
+	return r.order()
+}
+
 // hits turns the best candidates into references.
 func (r *run) hits() {
-	order := r.order()
+	order := r.front()
 	if low := slices.IndexFunc(order, func(c *candidate) bool { return c.score < r.query.MinScore }); low >= 0 {
 		order = order[:low]
 	}
-	spread(r.view, r.query.Diversity, order, func(c *candidate) (string, uint32, float64) {
+	spread(r.view, r.query.Diversity, r.query.TopN, order, func(c *candidate) (string, uint32, float64) {
 		r.locate(c)
 		return c.doc.id, c.chunk, c.score
 	})

@@ -124,12 +124,9 @@ type termDict struct {
 	offsets  []uint32 // term i is blob[offsets[i]:offsets[i+1]]
 	starts   []uint32 // its postings are postings[starts[i]:starts[i+1]]
 	postings []byte
-	folded   int // the first of the terms from markFolded on: few in most languages
-}
-
-// mark finds the folded terms, when all terms are there.
-func (d *termDict) mark() {
-	d.folded = sort.Search(d.len(), func(i int) bool { return string(d.term(i)) >= string(markFolded) })
+	guide    []uint64 // the head of the last of each guideEvery terms
+	last     uint64   // that of the last of all
+	learnt   *learnt
 }
 
 func (d *termDict) len() int { return max(0, len(d.offsets)-1) }
@@ -137,15 +134,6 @@ func (d *termDict) len() int { return max(0, len(d.offsets)-1) }
 func (d *termDict) term(i int) []byte { return d.blob[d.offsets[i]:d.offsets[i+1]] }
 
 func (d *termDict) list(i int) []byte { return d.postings[d.starts[i]:d.starts[i+1]] }
-
-// search returns the place of the first term that is not before this one.
-func (d *termDict) search(term string) int {
-	from, to := 0, d.folded
-	if term >= string(markFolded) {
-		from, to = d.folded, d.len()
-	}
-	return from + sort.Search(to-from, func(i int) bool { return string(d.term(from+i)) >= term })
-}
 
 // bytes is the memory the segment holds, in bytes, without the small change.
 func (s *Segment) bytes() int64 {
@@ -160,6 +148,7 @@ func (s *Segment) bytes() int64 {
 func (s *Segment) measure() {
 	n := int64(len(s.byID)+len(s.docStart)+len(s.pages)+len(s.terms.offsets)+len(s.terms.starts)) * 4
 	n += int64(len(s.lengths))*2 + int64(len(s.names.all()))*8 + int64(len(s.terms.blob)+len(s.terms.postings))
+	n += int64(len(s.terms.guide))*8 + int64(len(s.terms.postings))*8/skipEvery // skips, if all words were asked for
 	for i := range s.vectors {
 		v := &s.vectors[i]
 		n += v.codeBytes() + int64(len(v.chunks)+len(v.scales))*4

@@ -2,6 +2,7 @@ package search
 
 import (
 	"html"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -17,7 +18,7 @@ const SnippetWidth = 300
 // as there is room for. A sentence that is too long is cut at line ends or between words.
 // Without a match it is the beginning of text. language is that of text.
 func (h *Highlighter) Show(text, language string) (marks []Range, part Range) {
-	s := snippet{text: text, matches: h.matches(text, language)}
+	s := snippet{text: text, matches: h.matches(text, language), parts: make([]Range, 0, 16), narrow: ascii(text)}
 	s.cut()
 	return merge(s.matches), s.choose()
 }
@@ -27,7 +28,7 @@ func (s *snippet) choose() Range {
 	if first > last {
 		return Range{}
 	}
-	if first == last && width(s.text[s.parts[first].Start:s.parts[first].End]) > SnippetWidth {
+	if first == last && !s.fits(first, first) {
 		return s.within(s.parts[first])
 	}
 	for more := true; more; { // what follows tells more than what was before
@@ -45,11 +46,19 @@ type snippet struct {
 	text    string
 	matches []match
 	parts   []Range // sentences, or lines of those that are too long
+	narrow  bool    // each byte is one letter wide
+}
+
+func (s *snippet) width(start, end int) int {
+	if s.narrow {
+		return end - start
+	}
+	return width(s.text[start:end])
 }
 
 func (s *snippet) cut() {
 	chunk.Sentences(s.text, func(start, end int) {
-		if width(s.text[start:end]) <= SnippetWidth {
+		if s.width(start, end) <= SnippetWidth {
 			s.parts = append(s.parts, Range{start, end})
 			return
 		}
@@ -63,7 +72,7 @@ func (s *snippet) cut() {
 }
 
 func (s *snippet) fits(first, last int) bool {
-	return width(s.text[s.parts[first].Start:s.parts[last].End]) <= SnippetWidth
+	return s.width(s.parts[first].Start, s.parts[last].End) <= SnippetWidth
 }
 
 // best returns the first and the last of the consecutive parts that have the most of the
@@ -75,11 +84,11 @@ func (s *snippet) best() (first, last int) {
 		for next < len(s.matches) && s.matches[next].Start < s.parts[i].Start {
 			next++
 		}
-		seen, sum, at := make(map[int]bool), 0.0, next
+		seen, sum, at := make([]int, 0, 16), 0.0, next
 		for j := i; j < len(s.parts) && (j == i || s.fits(i, j)); j++ {
 			for ; at < len(s.matches) && s.matches[at].Start < s.parts[j].End; at++ {
-				if m := &s.matches[at]; !seen[m.word] {
-					seen[m.word] = true
+				if m := &s.matches[at]; !slices.Contains(seen, m.word) {
+					seen = append(seen, m.word)
 					sum += m.weight
 				}
 			}
@@ -163,6 +172,7 @@ func width(text string) int {
 // which are in order. All else is text, whatever it looks like.
 func Mark(text string, part Range, marks []Range) string {
 	var b strings.Builder
+	b.Grow(part.End - part.Start + min(len(marks), 8)*len("<mark></mark>"))
 	at := part.Start
 	for _, m := range marks {
 		start, end := max(m.Start, at), min(m.End, part.End)

@@ -32,6 +32,7 @@ type tokenizer struct {
 	buf   []byte
 	parts []part
 	emit  func(token)
+	only  *sieve // words that would not pass need not be emitted; nil: all are
 }
 
 type runeClass uint8
@@ -97,6 +98,15 @@ func invisible(r rune) bool {
 // run reads all of text.
 func (t *tokenizer) run(text string) {
 	for i := 0; i < len(text); {
+		if letter := text[i] | 0x20; letter-'a' < 26 {
+			if end := simpleWord(text, i); end > 0 {
+				if t.only.mayBegin(letter, text[i+1]) {
+					t.emitSpan(text, i, end, token{stem: true, counted: true})
+				}
+				i = end + 1 // and what ends it
+				continue
+			}
+		}
 		r, size := decode(text, i)
 		switch classOf(r) {
 		case classBreak, classSkip:

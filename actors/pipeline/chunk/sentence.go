@@ -24,7 +24,7 @@ const longestAbbreviation = 8 // bytes looked back before a full stop
 // Sentences calls visit with where each sentence of text begins and ends, without the
 // white space around them.
 func Sentences(text string, visit func(start, end int)) {
-	for _, s := range sentences(text, span{0, len(text)}, nil) {
+	for _, s := range sentences(text, span{0, len(text)}, make([]span, 0, 16)) {
 		visit(s.start, s.end)
 	}
 }
@@ -49,6 +49,7 @@ func sentences(text string, at span, out []span) []span {
 		}
 		i += size
 		if !isTerminator(r) {
+			i = skipPlain(text[:at.end], i)
 			continue
 		}
 		end := skipClosers(text, i, at.end)
@@ -62,6 +63,26 @@ func sentences(text string, at span, out []span) []span {
 		out = append(out, trim(text, span{start, at.end}))
 	}
 	return out
+}
+
+// plainBytes neither end a sentence nor a line, nor begin a character that may.
+var plainBytes = func() (plain [256]bool) {
+	for c := ' '; c < utf8.RuneSelf; c++ {
+		plain[c] = !isTerminator(c)
+	}
+	return plain
+}()
+
+// skipPlain moves over plain bytes, but not over the spaces at their end.
+func skipPlain(text string, from int) int {
+	i := from
+	for i < len(text) && plainBytes[text[i]] {
+		i++
+	}
+	for i > from && text[i-1] == ' ' {
+		i--
+	}
+	return i
 }
 
 // skipSpace returns where the white space at at.start ends and whether it holds

@@ -1,0 +1,163 @@
+package search
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"granary.dev/granary/actors/pipeline"
+)
+
+// skewedText has words of which few are frequent, some of them with an accent.
+func skewedText(r *rand.Rand, n int) string {
+	words := make([]string, n)
+	for i := range words {
+		words[i] = fmt.Sprint([]string{"e", "e", "e", "é"}[r.IntN(4)], int(math.Pow(300, r.Float64())))
+	}
+	return strings.Join(words, " ")
+}
+
+func skewedView(t *testing.T, r *rand.Rand) *View {
+	v := &View{shared: &shared{}}
+	for _, size := range []int{300, 3, 120} {
+		docs := make([]SegmentDoc, size)
+		for i := range docs {
+			docs[i] = SegmentDoc{ID: fmt.Sprint(r.Uint64()), Version: 1, Attempt: "a"}
+			if i%20 == 0 {
+				docs[i].Name = skewedText(r, 1)
+			}
+			for range 10 {
+				docs[i].Chunks = append(docs[i].Chunks, pipeline.Chunk{Text: skewedText(r, 4+r.IntN(8))})
+			}
+		}
+		seg, err := BuildSegment(docs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v.segs = append(v.segs, segView{seg: seg})
+	}
+	v.arrange()
+	return v
+}
+
+func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	v, skipped := skewedView(t, r), 0
+	byScore := func(a, b scored) int { return cmp.Or(cmp.Compare(b.score, a.score), v.order(a.chunk, b.chunk)) }
+	for i := range 150 {
+		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
+		terms := v.lookUp(analyzeQuery(question, nil))
+		all, some := v.scoreWords(terms, v.shared.accumulator(v.chunks)), v.scoreWords(terms, v.shared.accumulator(v.chunks))
+		if err := all.read(t.Context(), len(terms)); err != nil {
+			t.Fatal(err)
+		}
+		allowed := make([]bitmap, len(v.segs))
+		var want []scored
+		for at, s := range v.segs {
+			allowed[at] = newBitmap(s.seg.Chunks())
+			for c := range uint32(s.seg.Chunks()) {
+				if score := all.sums.scores[s.base+c]; r.IntN(1+i%3) == 0 && score > 0 {
+					allowed[at].set(c)
+					want = append(want, scored{score: score, chunk: s.base + c})
+				}
+			}
+		}
+		slices.SortFunc(want, byScore)
+		got, err := some.best(t.Context(), allowed, limit)
+		slices.SortFunc(got, byScore)
+		if want = want[:min(limit, len(want))]; err != nil || !slices.Equal(got, want) {
+			t.Fatalf("%q: %v, %v; want %v", question, got, err, want)
+		}
+		for c, score := range all.sums.scores {
+			if got := some.of(uint32(c)); got != score {
+				t.Fatalf("%q: chunk %d has %v, want %v", question, c, got, score)
+			}
+		}
+		if some.postings < all.postings {
+			skipped++
+		}
+	}
+	if skipped < 20 {
+		t.Errorf("only %d questions had a word skipped", skipped)
+	}
+}
+
+func TestC5_TheFirstOfASpreadAreThoseOfTheWhole(t *testing.T) {
+	r := rand.New(rand.NewPCG(2, 1))
+	v := vectorView(t, clustered(r, 60, 16, 3), 20)
+	read := func(s scored) (string, uint32, float64) { return fmt.Sprint(s.chunk / 20), s.chunk, float64(s.score) }
+	for n := 1; n < 60; n++ {
+		var items []scored
+		for i, c := range r.Perm(60) {
+			items = append(items, scored{chunk: uint32(c), score: float32(20 - i/3)})
+		}
+		whole, first := slices.Clone(items), slices.Clone(items)
+		spread(v, 0.5, len(whole), whole, read)
+		spread(v, 0.5, n, first, read)
+		if slices.Equal(whole, items) || !slices.Equal(first[:n], whole[:n]) {
+			t.Fatalf("the first %d are %v, and the whole is %v", n, first[:n], whole)
+		}
+	}
+}
+
+// Else a word that a search found would not be marked.
+func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
+	pieces := strings.Fields(`a b c d e g h i k l n o qu s t u y ä é ñ ß ø ı ğ ã sk ing ied ies ed ly bility ational ization ness ously
+		aux eaux ement heden en ung ción mente ları ban ssa 't 7 а е ё и й ост ая ться ейш`)
+	r := rand.New(rand.NewPCG(3, 1))
+	for code := range 26 * 26 {
+		language, rounds := string([]byte{'a' + byte(code/26), 'a' + byte(code%26)}), 3000
+		if stemFunc(language) == nil {
+			rounds = 5
+		}
+		st := newStemmer(language)
+		words := tokenizer{emit: func(word token) {
+			simple := word.text[0]-'a' < 26 && simpleWord(string(word.text), 0) > 0
+			for _, term := range st.terms(string(word.text), word.stem) {
+				s := newSieve(language)
+				if s.add(term); !s.passes(word.text) || simple && !s.mayBegin(word.text[0], word.text[1]) {
+					t.Fatalf("%s: %q has the term %q, and does not pass", language, word.text, term)
+				}
+			}
+		}}
+		words.run("dying lying skies sensibility idly went mice")
+		for range rounds {
+			word := ""
+			for range 1 + r.IntN(4) {
+				word += pieces[r.IntN(len(pieces))]
+			}
+			words.run(word)
+		}
+	}
+	s := newSieve("en")
+	if s.add("rotat"); s.passes([]byte("river")) || s.passes([]byte("key")) {
+		t.Error("words pass that begin otherwise")
+	}
+}
+
+func TestC5_TheGuideLeadsToThePlaceOfATerm(t *testing.T) {
+	r := rand.New(rand.NewPCG(4, 1))
+	some := func() string {
+		return fmt.Sprint([]string{"", "a", "interna", "international", "~"}[r.IntN(5)], r.IntN(40))
+	}
+	var terms []string
+	for range 150 {
+		d := termDict{offsets: []uint32{0}}
+		for _, term := range terms {
+			d.blob = append(d.blob, term...)
+			d.offsets = append(d.offsets, uint32(len(d.blob)))
+		}
+		d.mark()
+		for range 100 {
+			term := some()
+			if want, _ := slices.BinarySearch(terms, term); d.search(term) != want {
+				t.Fatalf("%q is at %d of %q, want %d", term, d.search(term), terms, want)
+			}
+		}
+		terms = slices.Compact(slices.Sorted(slices.Values(append(terms, some()))))
+	}
+}
