@@ -74,6 +74,15 @@ func (c *checkpointer) loop() {
 	}
 }
 
+// cut empties the log unless somebody uses it. It does not wait for them: writes would wait too.
+func (c *checkpointer) cut(ctx context.Context) error {
+	if _, err := fold(c.db); err != nil {
+		return err
+	}
+	_, err := c.db.ExecContext(ctx, `PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(TRUNCATE)`)
+	return classify(err)
+}
+
 // fold copies what it can of the log without keeping anybody waiting, and tells how
 // long the log is, in pages.
 func fold(db interface {

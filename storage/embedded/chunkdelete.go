@@ -112,11 +112,11 @@ func deleteChunkStep(t *txn, sc journal.Scope, attempt string, p purge) (rows, c
 	hashes := map[string]struct{}{}
 	err = t.each(`
 		SELECT row, gen, hash FROM chunks
-		WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3 AND gen < ?4 AND gen <> ?5 LIMIT ?6`,
+		WHERE attempt = `+theAttempt+` AND gen < ?4 AND gen <> ?5 LIMIT ?6`,
 		[]any{sc.Tenant, sc.UID, attempt, p.below, p.keep, deleteRows}, func(r *sql.Rows) error {
 			var id, gen int64
 			var hash string
-			if err := r.Scan(&id, &gen, &hash); err != nil {
+			if err := r.Scan(&id, &gen, (*longHash)(&hash)); err != nil {
 				return err
 			}
 			ids = append(ids, id)
@@ -145,9 +145,8 @@ func deleteChunkStep(t *txn, sc journal.Scope, attempt string, p purge) (rows, c
 func deleteUnreferenced(t *txn, sc journal.Scope, hashes map[string]struct{}) error {
 	for hash := range hashes {
 		err := t.exec(`
-			DELETE FROM vectors WHERE tenant = ?1 AND uid = ?2 AND hash = ?3
-			  AND NOT EXISTS (SELECT 1 FROM chunks WHERE tenant = ?1 AND uid = ?2 AND hash = ?3)`,
-			sc.Tenant, sc.UID, hash)
+			DELETE FROM vectors AS v WHERE scope = `+theScope+` AND hash = ?3 AND NOT EXISTS (`+chunksOfVector+`)`,
+			sc.Tenant, sc.UID, shortHash(hash))
 		if err != nil {
 			return err
 		}
@@ -167,7 +166,7 @@ func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vect
 		err := s.write(ctx, sc.Tenant, stepCost, func(t *txn) error {
 			n, err := t.changed(`
 				DELETE FROM vectors WHERE row IN (
-					SELECT row FROM vectors WHERE tenant = ?1 AND uid = ?2 LIMIT ?3)`,
+					SELECT row FROM vectors WHERE scope = `+theScope+` LIMIT ?3)`,
 				sc.Tenant, sc.UID, deleteRows)
 			vectors += int(n)
 			more = n == deleteRows
@@ -186,6 +185,9 @@ func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vect
 		ids[i] = a.ID
 	}
 	chunks, err = s.DeleteAttempts(ctx, sc, ids)
+	if err == nil {
+		err = s.write(ctx, sc.Tenant, 256, func(t *txn) error { return forgetScope(t, sc) })
+	}
 	return chunks, vectors, err
 }
 
@@ -195,10 +197,9 @@ func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []
 		return 0, 0, err
 	}
 	query := `
-		SELECT (SELECT count(*) FROM attempts a JOIN chunks c
-		          ON c.tenant = a.tenant AND c.uid = a.uid AND c.attempt = a.attempt AND c.gen = a.gen
+		SELECT (SELECT count(*) FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
 		        WHERE a.tenant = ?1 AND a.uid = ?2),
-		       (SELECT count(*) FROM vectors WHERE tenant = ?1 AND uid = ?2)`
+		       (SELECT count(*) FROM vectors WHERE scope = ` + theScope + `)`
 	args := []any{sc.Tenant, sc.UID}
 	if attempts != nil {
 		list, err := json.Marshal(attempts)
@@ -207,14 +208,12 @@ func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []
 		}
 		args = append(args, string(list))
 		query = `
-		SELECT (SELECT count(*) FROM attempts a JOIN chunks c
-		          ON c.tenant = a.tenant AND c.uid = a.uid AND c.attempt = a.attempt AND c.gen = a.gen
-		        WHERE a.tenant = ?1 AND a.uid = ?2 AND a.attempt IN (SELECT value FROM json_each(?3))),
+		WITH going AS (SELECT number, gen FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt IN (SELECT value FROM json_each(?3)))
+		SELECT (SELECT count(*) FROM going a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen),
 		       (SELECT count(*) FROM vectors v
-		        WHERE v.tenant = ?1 AND v.uid = ?2
-		          AND v.hash IN (SELECT hash FROM chunks WHERE tenant = ?1 AND uid = ?2 AND attempt IN (SELECT value FROM json_each(?3)))
-		          AND NOT EXISTS (SELECT 1 FROM chunks c WHERE c.tenant = ?1 AND c.uid = ?2 AND c.hash = v.hash
-		                            AND c.attempt NOT IN (SELECT value FROM json_each(?3))))`
+		        WHERE v.scope = ` + theScope + `
+		          AND v.hash IN (SELECT hash FROM chunks WHERE attempt IN (SELECT number FROM going))
+		          AND NOT EXISTS (` + chunksOfVector + ` AND c.attempt NOT IN (SELECT number FROM going)))`
 	}
 	err = s.read.row(ctx, query, args, &chunks, &vectors)
 	return chunks, vectors, err

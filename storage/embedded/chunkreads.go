@@ -5,17 +5,19 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"strconv"
 
 	"granary.dev/granary/actors/journal"
 )
 
 // chunkColumns is what scanChunk reads.
-const chunkColumns = `c.ordinal, c.hash, c.model, c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text`
+const chunkColumns = `c.ordinal, c.hash, (SELECT name FROM models WHERE number = c.model),
+	c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text`
 
 func scanChunk(rows *sql.Rows, more ...any) (journal.Chunk, error) {
 	var c journal.Chunk
 	var headings string
-	dest := append([]any{&c.Ordinal, &c.Hash, &c.Model, &c.Start, &c.End, &c.Page, &c.Kind,
+	dest := append([]any{&c.Ordinal, (*longHash)(&c.Hash), &c.Model, &c.Start, &c.End, &c.Page, &c.Kind,
 		&c.Language, &headings, &c.Text}, more...)
 	if err := rows.Scan(dest...); err != nil {
 		return c, classify(err)
@@ -34,9 +36,9 @@ func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, af
 		return nil, nil
 	}
 	var out []journal.Chunk
-	err := s.read.each(ctx, `
+	err := s.read.few(ctx, `
 		SELECT `+chunkColumns+` FROM attempts a
-		CROSS JOIN chunks c ON c.tenant = a.tenant AND c.uid = a.uid AND c.attempt = a.attempt AND c.gen = a.gen
+		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
 		WHERE a.tenant = ?1 AND a.uid = ?2 AND a.attempt = ?3 AND c.ordinal > ?4
 		ORDER BY c.ordinal LIMIT ?5`,
 		[]any{sc.Tenant, sc.UID, attempt, after, limit}, func(rows *sql.Rows) error {
@@ -60,23 +62,24 @@ func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journa
 	if len(refs) == 0 {
 		return out, nil
 	}
-	asked := make([][2]any, len(refs))
+	// One text for each, the ordinal first: SQLite would parse a pair once for each of its parts.
+	asked := make([]string, len(refs))
 	for i, r := range refs {
-		asked[i] = [2]any{r.Attempt, r.Ordinal}
+		asked[i] = strconv.Itoa(r.Ordinal) + ":" + r.Attempt
 	}
 	list, err := json.Marshal(asked)
 	if err != nil {
 		return nil, fmt.Errorf("embedded: encode references: %w", err)
 	}
-	err = s.read.each(ctx, `
-		SELECT `+chunkColumns+`, a.attempt FROM json_each(?3) j
-		CROSS JOIN attempts a ON a.tenant = ?1 AND a.uid = ?2 AND a.attempt = json_extract(j.value, '$[0]')
-		CROSS JOIN chunks c ON c.tenant = ?1 AND c.uid = ?2 AND c.attempt = a.attempt AND c.gen = a.gen
-			AND c.ordinal = json_extract(j.value, '$[1]')`,
+	err = s.read.few(ctx, `
+		SELECT `+chunkColumns+`, j.key FROM json_each(?3) j
+		CROSS JOIN attempts a ON a.tenant = ?1 AND a.uid = ?2 AND a.attempt = substr(j.value, instr(j.value, ':') + 1)
+		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
+			AND c.ordinal = CAST(j.value AS INTEGER)`,
 		[]any{sc.Tenant, sc.UID, string(list)}, func(rows *sql.Rows) error {
-			var attempt string
-			c, err := scanChunk(rows, &attempt)
-			out[journal.ChunkRef{Attempt: attempt, Ordinal: c.Ordinal}] = c
+			var at int
+			c, err := scanChunk(rows, &at)
+			out[refs[at]] = c
 			return err
 		})
 	if err != nil {
@@ -90,10 +93,10 @@ func (s *Store) CountChunks(ctx context.Context, sc journal.Scope, attempt, mode
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
-	err = s.read.each(ctx, `
+	err = s.read.few(ctx, `
 		SELECT count(*), count(v.row) FROM attempts a
-		CROSS JOIN chunks c ON c.tenant = a.tenant AND c.uid = a.uid AND c.attempt = a.attempt AND c.gen = a.gen
-		LEFT JOIN vectors v ON v.tenant = c.tenant AND v.uid = c.uid AND v.hash = c.hash AND v.model = ?4
+		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
+		LEFT JOIN vectors v ON v.scope = c.scope AND v.hash = c.hash AND v.model = `+theModel+`
 		WHERE a.tenant = ?1 AND a.uid = ?2 AND a.attempt = ?3`,
 		[]any{sc.Tenant, sc.UID, attempt, model}, func(rows *sql.Rows) error {
 			return classify(rows.Scan(&chunks, &embedded))

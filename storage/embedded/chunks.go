@@ -113,6 +113,7 @@ func cutPart(chunks []journal.Chunk) (part []journal.Chunk, cost int) {
 type chunkPut struct {
 	attempt   journal.Attempt
 	gen       int64
+	number    int64 // of the attempt
 	begun     bool
 	seen      int64 // the generation readers saw when it began, 0: none
 	leftovers bool  // rows of older generations may exist
@@ -128,20 +129,8 @@ func (p *chunkPut) part(t *txn, chunks []journal.Chunk, whole, last bool) error 
 	} else if err := p.stillMine(t); err != nil {
 		return err
 	}
-	for _, c := range chunks {
-		headings, err := packHeadings(c.Headings)
-		if err != nil {
-			return err
-		}
-		err = t.exec(`
-			INSERT INTO chunks (tenant, uid, attempt, gen, ordinal, hash, model, start_at, end_at,
-			                    page, kind, language, headings, text)
-			VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)`,
-			a.Tenant, a.UID, a.ID, p.gen, c.Ordinal, c.Hash, c.Model, c.Start, c.End,
-			c.Page, int64(c.Kind), c.Language, headings, c.Text)
-		if err != nil {
-			return err
-		}
+	if err := p.insert(t, chunks); err != nil {
+		return err
 	}
 	p.begun = true // last: a part that fails is rolled back, and the put ends with it
 	if !last {
@@ -157,17 +146,47 @@ func (p *chunkPut) part(t *txn, chunks []journal.Chunk, whole, last bool) error 
 		a.Tenant, a.UID, a.ID, a.Document, a.Version, p.gen, pending)
 }
 
+func (p *chunkPut) insert(t *txn, chunks []journal.Chunk) error {
+	scope, err := scopeNumber(t, p.attempt.Scope)
+	if err != nil {
+		return err
+	}
+	var model int64
+	for i, c := range chunks {
+		if i == 0 || c.Model != chunks[i-1].Model {
+			if model, err = modelNumber(t, c.Model); err != nil {
+				return err
+			}
+		}
+		headings, err := packHeadings(c.Headings)
+		if err != nil {
+			return err
+		}
+		err = t.exec(`
+			INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at,
+			                    page, kind, language, headings, text)
+			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+			p.attempt.Tenant, scope, p.number, p.gen, c.Ordinal, shortHash(c.Hash), model, c.Start, c.End,
+			c.Page, int64(c.Kind), c.Language, headings, c.Text)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (p *chunkPut) begin(t *txn) error {
 	a := p.attempt
-	known, err := t.row(`SELECT gen FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3`,
-		[]any{a.Tenant, a.UID, a.ID}, &p.seen)
+	p.number = p.gen
+	known, err := t.row(`SELECT gen, number FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3`,
+		[]any{a.Tenant, a.UID, a.ID}, &p.seen, &p.number)
 	if err != nil {
 		return err
 	}
 	p.leftovers = known
 	return t.exec(`
-		INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending)
-		VALUES (?1, ?2, ?3, ?4, ?5, 0, ?6)
+		INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending, number)
+		VALUES (?1, ?2, ?3, ?4, ?5, 0, ?6, ?6)
 		ON CONFLICT (tenant, uid, attempt) DO UPDATE SET pending = excluded.pending`,
 		a.Tenant, a.UID, a.ID, a.Document, a.Version, p.gen)
 }

@@ -30,10 +30,28 @@ func (s *Store) collectLoop(ctx context.Context, every time.Duration) {
 		if err := s.Collect(ctx); err != nil && ctx.Err() == nil {
 			s.log.Error("collection failed", "err", err)
 		}
+		if !s.restUntil(ctx, tick.C) {
+			return
+		}
+	}
+}
+
+// restUntil gives room back whenever the store rests, until a tick; false when ctx ends.
+func (s *Store) restUntil(ctx context.Context, tick <-chan time.Time) bool {
+	for {
+		before := s.writer.groups.Load()
 		select {
 		case <-ctx.Done():
-			return
-		case <-tick.C:
+			return false
+		case <-tick:
+			return true
+		case <-time.After(restLook):
+		}
+		if s.writer.groups.Load()-before > restGroups {
+			continue
+		}
+		if err := s.rest(ctx); err != nil && ctx.Err() == nil {
+			s.log.Warn("room that was freed cannot be given back", "error", err)
 		}
 	}
 }
@@ -128,22 +146,6 @@ func (s *Store) collectKeys(ctx context.Context) error {
 			DELETE FROM idempotency WHERE (tenant, kind, id, principal, method, key) IN (
 				SELECT tenant, kind, id, principal, method, key FROM idempotency WHERE expires <= ?1 LIMIT ?2)`,
 			now, collectRows)
-	})
-}
-
-// shrink gives pages back to the file system while more than a quarter of the
-// file is free; less is left for reuse.
-func (s *Store) shrink(ctx context.Context) error {
-	return s.stepwise(ctx, func(t *txn) (int64, error) {
-		var free, pages int64
-		if _, err := t.row(`SELECT freelist_count, page_count FROM pragma_freelist_count, pragma_page_count`,
-			nil, &free, &pages); err != nil {
-			return 0, err
-		}
-		if free < 2*collectRows || free < pages/4 || !s.writer.reserve.held.Load() {
-			return 0, nil
-		}
-		return collectRows, vacuum(t, collectRows)
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// pageSize: vectors (1.5 KB at 384 dimensions) and chunks (1–4 KB of text)
+	// pageSize: vectors, chunks and small sources (0.5 to 4 KB)
 	// fit several to a page; larger pages would make every small commit write more.
 	pageSize = 8192
 	// logLimit is what the log file is cut back to after a burst, in bytes.
@@ -153,6 +153,14 @@ func (r *reader) row(ctx context.Context, query string, args []any, dest ...any)
 		return err
 	}
 	return classify(err)
+}
+
+// few is each for rows that are found by their keys: as in row, the context is only asked before.
+func (r *reader) few(ctx context.Context, query string, args []any, scan func(*sql.Rows) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return r.each(context.WithoutCancel(ctx), query, args, scan)
 }
 
 // each calls scan for every row of the answer.

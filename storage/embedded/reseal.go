@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -20,6 +21,23 @@ type sealedTable struct {
 	at   []string // expressions
 	data string   // expression of the bytes
 	put  string   // what is set to ?2
+
+	// Of a table with short keys:
+	long string // its rows with the keys written out
+	seek string // lets an index find the rows after the key ?4 …
+}
+
+const (
+	longChunks = `(SELECT c.row, a.tenant, a.uid, a.attempt, c.gen, c.ordinal, c.text
+		FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number)`
+	// Hashes of what is sealed are always bytes.
+	longVectors = `(SELECT v.row, s.tenant, s.uid, v.hash, m.name AS model, v.space, v.data
+		FROM scopes s CROSS JOIN vectors v ON v.scope = s.number CROSS JOIN models m ON m.number = v.model)`
+)
+
+// asText gives columns as the texts that rows are named by.
+func asText(columns []string) string {
+	return strings.ReplaceAll(strings.Join(columns, ", "), "hash", "lower(hex(hash))")
 }
 
 var sealedTables = map[string]sealedTable{
@@ -31,10 +49,12 @@ var sealedTables = map[string]sealedTable{
 	journal.SealedDeadLetters: {key: []string{"kind", "id", "key"}, at: []string{"kind", "id", "key"},
 		data: "CAST(name AS BLOB)", put: "name = CAST(?2 AS TEXT)"},
 	journal.SealedChunks: {key: []string{"uid", "attempt", "gen", "ordinal"}, at: []string{"uid", "attempt", "ordinal"},
-		data: "CAST(text AS BLOB)", put: "text = CAST(?2 AS TEXT)"},
-	journal.SealedVectors: {key: []string{"uid", "hash", "model"}, at: []string{"uid", "model", "hash", "space"}, data: "data", put: "data = ?2"},
-	journal.SealedShelf:   {key: []string{"key"}, at: []string{"key"}, data: "value", put: "value = ?2"},
-	journal.SealedFiles:   {key: []string{"id"}, at: []string{"id"}, data: "data", put: "data = ?2"},
+		data: "CAST(text AS BLOB)", put: "text = CAST(?2 AS TEXT)",
+		long: longChunks, seek: " AND (uid, attempt) >= (?4, ?5)"},
+	journal.SealedVectors: {key: []string{"uid", "hash", "model"}, at: []string{"uid", "model", "hash", "space"}, data: "data", put: "data = ?2",
+		long: longVectors, seek: " AND uid >= ?4 AND hash >= iif(uid = ?4, unhex(?5), x'')"},
+	journal.SealedShelf: {key: []string{"key"}, at: []string{"key"}, data: "value", put: "value = ?2"},
+	journal.SealedFiles: {key: []string{"id"}, at: []string{"id"}, data: "data", put: "data = ?2"},
 }
 
 // numbers are the columns of keys that are no texts.
@@ -47,6 +67,8 @@ func (t sealedTable) params(n int) string {
 		p := fmt.Sprintf("?%d", n+i)
 		if numbers[name] {
 			p = "CAST(" + p + " AS INTEGER)"
+		} else if name == "hash" {
+			p = "unhex(" + p + ")"
 		}
 		out = append(out, p)
 	}
@@ -76,10 +98,10 @@ func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte
 	}
 	names, where := strings.Join(t.key, ", "), ""
 	if after != nil {
-		where = " AND (" + names + ") > (" + t.params(4) + ")"
+		where = t.seek + " AND (" + names + ") > (" + t.params(4) + ")"
 	}
-	query := `SELECT ` + names + `, ` + strings.Join(t.at, ", ") + `, CASE WHEN substr(` + t.data + `, 3, 5) = ?2 THEN NULL ELSE ` + t.data + ` END
-		FROM ` + kind + ` WHERE tenant = ?1` + where + ` ORDER BY ` + names + ` LIMIT ?3`
+	query := `SELECT ` + asText(t.key) + `, ` + asText(t.at) + `, CASE WHEN substr(` + t.data + `, 3, 5) = ?2 THEN NULL ELSE ` + t.data + ` END
+		FROM ` + cmp.Or(t.long, kind) + ` WHERE tenant = ?1` + where + ` ORDER BY ` + names + ` LIMIT ?3`
 	err = s.read.each(ctx, query, append([]any{tenant, done, limit}, anys(after)...), func(rows *sql.Rows) error {
 		row := journal.SealedRow{Key: make([]string, len(t.key)), At: make([]string, len(t.at))}
 		var dest []any
@@ -106,8 +128,11 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row journal.
 	if kind == journal.SealedSnapshots {
 		args = append(args, int64(s.codec.Sum(data)))
 	}
-	query := fmt.Sprintf("UPDATE %s SET %s WHERE tenant = ?1 AND %s = ?%d AND (%s) = (%s)", kind, t.put, t.data, len(args)+1,
-		strings.Join(t.key, ", "), t.params(len(args)+2))
+	where := fmt.Sprintf("tenant = ?1 AND %s = ?%d AND (%s) = (%s)", t.data, len(args)+1, strings.Join(t.key, ", "), t.params(len(args)+2))
+	if t.long != "" {
+		where = "row = (SELECT row FROM " + t.long + " WHERE " + where + ")"
+	}
+	query := "UPDATE " + kind + " SET " + t.put + " WHERE " + where
 	args = append(append(args, row.Data), anys(row.Key)...)
 	err = s.write(ctx, tenant, 256+len(data), func(tx *txn) error {
 		n, err := tx.changed(query, args...)

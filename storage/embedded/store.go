@@ -154,6 +154,7 @@ func (s *Store) Close() error {
 		s.collector()
 		<-s.collected
 		<-s.watched
+		s.shrinkLast()
 		s.writer.stop()
 		s.writer.folder.stop()
 		s.closeErr = s.release()

@@ -53,11 +53,19 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 }
 
 func insertVectors(t *txn, sc journal.Scope, model string, v []journal.Vectors, packed [][]byte) error {
+	scope, err := scopeNumber(t, sc)
+	if err != nil {
+		return err
+	}
+	number, err := modelNumber(t, model)
+	if err != nil {
+		return err
+	}
 	for i := range v {
 		err := t.exec(`
-			INSERT INTO vectors (tenant, uid, hash, model, space, data) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
-			ON CONFLICT (tenant, uid, hash, model) DO NOTHING`,
-			sc.Tenant, sc.UID, v[i].Hash, model, int64(v[i].Space), packed[i])
+			INSERT INTO vectors (tenant, scope, hash, model, space, data) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+			ON CONFLICT (scope, hash, model) DO NOTHING`,
+			sc.Tenant, scope, shortHash(v[i].Hash), number, int64(v[i].Space), packed[i])
 		if err != nil {
 			return err
 		}
@@ -80,10 +88,10 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	if err != nil {
 		return nil, fmt.Errorf("embedded: encode hashes: %w", err)
 	}
-	err = s.read.each(ctx, `
-		SELECT v.hash, v.space, v.data FROM json_each(?4) j
-		CROSS JOIN vectors v ON v.tenant = ?1 AND v.uid = ?2 AND v.hash = j.value AND v.model = ?3`,
-		[]any{sc.Tenant, sc.UID, model, string(list)}, func(rows *sql.Rows) error {
+	err = s.read.few(ctx, `
+		SELECT j.value, v.space, v.data FROM json_each(?3) j
+		CROSS JOIN vectors v ON v.scope = `+theScope+` AND v.hash = `+jsonHash+` AND v.model = `+theModel,
+		[]any{sc.Tenant, sc.UID, string(list), model}, func(rows *sql.Rows) error {
 			var v journal.Vectors
 			var data sql.RawBytes
 			if err := rows.Scan(&v.Hash, &v.Space, &data); err != nil {
@@ -106,7 +114,7 @@ func (s *Store) DeleteVectors(ctx context.Context, f journal.Fence, sc journal.S
 	if err := errors.Join(checkWriter(f, sc), checkKeys("model", model)); err != nil {
 		return 0, err
 	}
-	removed, last := 0, ""
+	removed, last := 0, any("") // texts come before bytes
 	for more := true; more; {
 		err := s.write(ctx, sc.Tenant, stepCost, func(t *txn) error {
 			if err := checkFence(t, f); err != nil {
@@ -114,7 +122,7 @@ func (s *Store) DeleteVectors(ctx context.Context, f journal.Fence, sc journal.S
 			}
 			var rows []int64
 			err := t.each(`
-				SELECT row, hash FROM vectors WHERE tenant = ?1 AND uid = ?2 AND hash > ?3 AND model = ?4 ORDER BY hash LIMIT ?5`,
+				SELECT row, hash FROM vectors WHERE scope = `+theScope+` AND hash > ?3 AND model = `+theModel+` ORDER BY hash LIMIT ?5`,
 				[]any{sc.Tenant, sc.UID, last, model, deleteRows}, func(r *sql.Rows) error {
 					var row int64
 					err := r.Scan(&row, &last)

@@ -13,6 +13,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -156,7 +157,11 @@ func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 				p := plant(t, s, "acme", "handbook")
 				others := []*planted{plant(t, s, "acme", "other"), plant(t, s, "rival", "handbook")}
 				r := strings.NewReplacer("AS PLAIN", "AS "+plain, "AS TEXTTYPE", "AS "+text, "BLOB0", p.blobs[0].ID, "BLOB1", p.blobs[1].ID, "BLOB2", p.blobs[2].ID)
-				w.exec(t, r.Replace(f.query))
+				query := r.Replace(f.query)
+				if kind == "embedded" {
+					query = regexp.MustCompile(`uid = '[^']*'`).ReplaceAllString(query, "scope IN (SELECT number FROM scopes WHERE $0)")
+				}
+				w.exec(t, query)
 				for what, read := range p.reads(t.Context(), s) {
 					if err := read(); what == f.read && !errors.Is(err, journal.ErrCorrupt) {
 						t.Errorf("%s: %v", what, err)

@@ -1,0 +1,73 @@
+package embedded
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+
+	"granary.dev/granary/actors/journal"
+)
+
+// Rows of chunks and vectors are many, so their keys are short: numbers stand for scope, attempt
+// and model. A number is looked up, by the tenant, in the transaction that uses it.
+const (
+	theScope   = `(SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2)`
+	theAttempt = `(SELECT number FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3)`
+	theModel   = `(SELECT number FROM models WHERE name = ?4)`
+	// chunksOfVector are the chunks c that have the vectors v. The index has the start of a hash.
+	chunksOfVector = `SELECT 1 FROM chunks c INDEXED BY chunks_hash
+		WHERE c.scope = v.scope AND substr(c.hash, 1, 6) = substr(v.hash, 1, 6) AND c.hash = v.hash`
+	// jsonHash is shortHash of j.value.
+	jsonHash = `iif(length(j.value) = 64 AND lower(j.value) = j.value, coalesce(unhex(j.value), j.value), j.value)`
+)
+
+// scopeNumber gives the number of a scope, a new one if it has none.
+func scopeNumber(t *txn, sc journal.Scope) (int64, error) {
+	return numberOf(t, `SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2`,
+		`INSERT INTO scopes (tenant, uid) VALUES (?1, ?2) RETURNING number`, sc.Tenant, sc.UID)
+}
+
+func modelNumber(t *txn, name string) (int64, error) {
+	return numberOf(t, `SELECT number FROM models WHERE name = ?1`, `INSERT INTO models (name) VALUES (?1) RETURNING number`, name)
+}
+
+func numberOf(t *txn, find, add string, key ...any) (number int64, err error) {
+	found, err := t.row(find, key, &number)
+	if err == nil && !found {
+		_, err = t.row(add, key, &number)
+	}
+	return number, err
+}
+
+// forgetScope removes the number of a scope that has no rows.
+func forgetScope(t *txn, sc journal.Scope) error {
+	return t.exec(`
+		DELETE FROM scopes WHERE tenant = ?1 AND uid = ?2
+		  AND NOT EXISTS (SELECT 1 FROM attempts WHERE tenant = ?1 AND uid = ?2)
+		  AND NOT EXISTS (SELECT 1 FROM vectors WHERE scope = scopes.number)`, sc.Tenant, sc.UID)
+}
+
+// shortHash is a hash as rows have it: the bytes of a SHA-256, any other as it is.
+func shortHash(hash string) any {
+	b, err := hex.DecodeString(hash)
+	if err != nil || len(b) != sha256.Size || strings.ToLower(hash) != hash {
+		return hash
+	}
+	return b
+}
+
+// longHash reverses shortHash.
+type longHash string
+
+// Scan implements sql.Scanner.
+func (h *longHash) Scan(src any) error {
+	switch src := src.(type) {
+	case []byte:
+		*h = longHash(hex.EncodeToString(src))
+	case string:
+		*h = longHash(src)
+	default:
+		return journal.ErrCorrupt
+	}
+	return nil
+}

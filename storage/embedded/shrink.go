@@ -1,0 +1,69 @@
+package embedded
+
+import (
+	"context"
+	"os"
+	"time"
+)
+
+const (
+	// freePart is the part of the database that may be free pages, which are used again.
+	freePart = 64
+	// restLook is the time between two looks whether the store rests, and restGroups how many
+	// transactions it may have made in it.
+	restLook   = 10 * time.Second
+	restGroups = 20
+	// restLog is how long the log of a resting store may be, in bytes.
+	restLog = 4 << 20
+	// lastShrink is how long a store that closes gives pages back.
+	lastShrink = 2 * time.Second
+)
+
+// shrink gives free pages back to the file system, such as those of a replaced index. On a full
+// disk they are the reserve, and stay.
+func (s *Store) shrink(ctx context.Context) error {
+	for {
+		var free, pages int64
+		err := s.read.row(ctx, `SELECT freelist_count, page_count FROM pragma_freelist_count, pragma_page_count`, nil, &free, &pages)
+		if err != nil || free < max(collectRows, pages/freePart) {
+			return err
+		}
+		left := free
+		err = s.write(ctx, "", stepCost, func(t *txn) error {
+			if !s.writer.reserve.held.Load() {
+				return nil
+			}
+			if err := vacuum(t, collectRows); err != nil {
+				return err
+			}
+			_, err := t.row(`SELECT freelist_count FROM pragma_freelist_count`, nil, &left)
+			return err
+		})
+		if err != nil || left == free || !s.writer.reserve.held.Load() {
+			return err
+		}
+	}
+}
+
+// rest gives back the room that a burst of writes took: free pages, and the length of the log.
+func (s *Store) rest(ctx context.Context) error {
+	if s.Full() {
+		return nil
+	}
+	if err := s.shrink(ctx); err != nil {
+		return err
+	}
+	if log, err := os.Stat(s.writer.path + "-wal"); err == nil && log.Size() > restLog {
+		return s.writer.folder.cut(ctx)
+	}
+	return nil
+}
+
+// shrinkLast is for what grains replaced as they stopped.
+func (s *Store) shrinkLast() {
+	ctx, cancel := context.WithTimeout(context.Background(), lastShrink)
+	defer cancel()
+	if err := s.shrink(ctx); err != nil {
+		s.log.Debug("free pages stay until the next start", "err", err)
+	}
+}
