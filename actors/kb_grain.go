@@ -343,5 +343,8 @@ func (g *kbGrain) freeze() func() ([]byte, error) {
 	if g.kb.Phase() == kb.PhaseDeleted {
 		return nil
 	}
+	if g.deps.newest() {
+		return g.kb.FreezePacked()
+	}
 	return g.kb.Freeze()
 }

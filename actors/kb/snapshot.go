@@ -46,7 +46,11 @@ const imageFormat = 1
 
 // Freeze captures the state so that another goroutine may encode it while this
 // one goes on: it copies pointers to documents, which are immutable.
-func (k *KB) Freeze() func() ([]byte, error) {
+func (k *KB) Freeze() func() ([]byte, error) { return k.freeze(image.encode) }
+
+func (im image) encode() ([]byte, error) { return json.Marshal(im) }
+
+func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
 	im := image{Format: imageFormat, Phase: k.phase, UID: k.uid, DisplayName: k.name, Description: k.descr,
 		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
 		Created: k.created, Updated: k.updated, Origins: true, Sites: k.sites, Filling: k.filling, Feedback: k.feedback, Documents: slices.Collect(k.All),
@@ -55,7 +59,7 @@ func (k *KB) Freeze() func() ([]byte, error) {
 		im.Generations = &g
 	}
 	return func() ([]byte, error) {
-		data, err := json.Marshal(im)
+		data, err := encode(im)
 		if err != nil {
 			return nil, fmt.Errorf("kb: encode snapshot: %w", err)
 		}
@@ -63,10 +67,10 @@ func (k *KB) Freeze() func() ([]byte, error) {
 	}
 }
 
-// Restore reads a snapshot made by Freeze.
+// Restore reads a snapshot made by Freeze or FreezePacked.
 func Restore(id string, data []byte) (*KB, error) {
 	var im image
-	if err := json.Unmarshal(data, &im); err != nil {
+	if err := im.decode(data); err != nil {
 		return nil, fmt.Errorf("kb: decode snapshot: %w", err)
 	}
 	if im.Format != imageFormat {

@@ -128,7 +128,7 @@ func (w *world) fold() *kb.KB {
 // restored goes through a snapshot.
 func (w *world) restored() *kb.KB {
 	w.Helper()
-	data, err := w.k.Freeze()()
+	data, err := w.k.FreezePacked()()
 	if err != nil {
 		w.Fatalf("freeze: %v", err)
 	}
