@@ -158,7 +158,7 @@ func (p *secondPass) document(ctx context.Context, scope journal.Scope, d *kb.Do
 		p.ix.second.none.Store(d.Live.Attempt, nil)
 		return nil
 	}
-	doc.Second = vectors
+	doc.Second = journal.Rounded(vectors)
 	s, err := search.BuildSegment([]search.SegmentDoc{doc})
 	if err != nil {
 		return err

@@ -190,7 +190,7 @@ func (j *job) compute(ctx context.Context, model string, in []embed.Input, hashe
 	}
 	fresh := make([]journal.Vectors, len(got))
 	for i, e := range got {
-		fresh[i] = journal.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: e.Vectors}
+		fresh[i] = journal.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: journal.Rounded(e.Vectors)}
 	}
 	if len(fresh) > 0 {
 		if err := j.deps.Chunks.PutVectors(context.WithoutCancel(ctx), j.fence, j.scope, model, fresh); err != nil {

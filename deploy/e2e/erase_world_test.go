@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -87,7 +88,9 @@ func until(t *testing.T, what string, within time.Duration, do func(context.Cont
 
 // bulky is a document that is kept in a file of its own and has few words.
 func bulky(words string) []byte {
-	return []byte("<html><!-- " + strings.Repeat("ballast ", 20_000) + "--><body><h1>Bulky</h1><p>" + words + "</p></body></html>")
+	ballast := make([]byte, 80_000) // that stays large when it is compressed
+	rand.NewChaCha8([32]byte{}).Read(ballast)
+	return []byte("<html><!-- " + fmt.Sprintf("%x", ballast) + "--><body><h1>Bulky</h1><p>" + words + "</p></body></html>")
 }
 
 // fill makes a knowledge base with documents, and waits until all are found. Each has two

@@ -15,8 +15,19 @@ import (
 	"granary.dev/granary/actors/journal"
 )
 
-// The note beside a sealed blob is the sealed SHA-256 and size of what it holds.
-const noteLen = sha256.Size + 8
+// The note beside a sealed blob is the sealed SHA-256 and size of what it holds. That of a blob in
+// blocks goes on with their size.
+const (
+	noteLen       = sha256.Size + 8
+	blocksNoteLen = noteLen + 8
+)
+
+// blobNote is what a note says.
+type blobNote struct {
+	journal.BlobInfo
+	inBlocks bool
+	framed   int64 // bytes in the frames
+}
 
 func blobPlace(tenant, id string) []byte { return place("blob", tenant, id) }
 
@@ -40,7 +51,7 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWrit
 	}
 	// Frames are sealed whatever becomes of ctx: who gives up calls Abort.
 	return &blobWriter{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, to: w, thing: blobPlace(tenant, w.ID()), hash: sha256.New(),
-		primary: k.primary, began: time.Now()}, nil
+		primary: k.primary, began: time.Now(), inBlocks: s.newest()}, nil
 }
 
 // blobWriter seals a frame whenever it knows that it is not the last.
@@ -51,17 +62,22 @@ type blobWriter struct {
 	to     journal.SealedBlobWriter
 	thing  []byte
 
+	inBlocks bool
+
 	primary string // the key that sealed the first frame, or one before it
 	began   time.Time
 
-	mu    sync.Mutex
-	hash  hash.Hash
-	size  int64
-	next  int64  // number of the next frame
-	plain []byte // of it
-	frame []byte // the last one sealed, for its memory
-	fault error
-	ended bool
+	mu     sync.Mutex
+	hash   hash.Hash
+	size   int64
+	block  []byte // of the source, not compressed yet
+	packed []byte // the last block, for its memory
+	framed int64  // bytes given to frames
+	next   int64  // number of the next frame
+	plain  []byte // of it
+	frame  []byte // the last one sealed, for its memory
+	fault  error
+	ended  bool
 }
 
 var errBlobEnded = errors.New("sealed: the blob is already committed or aborted")
@@ -73,20 +89,35 @@ func (w *blobWriter) Write(p []byte) (int, error) {
 	if w.ended {
 		return 0, errBlobEnded
 	}
-	n := 0
-	for w.fault == nil && n < len(p) {
-		if len(w.plain) == frameSize {
-			w.fault = w.flush(w.ctx, false)
-			continue
-		}
-		take := min(len(p)-n, frameSize-len(w.plain))
-		w.reserve(len(w.plain) + take)
-		w.plain = append(w.plain, p[n:n+take]...)
-		w.hash.Write(p[n : n+take])
-		w.size += int64(take)
-		n += take
+	switch {
+	case w.fault != nil:
+	case w.inBlocks:
+		w.fault = w.pack(p)
+	default:
+		w.fault = w.fill(p)
 	}
-	return n, w.fault
+	if w.fault != nil {
+		return 0, w.fault
+	}
+	w.hash.Write(p)
+	w.size += int64(len(p))
+	return len(p), nil
+}
+
+// fill puts bytes into frames.
+func (w *blobWriter) fill(p []byte) error {
+	w.framed += int64(len(p))
+	for len(p) > 0 {
+		if len(w.plain) == frameSize {
+			if err := w.flush(w.ctx, false); err != nil {
+				return err
+			}
+		}
+		take := min(len(p), frameSize-len(w.plain))
+		w.reserve(len(w.plain) + take)
+		w.plain, p = append(w.plain, p[:take]...), p[take:]
+	}
+	return nil
 }
 
 // reserve makes room for size bytes, by doubling, and never for more than a frame.
@@ -124,6 +155,9 @@ func (w *blobWriter) Commit(ctx context.Context) (journal.BlobInfo, error) {
 	}
 	w.ended = true
 	defer w.to.Abort() // does nothing after a commit
+	if err := w.endBlock(); err != nil {
+		return none, err
+	}
 	if err := w.flush(ctx, true); err != nil {
 		return none, err
 	}
@@ -135,11 +169,15 @@ func (w *blobWriter) Commit(ctx context.Context) (journal.BlobInfo, error) {
 	if k.primary != w.primary && time.Since(w.began) > w.s.ring.cfg.Settle/2 { // its key may be gone soon
 		return none, fmt.Errorf("%w: the tenant's key was rotated during a long upload", journal.ErrUnavailable)
 	}
-	note, err := w.s.seal(k, binary.LittleEndian.AppendUint64(sum, uint64(w.size)), false, notePlace(w.tenant, w.to.ID()))
+	said := binary.LittleEndian.AppendUint64(sum, uint64(w.size))
+	if w.inBlocks {
+		said = binary.LittleEndian.AppendUint64(said, uint64(w.framed))
+	}
+	note, err := w.s.seal(k, said, false, notePlace(w.tenant, w.to.ID()))
 	if err != nil {
 		return none, err
 	}
-	w.plain, w.frame = nil, nil
+	w.plain, w.frame, w.block, w.packed = nil, nil, nil, nil
 	if err := w.to.CommitSealed(ctx, w.size, note); err != nil {
 		return none, err
 	}
@@ -153,23 +191,35 @@ func (w *blobWriter) Abort() {
 	if w.ended {
 		return
 	}
-	w.ended, w.plain, w.frame = true, nil, nil
+	w.ended, w.plain, w.frame, w.block, w.packed = true, nil, nil, nil, nil
 	w.to.Abort()
 }
 
 // OpenBlob implements journal.BlobStore. Each frame is proved as it is read.
 func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error) {
+	b, note, err := s.openFrames(ctx, tenant, id)
+	switch {
+	case err != nil:
+		return nil, note.BlobInfo, err
+	case note.inBlocks:
+		return &blockReader{blobReader: b, codec: s.codec}, note.BlobInfo, nil
+	}
+	return b, note.BlobInfo, nil
+}
+
+// openFrames reads what is in the frames of a blob.
+func (s *Store) openFrames(ctx context.Context, tenant, id string) (*blobReader, blobNote, error) {
 	body, _, note, err := s.OpenSealedBlob(ctx, tenant, id)
 	if err != nil {
-		return nil, journal.BlobInfo{}, err
+		return nil, blobNote{}, err
 	}
 	info, err := s.blobInfo(ctx, tenant, id, note)
 	if err != nil {
 		_ = body.Close() // nothing was read
-		return nil, journal.BlobInfo{}, fmt.Errorf("blob %s: %w", id, err)
+		return nil, blobNote{}, fmt.Errorf("blob %s: %w", id, err)
 	}
 	b := &blobReader{body: body}
-	b.frameReader = frameReader{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, thing: blobPlace(tenant, id), src: body, left: frames(info.Size)}
+	b.frameReader = frameReader{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, thing: blobPlace(tenant, id), src: body, left: frames(info.framed)}
 	b.again = func(ctx context.Context, offset int64) (err error) {
 		next, _, _, err := s.OpenSealedBlob(ctx, tenant, id)
 		if err != nil {
@@ -183,16 +233,17 @@ func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser,
 	return b, info, nil
 }
 
-func (s *Store) blobInfo(ctx context.Context, tenant, id string, note []byte) (journal.BlobInfo, error) {
+func (s *Store) blobInfo(ctx context.Context, tenant, id string, note []byte) (blobNote, error) {
 	plain, err := s.unseal(ctx, tenant, note, notePlace(tenant, id))
 	if err != nil {
-		return journal.BlobInfo{}, err
+		return blobNote{}, err
 	}
-	if len(plain) != noteLen {
-		return journal.BlobInfo{}, s.unreadable(tenant, "note of a blob", errForm)
+	if len(plain) != noteLen && len(plain) != blocksNoteLen {
+		return blobNote{}, s.unreadable(tenant, "note of a blob", errForm)
 	}
-	return journal.BlobInfo{ID: id, SHA256: hex.EncodeToString(plain[:sha256.Size]),
-		Size: int64(binary.LittleEndian.Uint64(plain[sha256.Size:]))}, nil
+	info := journal.BlobInfo{ID: id, SHA256: hex.EncodeToString(plain[:sha256.Size]),
+		Size: int64(binary.LittleEndian.Uint64(plain[sha256.Size:]))}
+	return blobNote{BlobInfo: info, inBlocks: len(plain) == blocksNoteLen, framed: int64(binary.LittleEndian.Uint64(plain[len(plain)-8:]))}, nil
 }
 
 type blobReader struct {

@@ -2,7 +2,9 @@ package sealed
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 
 	"granary.dev/granary/actors/journal"
@@ -26,7 +28,7 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 	}
 	out := make([]journal.Chunk, len(chunks))
 	for i, c := range chunks {
-		body, err := s.seal(k, encodeChunk(&c), false, chunkPlace(a.Scope, a.ID, c.Ordinal))
+		body, err := s.sealChunk(k, c, chunkPlace(a.Scope, a.ID, c.Ordinal))
 		if err != nil {
 			return err
 		}
@@ -34,6 +36,29 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 		out[i] = c
 	}
 	return s.Inner.PutChunks(ctx, f, a, out)
+}
+
+// sealChunk seals a chunk, where it may in the short form: the bytes of its hash, and the rest
+// compressed.
+func (s *Store) sealChunk(k *keys, c journal.Chunk, at []byte) ([]byte, error) {
+	hash, err := hex.AppendDecode(make([]byte, 0, 2*sha256.Size+len(c.Text)), []byte(c.Hash))
+	if err != nil || len(hash) != sha256.Size || hex.EncodeToString(hash) != c.Hash || !s.newest() {
+		return s.seal(k, encodeChunk(&c), false, at)
+	}
+	c.Hash = ""
+	return s.sealAs(k, s.codec.Deflate(hash, encodeChunk(&c)), false, at, flagShort)
+}
+
+func (s *Store) decodeShortChunk(c *journal.Chunk, b []byte) bool {
+	if len(b) < sha256.Size {
+		return false
+	}
+	rest, err := s.codec.InflateTo(make([]byte, 0, 3*len(b)), b[sha256.Size:])
+	if err != nil || !decodeChunk(c, rest) {
+		return false
+	}
+	c.Hash = hex.EncodeToString(b[:sha256.Size])
+	return true
 }
 
 // encodeChunk is what is sealed of a chunk: hash, language, headings, and the text,
@@ -81,7 +106,11 @@ func decodeChunk(c *journal.Chunk, b []byte) bool {
 // openChunk unseals a chunk read.
 func (s *Store) openChunk(ctx context.Context, sc journal.Scope, attempt string, c *journal.Chunk) error {
 	b, err := s.unseal(ctx, sc.Tenant, []byte(c.Text), chunkPlace(sc, attempt, c.Ordinal))
-	if err == nil && !decodeChunk(c, b) {
+	decode := decodeChunk
+	if err == nil && c.Text[1]&flagShort != 0 {
+		decode = s.decodeShortChunk
+	}
+	if err == nil && !decode(c, b) {
 		err = s.unreadable(sc.Tenant, "chunk", errForm)
 	}
 	if err != nil {
@@ -133,12 +162,16 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 	if err != nil {
 		return err
 	}
+	pack := s.codec.PackVectors
+	if s.newest() {
+		pack = s.codec.PackSteps
+	}
 	out := make([]journal.Vectors, len(v))
 	for i := range v {
 		if v[i].Hash == "" {
 			return fmt.Errorf("sealed: vectors without the hash of their chunk")
 		}
-		plain, err := s.codec.PackVectors(v[i].Data)
+		plain, err := pack(v[i].Data)
 		if err != nil {
 			return fmt.Errorf("vectors of chunk %s: %w", v[i].Hash, err)
 		}

@@ -16,6 +16,7 @@ const (
 	flagPacked = 1 // zstd inside
 	flagStore  = 2 // sealed with the store's own key, not the tenant's
 	flagRow    = 4 // on recorded responses, for nodes of the first release beside this one
+	flagShort  = 8 // on chunks, see sealChunk
 
 	headLen = 2
 	// keyIDLen is the length of tink's prefix: 1, and the key's number.

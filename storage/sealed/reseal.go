@@ -280,7 +280,7 @@ func (s *Store) resealBlobs(ctx context.Context, k *keys, p *pass, out *Reencryp
 }
 
 func (s *Store) resealBlob(ctx context.Context, k *keys, b journal.SealedBlob) (bool, error) {
-	body, info, err := s.OpenBlob(ctx, k.tenant, b.ID)
+	body, info, err := s.openFrames(ctx, k.tenant, b.ID)
 	if err != nil {
 		return false, err
 	}
@@ -293,7 +293,7 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b journal.SealedBlob) (
 	if err != nil {
 		return false, err
 	}
-	r := &blobSealer{s: s, ctx: ctx, tenant: k.tenant, thing: blobPlace(k.tenant, b.ID), src: body, left: frames(info.Size), plain: make([]byte, frameSize)}
+	r := &blobSealer{s: s, ctx: ctx, tenant: k.tenant, thing: blobPlace(k.tenant, b.ID), src: body, left: frames(info.framed), plain: make([]byte, frameSize)}
 	return s.PutSealedBlob(ctx, k.tenant, b, r, note)
 }
 

@@ -75,7 +75,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 		if n, embedded, err := s.CountChunks(t.Context(), p.scope, "a", "m"); err != nil || n != 2 || embedded != 2 {
 			t.Errorf("%d chunks, %d with vectors, %v", n, embedded, err)
 		}
-		for what, want := range map[string][]byte{"event": p.secrets["event"], "blob": bytes.Repeat(p.secrets["blob"], 20_000)} {
+		for what, want := range map[string][]byte{"event": p.secrets["event"], "blob": sourceOf(p.secrets["blob"], 20_000)} {
 			got, err := readBlob(t.Context(), s, "acme", p.blobs[2].ID)
 			if what == "event" {
 				var list []journal.Event
@@ -110,7 +110,7 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 		check(t, err)
 		slow, err := s.CreateBlob(t.Context(), "acme")
 		check(t, err)
-		content := bytes.Repeat([]byte("uploading"), 20_000)
+		content := noise(180_000) // frames of it are sealed before the rotation
 		for _, b := range []journal.BlobWriter{quick, slow} {
 			_, err := b.Write(content)
 			check(t, err)

@@ -55,6 +55,8 @@ type Config struct {
 	// Ended hears of each tenant whose keys are destroyed, on every node, maybe more than
 	// once. Nil: nobody does.
 	Ended func(tenant string)
+	// Newest reports whether forms may be written that the release before cannot read. Nil: always.
+	Newest func() bool
 }
 
 // Store encrypts what Inner keeps. Safe for concurrent use.
@@ -118,6 +120,8 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	}
 	return s, nil
 }
+
+func (s *Store) newest() bool { return s.ring.cfg.Newest == nil || s.ring.cfg.Newest() }
 
 func defaults[T int | time.Duration](v *T, to T) {
 	if *v <= 0 {

@@ -108,7 +108,7 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 		{Ordinal: 1, Text: string(say("other-text")), Hash: "h1"},
 	}), s.PutVectors(ctx, p.f, p.scope, "m", []journal.Vectors{{Hash: secretHash, Data: [][]float32{vector}}, {Hash: "h1", Data: [][]float32{{9, 9}}}}))
 	for _, n := range []int{1, 100, 20_000} {
-		p.blobs = append(p.blobs, putBlob(t, s, tenant, bytes.Repeat(say("blob"), n)))
+		p.blobs = append(p.blobs, putBlob(t, s, tenant, sourceOf(say("blob"), n)))
 	}
 	for _, b := range p.blobs {
 		p.secrets["sha256 "+b.ID] = []byte(b.SHA256)
@@ -117,6 +117,11 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 	owner, head, err := s.Acquire(ctx, journal.Identity{Kind: "tenant", Tenant: tenant, ID: tenant}, journal.Claim{Node: "n"})
 	check(t, err, s.Append(ctx, owner, journal.Batch{Head: head, SetFiles: []journal.File{{ID: "file-" + kb, Data: say("file")}}}))
 	return p
+}
+
+// sourceOf is a secret n times, and nearly as much that cannot be compressed.
+func sourceOf(secret []byte, n int) []byte {
+	return append(bytes.Repeat(secret, n), noise(len(secret)*(n-1))...)
 }
 
 func putBlob(t testing.TB, s journal.BlobStore, tenant string, data []byte) journal.BlobInfo {

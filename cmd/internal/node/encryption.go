@@ -63,7 +63,7 @@ func (n *Node) seal(ctx context.Context, inner sealed.Inner) (*sealed.Store, err
 			return fmt.Errorf("encryption: %w", err)
 		}
 		out, err = sealed.Open(ctx, inner, sealed.Config{Master: master, Logger: n.log, Lone: !n.cfg.shared(), Idle: n.cfg.Memory.TrimAfter,
-			Ended: n.cache.Forget})
+			Ended: n.cache.Forget, Newest: n.writesNewest})
 		if err != nil {
 			return fmt.Errorf("encryption: %w", err)
 		}

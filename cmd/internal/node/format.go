@@ -20,6 +20,9 @@ const formatLook = 5 * time.Second
 // writes is the format of what this node may write.
 func (n *Node) writes() int { return int(n.format.Load()) }
 
+// writesNewest reports whether no release before this one has to read what is written.
+func (n *Node) writesNewest() bool { return !n.cfg.shared() || n.writes() >= kb.FormatNewest }
+
 // openFormat reads it.
 func (n *Node) openFormat(ctx context.Context) error {
 	return n.whenReached(ctx, func() error {
@@ -31,7 +34,7 @@ func (n *Node) openFormat(ctx context.Context) error {
 
 // followFormat goes on with an unfinished upgrade beside everything else.
 func (n *Node) followFormat() {
-	if !n.cfg.shared() || n.writes() >= kb.FormatNewest {
+	if n.writesNewest() {
 		return
 	}
 	n.log.Info("the release before can still be started on this database, so what is new in this one waits; granary cluster upgrade tells how long")

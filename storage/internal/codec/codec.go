@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"runtime"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -17,6 +18,9 @@ import (
 
 // packMin is the size from which packing a state is tried, in bytes.
 const packMin = 512
+
+// maxPackers is how many values are compressed at a time; each packer keeps some megabytes.
+const maxPackers = 4
 
 // Codec packs states and writes vectors; safe for concurrent use.
 type Codec struct {
@@ -27,11 +31,13 @@ type Codec struct {
 
 // New makes a codec; Close ends it.
 func New() (*Codec, error) {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(2), zstd.WithEncoderLevel(zstd.SpeedFastest))
+	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)), zstd.WithEncoderLevel(zstd.SpeedFastest),
+		zstd.WithAllLitEntropyCompression(true), // short texts repeat little
+		zstd.WithEncoderCRC(false))              // what is stored has a checksum or a seal
 	if err != nil {
 		return nil, fmt.Errorf("codec: zstd: %w", err)
 	}
-	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(2))
+	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0))
 	if err != nil {
 		return nil, fmt.Errorf("codec: zstd: %w", err)
 	}
@@ -62,16 +68,22 @@ func (c *Codec) Pack(b []byte) (stored []byte, packed bool) {
 	if len(b) < packMin || Sealed(b) {
 		return b, false
 	}
-	z := c.enc.EncodeAll(b, make([]byte, 0, len(b)/2))
+	z := c.Deflate(make([]byte, 0, len(b)/2), b)
 	if len(z) > len(b)/10*9 {
 		return b, false
 	}
 	return z, true
 }
 
+// Deflate appends the compressed form of b, which is not empty, to dst.
+func (c *Codec) Deflate(dst, b []byte) []byte { return c.enc.EncodeAll(b, dst) }
+
 // Inflate reverses Pack of what was compressed and is known to be whole.
-func (c *Codec) Inflate(packed []byte) ([]byte, error) {
-	b, err := c.dec.DecodeAll(packed, nil)
+func (c *Codec) Inflate(packed []byte) ([]byte, error) { return c.InflateTo(nil, packed) }
+
+// InflateTo is Inflate that appends to dst.
+func (c *Codec) InflateTo(dst, packed []byte) ([]byte, error) {
+	b, err := c.dec.DecodeAll(packed, dst)
 	if err != nil {
 		return nil, fmt.Errorf("%w: unpack: %w", journal.ErrCorrupt, err)
 	}
@@ -97,8 +109,7 @@ func (c *Codec) Unpack(stored []byte, packed bool, sum uint32) ([]byte, error) {
 //
 //	u8 format (1) · u8 zero · u16 windows · u32 dims · windows×dims f32 · u32 crc32c of all before
 //
-// f32 as they came: halves would save space where they are cheap and cost
-// exactness where vectors are rescored.
+// See also stepsFormat.
 const (
 	vectorFormat = 1
 	vectorHead   = 8
@@ -135,10 +146,7 @@ func (c *Codec) PackVectors(data [][]float32) ([]byte, error) {
 	if len(data) > math.MaxUint16 {
 		return nil, fmt.Errorf("codec: %d windows in one chunk, at most %d", len(data), math.MaxUint16)
 	}
-	b := make([]byte, vectorHead, vectorHead+4*dims*len(data)+vectorTail)
-	b[0] = vectorFormat
-	binary.LittleEndian.PutUint16(b[2:], uint16(len(data)))
-	binary.LittleEndian.PutUint32(b[4:], uint32(dims))
+	b := newVectors(vectorFormat, len(data), dims, 4*dims)
 	for _, w := range data {
 		if len(w) != dims {
 			return nil, fmt.Errorf("codec: windows of %d and %d dimensions in one chunk", dims, len(w))
@@ -150,9 +158,24 @@ func (c *Codec) PackVectors(data [][]float32) ([]byte, error) {
 	return binary.LittleEndian.AppendUint32(b, c.Sum(b)), nil
 }
 
+// newVectors gives the head, with room for windows of so many bytes.
+func newVectors(format byte, windows, dims, size int) []byte {
+	b := make([]byte, vectorHead, vectorHead+size*windows+vectorTail)
+	b[0] = format
+	binary.LittleEndian.PutUint16(b[2:], uint16(windows))
+	binary.LittleEndian.PutUint32(b[4:], uint32(dims))
+	return b
+}
+
+func readFloats(w []float32, b []byte) {
+	for i := range w {
+		w[i] = math.Float32frombits(binary.LittleEndian.Uint32(b[4*i:]))
+	}
+}
+
 // UnpackVectors decodes and verifies; the windows share one array.
 func (c *Codec) UnpackVectors(b []byte) ([][]float32, error) {
-	if len(b) < vectorHead+vectorTail || b[0] != vectorFormat {
+	if len(b) < vectorHead+vectorTail || b[0] != vectorFormat && b[0] != stepsFormat {
 		return nil, fmt.Errorf("%w: vectors: unknown layout", journal.ErrCorrupt)
 	}
 	body, tail := b[:len(b)-vectorTail], b[len(b)-vectorTail:]
@@ -161,16 +184,18 @@ func (c *Codec) UnpackVectors(b []byte) ([][]float32, error) {
 	}
 	windows := int(binary.LittleEndian.Uint16(body[2:]))
 	dims := int(binary.LittleEndian.Uint32(body[4:]))
-	if len(body)-vectorHead != 4*windows*dims {
+	size, read := 4*dims, readFloats
+	if b[0] == stepsFormat {
+		size, read = stepLen+dims, readSteps
+	}
+	if len(body)-vectorHead != windows*size {
 		return nil, fmt.Errorf("%w: vectors: length differs from %d × %d", journal.ErrCorrupt, windows, dims)
 	}
 	flat := make([]float32, windows*dims)
-	for i := range flat {
-		flat[i] = math.Float32frombits(binary.LittleEndian.Uint32(body[vectorHead+4*i:]))
-	}
 	out := make([][]float32, windows)
 	for i := range out {
 		out[i] = flat[i*dims : (i+1)*dims : (i+1)*dims]
+		read(out[i], body[vectorHead+i*size:])
 	}
 	return out, nil
 }

@@ -1,0 +1,54 @@
+package codec
+
+import (
+	"encoding/binary"
+	"math"
+)
+
+// stepsFormat is the layout of vectors that journal.Rounded made. Head and checksum are those of
+// vectorFormat; a window is its step (f32) and an int8 for each dimension.
+const (
+	stepsFormat = 2
+	stepLen     = 4
+)
+
+// PackSteps is PackVectors in a byte for each value, where that loses nothing. The first release
+// cannot read it.
+func (c *Codec) PackSteps(data [][]float32) ([]byte, error) {
+	if len(data) == 0 || len(data) > math.MaxUint16 {
+		return c.PackVectors(data)
+	}
+	dims := len(data[0])
+	b := newVectors(stepsFormat, len(data), dims, stepLen+dims)
+	for _, w := range data {
+		var exact bool
+		if b, exact = appendSteps(b, w); !exact || len(w) != dims {
+			return c.PackVectors(data)
+		}
+	}
+	return binary.LittleEndian.AppendUint32(b, c.Sum(b)), nil
+}
+
+func appendSteps(b []byte, w []float32) (_ []byte, exact bool) {
+	var peak uint32 // without their sign, floats are in the order of their bits
+	for _, x := range w {
+		peak = max(peak, math.Float32bits(x)&^(1<<31))
+	}
+	step := math.Float32frombits(peak) / math.MaxInt8
+	b = binary.LittleEndian.AppendUint32(b, math.Float32bits(step))
+	for _, x := range w {
+		steps := int8(x / step)
+		if math.Float32bits(float32(steps)*step) != math.Float32bits(x) {
+			return nil, false
+		}
+		b = append(b, byte(steps))
+	}
+	return b, true
+}
+
+func readSteps(w []float32, b []byte) {
+	step := math.Float32frombits(binary.LittleEndian.Uint32(b))
+	for i := range w {
+		w[i] = float32(int8(b[stepLen+i])) * step
+	}
+}

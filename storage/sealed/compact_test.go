@@ -1,0 +1,116 @@
+//go:build unix
+
+package sealed_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+
+	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/storage/sealed"
+)
+
+// noise cannot be compressed.
+func noise(size int) []byte {
+	b := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}
+
+// passages are chunks of one attempt with their vectors, as a run writes them.
+func passages(first, n int) (chunks []journal.Chunk, vectors []journal.Vectors) {
+	random := rand.New(rand.NewPCG(uint64(first), 0))
+	words := strings.Fields("the ferry to a far island leaves at six from north pier unless wind and tide keep it in harbour until next morning")
+	for i := range n {
+		var text strings.Builder
+		for text.Len() < 800 {
+			text.WriteString(words[random.IntN(len(words))] + " ")
+		}
+		v := make([]float32, 384)
+		for d := range v {
+			v[d] = float32(random.NormFloat64())
+		}
+		hash := fmt.Sprintf("%064x", first+i)
+		chunks = append(chunks, journal.Chunk{Ordinal: i, Text: text.String(), Headings: []string{"Ferries"}, Language: "en", Hash: hash, Model: "m"})
+		vectors = append(vectors, journal.Vectors{Hash: hash, Data: journal.Rounded([][]float32{v})})
+	}
+	return chunks, vectors
+}
+
+// longest tells the longest stored source, chunk and vectors of a tenant.
+func (w *world) longest(t *testing.T, tenant string) (source, chunk, vectors int) {
+	blobs := "blobs"
+	if w.url != "" {
+		blobs = "blob_parts"
+	}
+	of := func(column, table string) (n int) {
+		check(t, w.db(t).QueryRow("SELECT max(octet_length("+column+")) FROM "+table+" WHERE tenant = $1", tenant).Scan(&n))
+		return n
+	}
+	return of("data", blobs), of("text", "chunks"), of("data", "vectors")
+}
+
+// A4: the short forms wait for the end of an upgrade, and both kinds are read as they were written.
+func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
+	onEach(t, func(t *testing.T, w *world) {
+		ctx, newest := t.Context(), false
+		s := w.over(t, w.inner(t), sealed.Config{Lone: true, Newest: func() bool { return newest }})
+		chunks, vectors := passages(0, 1)
+		text := []byte(chunks[0].Text)
+		for _, tenant := range []string{"before", "after"} {
+			f, a := acquire(t, s, grain(tenant, "kb")), journal.Attempt{Scope: journal.Scope{Tenant: tenant, UID: "u"}, Document: "d", ID: "a"}
+			blob := putBlob(t, s, tenant, text)
+			check(t, s.PutChunks(ctx, f, a, chunks), s.PutVectors(ctx, f, a.Scope, "m", vectors))
+			source, chunk, vector := w.longest(t, tenant)
+			if source < len(text) != newest || chunk < len(text) != newest || vector < 384+64 != newest {
+				t.Errorf("%s: source %d, chunk %d, vector %d bytes", tenant, source, chunk, vector)
+			}
+			newest = true
+			gotText, err1 := readBlob(ctx, s, tenant, blob.ID)
+			gotChunks, err2 := s.Chunks(ctx, a.Scope, "a", -1, 10)
+			gotVectors, err3 := s.VectorsByHash(ctx, a.Scope, "m", []string{chunks[0].Hash})
+			check(t, err1, err2, err3)
+			if !bytes.Equal(gotText, text) || !reflect.DeepEqual(gotChunks, chunks) || !reflect.DeepEqual(gotVectors[chunks[0].Hash], vectors[0]) {
+				t.Errorf("%s: what is read is not what was written", tenant)
+			}
+		}
+	})
+}
+
+func TestSourcesAroundTheEdgesOfBlocksComeBackWhole(t *testing.T) {
+	const block = 64 << 10
+	s := onFolder(t).open(t)
+	all := append(append(noise(block), bytes.Repeat([]byte("ferry "), block/4)...), noise(block)...)
+	for _, size := range []int{0, 1, block - 5, block - 4, block - 3, block, block + 1, 2 * block, len(all)} {
+		info := putBlob(t, s, "acme", all[:size])
+		if got, err := readBlob(t.Context(), s, "acme", info.ID); err != nil || info.Size != int64(size) || !bytes.Equal(got, all[:size]) {
+			t.Errorf("%d bytes: read %d, %v", size, len(got), err)
+		}
+	}
+}
+
+// BenchmarkTenHits reads the texts of ten hits among 25,000 chunks.
+func BenchmarkTenHits(b *testing.B) {
+	const docs, each = 500, 50
+	s := onFolder(b).open(b)
+	f, scope := acquire(b, s, grain("acme", "kb")), journal.Scope{Tenant: "acme", UID: strings.Repeat("u", 36)}
+	attempts := make([]string, docs)
+	for i := range attempts {
+		attempts[i] = fmt.Sprintf("%036d", i)
+		chunks, _ := passages(i*each, each)
+		check(b, s.PutChunks(b.Context(), f, journal.Attempt{Scope: scope, Document: "d", ID: attempts[i]}, chunks))
+	}
+	refs := make([]journal.ChunkRef, 10)
+	b.ReportAllocs()
+	for b.Loop() {
+		for i := range refs {
+			refs[i] = journal.ChunkRef{Attempt: attempts[rand.IntN(docs)], Ordinal: rand.IntN(each)}
+		}
+		_, err := s.ChunksByRef(b.Context(), scope, refs)
+		check(b, err)
+	}
+}
