@@ -104,6 +104,7 @@ type child struct {
 	pid   *actor.PID
 	run   run
 	place *place
+	extra bool // see extraRuns
 }
 
 // progress is the passing state of a run: never journaled.
