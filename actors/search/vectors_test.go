@@ -10,29 +10,6 @@ import (
 	"granary.dev/granary/actors/pipeline"
 )
 
-func TestP4_TheKernelAgreesWithPlainGoForEveryLength(t *testing.T) {
-	t.Logf("kernel: %s", kernel())
-	random := rand.New(rand.NewPCG(1, 1))
-	for _, stride := range []int{32, 64, 384, 512, 768, 1024, MaxDims} {
-		for _, n := range []int{0, 1, 3, scanBlock} {
-			q, rows := make([]int16, stride), make([]int8, n*stride)
-			units := (math.MaxInt32 / (127 * stride)) & math.MaxInt16
-			for i := range q {
-				q[i] = int16(random.IntN(2*units+1) - units)
-			}
-			for i := range rows {
-				rows[i] = int8(random.IntN(255) - 127)
-			}
-			got, want := make([]int32, n), make([]int32, n)
-			dotRows(q, rows, got)
-			dotGeneric(q, rows, want)
-			if !slices.Equal(got, want) {
-				t.Fatalf("stride %d, %d rows: got %v, want %v", stride, n, got, want)
-			}
-		}
-	}
-}
-
 // The worst case must not overflow: every product at its largest, all of one sign.
 func TestP4_TheLargestVectorsDoNotOverflow(t *testing.T) {
 	for _, dims := range []int{1, 31, 384, 1024, MaxDims} {

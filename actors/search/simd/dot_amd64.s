@@ -2,12 +2,12 @@
 
 #include "textflag.h"
 
-// func dotAVX2(q *int16, rows *int8, out *int32, stride, n int)
+// func dotAsm(q *int16, rows *int8, out *int32, stride, n int)
 //
 // Sixteen int8 are widened to int16, multiplied with sixteen int16 of the query
 // and added in pairs to int32. No sum overflows: the query is scaled for that.
 // Two accumulators hide the latency of the additions.
-TEXT ·dotAVX2(SB), NOSPLIT, $0-40
+TEXT ·dotAsm(SB), NOSPLIT, $0-40
 	MOVQ q+0(FP), DI
 	MOVQ rows+8(FP), SI
 	MOVQ out+16(FP), DX

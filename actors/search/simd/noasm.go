@@ -1,0 +1,15 @@
+//go:build (!amd64 && !arm64) || noasm
+
+package simd
+
+const instructions = "go"
+
+func accelerated() bool { return false }
+
+// These are only there for the compiler: nothing calls them unless accelerated.
+
+func dotAsm(_ *int16, _ *int8, _ *int32, _, _ int) {}
+
+func butterflyAsm(_, _, _ *float32, _ int) {}
+
+func estimateAsm(_, _ *byte, _ int, _ *Terms, _ *[BlockRows]float32) uint32 { return 0 }
