@@ -46,7 +46,7 @@ func (q *query) explain(res search.Result) *granaryv1.Explain {
 			{"analyze", p.AnalyzeTime, fmt.Sprintf("%d terms", len(p.Terms))},
 			{"filter", p.FilterTime, fmt.Sprintf("%d of %d chunks", p.Allowed, p.Chunks)},
 			{"keywords", p.KeywordTime, fmt.Sprintf("%d postings, %d candidates", p.Postings, p.KeywordCandidates)},
-			{"vectors", p.VectorTime, fmt.Sprintf("%d scanned, %d rescored, %s", p.Vectors, p.Rescored, p.Kernel)},
+			{"vectors", p.VectorTime, vectorsText(p)},
 			{"fuse", p.FuseTime, fmt.Sprintf("%d candidates, %d scored by two models", res.Candidates, p.Second)},
 		} {
 			out.Steps = append(out.Steps, &granaryv1.ExplainStep{Name: part.name, Took: durationpb.New(part.took), Detail: part.detail})
@@ -56,6 +56,15 @@ func (q *query) explain(res search.Result) *granaryv1.Explain {
 		out.Terms = append(out.Terms, t.Word)
 	}
 	return out
+}
+
+// vectorsText says how much the search by vectors has read.
+func vectorsText(p search.Plan) string {
+	text := fmt.Sprintf("%d scanned, %d rescored, %s", p.Vectors, p.Rescored, p.Kernel)
+	if p.Codes > 0 {
+		return fmt.Sprintf("%d codes, %s", p.Codes, text)
+	}
+	return text
 }
 
 // wayOf names how the vectors were searched, if they were.
@@ -79,6 +88,8 @@ func planText(e kb.Effective, p search.Plan) string {
 	switch {
 	case p.Asked > 0:
 		scan = "vector store"
+	case p.Codes > 0:
+		scan = "clustered 1-bit codes"
 	case !p.Exact:
 		scan = "approximate int8 scan"
 	}

@@ -106,6 +106,7 @@ rm -rf "$scratch"
 # Packages that start no goroutine, and import none of ours that does, have no races. The
 # detector would make them five to eight times slower for nothing.
 calm=(
+	./actors/search/codes ./actors/search/simd
 	./actors/journal ./actors/kb ./actors/pipeline/chunk ./actors/pipeline/embed/uselite ./actors/pipeline/parse
 	./cluster/protocol ./cluster/protocol/sim ./cluster/scaling ./cluster/scaling/backtest ./gateway/archive ./storage/internal/codec
 )
@@ -140,6 +141,7 @@ long=(./cmd/internal/node ./actors ./storage/sealed ./storage/postgres ./storage
 # detector gets what several goroutines do, and the memory of parsers, of which it takes too much.
 compute='^Test(FirstReleasesDataOpens_I5|I2_ForgedRowsAreNoticed|KernelsAgree|VectorsMatchThePublishedModel)$'
 compute+='|^Test(P4_RecallAgainstExactFloatsIsOneOnClusteredData|P5_ATenThousandChunkSnapshotLoadsQuickly)$'
+compute+='|^TestN2_Codes'
 compute+='|^Test(WindowsFindAnswersInLongPassages|ParaphrasesAreFoundByTheModel_N1|LongPassagesHaveOverlappingWindows)$'
 compute+='|^Test(QueriesGoToEverySpaceThatMayAnswer|PassagesGoToTheSpaceOfTheirLanguage_N1)$'
 compute+='|^TestI1_(WhatIsRetiredIsGone|RetirementThatDies|EveryFieldOfEveryRow|RetiredTrailThatIsChanged)'

@@ -1,6 +1,6 @@
 // Package search is the index of one knowledge base, held in the memory of the
-// grain that owns it: BM25 over words, exact int8 vectors, filters, fusion and an
-// account of how an answer came about.
+// grain that owns it: BM25 over words, int8 vectors with 1-bit codes, filters, fusion
+// and an account of how an answer came about.
 //
 // Authority: none. The journal and the store are the truth; this index is built
 // from the chunks they hold, or loaded from a snapshot, and carries the revision

@@ -12,3 +12,12 @@ func WaitForMerges(x *Index) {
 		<-busy
 	}
 }
+
+// DropCodes makes v compare all vectors from now on. Nothing else may use it meanwhile.
+func DropCodes(v *View) {
+	for _, s := range v.segs {
+		for i := range s.seg.vectors {
+			s.seg.vectors[i].codes = nil
+		}
+	}
+}

@@ -157,12 +157,13 @@ type Plan struct {
 	Reason            string // why it is not the one asked for, "" when it is
 	Exact             bool   // the vector list's first TopN are proven to be the nearest
 	Why               string // in words
-	Kernel            string // "avx2" or "go"
+	Kernel            string // "avx2", "neon" or "go"
 	Segments          int
 	Chunks            int     // live
 	Allowed           int     // of those, chunks that the filter lets through
 	Postings          int     // read
 	Vectors           int     // scanned
+	Codes             int     // of vectors, read in their stead
 	Rescored          int     // chunks scored with both planes
 	Goroutines        int     // that scanned
 	Asked             int     // times that vectors outside of the index were asked

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -14,8 +15,9 @@ import (
 const (
 	scanBlock    = 256    // rows per call of the kernel
 	scanTask     = 16_384 // rows a goroutine takes at a time
+	scoreAhead   = 3      // rows that are on their way from memory while one is scored
 	parallelFrom = 50_000 // vectors worth more than one goroutine: ~1 ms of scanning
-	provenUpTo   = 40_000 // vectors for which a second pass proves the answer exact
+	provenUpTo   = 40_000 // vectors that are all compared, with a second pass to prove the answer exact
 )
 
 // Scanners is an allowance of extra goroutines for large scans, shared by all
@@ -58,6 +60,7 @@ type source struct {
 	query   *queryVector
 	allowed bitmap // nil: all chunks
 	base    uint32
+	open    int // rows of allowed chunks, if all chunks have equally many
 }
 
 // nearest is a chunk with its exact cosine.
@@ -72,6 +75,9 @@ type nearest struct {
 type scan struct {
 	sources  []source
 	vectors  int
+	allowed  int // of them, about
+	compared int // in their high planes
+	probed   probed
 	rescored int
 	workers  int
 	exact    bool
@@ -87,7 +93,12 @@ func (v *View) sourcesOf(vectors []pipeline.QueryVector, allowed []bitmap) *scan
 		for j := range v.segs {
 			seg := &v.segs[j]
 			if set := findVectors(seg.seg.vectors, vectors[i].Space, len(vectors[i].Vector)); set != nil {
-				s.sources = append(s.sources, source{set: set, query: &q, allowed: allowed[j], base: seg.base})
+				open := len(set.chunks)
+				if chunks := int64(seg.seg.Chunks()); allowed[j] != nil {
+					open = int((int64(open)*int64(allowed[j].count()) + chunks - 1) / chunks)
+				}
+				s.sources = append(s.sources, source{set: set, query: &q, allowed: allowed[j], base: seg.base, open: open})
+				s.allowed += open
 				s.vectors += len(set.chunks)
 			}
 		}
@@ -95,9 +106,9 @@ func (v *View) sourcesOf(vectors []pipeline.QueryVector, allowed []bitmap) *scan
 	return s
 }
 
-// run returns the limit nearest chunks, best first. The first n of them are the
-// true nearest when s.exact is set.
-func (s *scan) run(ctx context.Context, limit, n int) ([]nearest, error) {
+// flat is run by comparing all vectors that are allowed.
+func (s *scan) flat(ctx context.Context, limit, n int) ([]nearest, error) {
+	s.compared = s.allowed
 	top, err := s.pass(ctx, limit, float32(math.Inf(-1)))
 	if err != nil {
 		return nil, err
@@ -114,7 +125,7 @@ func (s *scan) run(ctx context.Context, limit, n int) ([]nearest, error) {
 		s.exact = true
 		return found, nil
 	}
-	if s.vectors > provenUpTo {
+	if s.allowed > provenUpTo {
 		return found, nil
 	}
 	all, err := s.pass(ctx, s.vectors, worst-s.slack())
@@ -150,7 +161,7 @@ func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error
 		}
 	}
 	extra := 0
-	if s.vectors >= parallelFrom {
+	if s.allowed >= parallelFrom {
 		extra = s.scanners.take(len(tasks)/2 - 1)
 		defer s.scanners.give(extra)
 	}
@@ -233,22 +244,32 @@ func nextRun(chunks []uint32, allowed bitmap, from, limit, end int) (int, int) {
 }
 
 // rescore computes the exact cosine of the best window of each chunk, best first.
-func (s *scan) rescore(items []scored) []nearest {
-	slices.SortFunc(items, func(a, b scored) int { return int(a.chunk) - int(b.chunk) })
-	found := make([]nearest, 0, len(items))
-	for _, item := range items {
-		src := &s.sources[item.source]
-		n := nearest{chunk: item.chunk, space: src.set.space}
-		n.cosine, n.window = src.set.bestAt(src.query, int(item.at))
-		if last := len(found) - 1; last >= 0 && found[last].chunk == n.chunk {
-			if n.cosine > found[last].cosine {
-				found[last] = n
-			}
-			continue
+func (s *scan) rescore(items []scored) []nearest { return s.bestOf(s.score(items)) }
+
+// score is rescore in the order of items.
+func (s *scan) score(items []scored) []nearest {
+	found := make([]nearest, len(items))
+	for i, item := range items {
+		if next := i + scoreAhead; next < len(items) {
+			s.sources[items[next].source].set.prefetch(int(items[next].at))
 		}
-		found = append(found, n)
+		src := &s.sources[item.source]
+		found[i] = nearest{chunk: item.chunk, space: src.set.space}
+		found[i].cosine, found[i].window = src.set.bestAt(src.query, int(item.at))
 	}
 	s.rescored += len(found)
+	return found
+}
+
+// bestOf sorts found, best first, and leaves each chunk once.
+func (s *scan) bestOf(found []nearest) []nearest {
+	slices.SortFunc(found, func(a, b nearest) int {
+		if a.chunk != b.chunk {
+			return cmp.Compare(a.chunk, b.chunk)
+		}
+		return cmp.Compare(b.cosine, a.cosine)
+	})
+	found = slices.CompactFunc(found, func(a, b nearest) bool { return a.chunk == b.chunk })
 	slices.SortFunc(found, func(a, b nearest) int {
 		switch {
 		case a.cosine > b.cosine:

@@ -168,12 +168,7 @@ func (r *run) vectors(ctx context.Context, words []scored) ([]nearest, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan.Vectors, plan.Rescored, plan.Goroutines = r.scan.vectors, r.scan.rescored, r.scan.workers
-	plan.Exact = r.scan.exact
-	plan.Why = "flat scan of all vectors, candidates rescored at 16 bits, proven by the error bound"
-	if !plan.Exact {
-		plan.Why = "flat scan of all vectors, candidates rescored at 16 bits; too many vectors for a second pass to prove it"
-	}
+	r.scan.account(plan)
 	return near, nil
 }
 

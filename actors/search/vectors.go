@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"granary.dev/granary/actors/pipeline"
+	"granary.dev/granary/actors/search/codes"
 )
 
 // vectorSet holds the vectors of one space in two planes of int8. The high plane
@@ -24,6 +25,8 @@ type vectorSet struct {
 	high   *plane
 	low    *plane  // nil: all zeros, as for vectors that came as int8
 	widest float32 // largest of scales, which bounds the error of the high plane
+
+	codes *codes.Set // nil: the set is always scanned
 }
 
 const (
@@ -168,14 +171,20 @@ func quantizeQuery(x []float32) queryVector {
 	return q
 }
 
-// exact returns the cosine of q with vector i from both planes.
-func (v *vectorSet) exact(q *queryVector, i int) float32 {
-	var high, low [1]int32
-	v.high.dot(q.values, i, high[:])
+// exactRows is how many rows exact takes at most. On disk they cost one read.
+const exactRows = 16
+
+// exact returns the cosines of q with n vectors, from both planes.
+func (v *vectorSet) exact(q *queryVector, from, n int) (cosines [exactRows]float32) {
+	var high, low [exactRows]int32
+	v.high.dot(q.values, from, high[:n])
 	if v.low != nil {
-		v.low.dot(q.values, i, low[:])
+		v.low.dot(q.values, from, low[:n])
 	}
-	return float32((float64(high[0]) + float64(low[0])/lowUnits) * float64(v.scales[i]) * float64(q.scale))
+	for i := range n {
+		cosines[i] = float32((float64(high[i]) + float64(low[i])/lowUnits) * float64(v.scales[from+i]) * float64(q.scale))
+	}
+	return cosines
 }
 
 // best returns the highest cosine among the windows of a chunk and its window,
@@ -195,9 +204,17 @@ func (v *vectorSet) bestAt(q *queryVector, at int) (cosine float32, window int) 
 	for at > 0 && v.chunks[at-1] == chunk {
 		at--
 	}
-	for i := at; i < len(v.chunks) && v.chunks[i] == chunk; i++ {
-		if c := v.exact(q, i); i == at || c > cosine {
-			cosine, window = c, i-at
+	end := at + 1
+	for end < len(v.chunks) && v.chunks[end] == chunk {
+		end++
+	}
+	for from := at; from < end; from += exactRows {
+		n := min(exactRows, end-from)
+		cosines := v.exact(q, from, n)
+		for i, c := range cosines[:n] {
+			if from+i == at || c > cosine {
+				cosine, window = c, from+i-at
+			}
 		}
 	}
 	return cosine, window

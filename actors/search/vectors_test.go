@@ -22,7 +22,7 @@ func TestP4_TheLargestVectorsDoNotOverflow(t *testing.T) {
 			t.Fatal("refused")
 		}
 		q := quantizeQuery(x)
-		if got := set.exact(&q, 0); math.Abs(float64(got)-1) > 1e-4 {
+		if got := set.exact(&q, 0, 1)[0]; math.Abs(float64(got)-1) > 1e-4 {
 			t.Errorf("%d dimensions: %v, want 1", dims, got)
 		}
 	}

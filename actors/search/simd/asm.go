@@ -10,3 +10,6 @@ func butterflyAsm(dst, src, factors *float32, half int)
 
 //go:noescape
 func estimateAsm(block, tables *byte, groups int, t *Terms, out *[BlockRows]float32) uint32
+
+//go:noescape
+func prefetchAsm(values *int8, n int)

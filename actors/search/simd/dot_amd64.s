@@ -46,3 +46,15 @@ block:
 
 	VZEROUPPER
 	RET
+
+// func prefetchAsm(values *int8, n int)
+TEXT ·prefetchAsm(SB), NOSPLIT, $0-16
+	MOVQ values+0(FP), SI
+	MOVQ n+8(FP), CX
+
+line:
+	PREFETCHT0 (SI)
+	ADDQ       $64, SI
+	SUBQ       $64, CX
+	JGT        line
+	RET

@@ -13,3 +13,5 @@ func dotAsm(_ *int16, _ *int8, _ *int32, _, _ int) {}
 func butterflyAsm(_, _, _ *float32, _ int) {}
 
 func estimateAsm(_, _ *byte, _ int, _ *Terms, _ *[BlockRows]float32) uint32 { return 0 }
+
+func prefetchAsm(_ *int8, _ int) {}

@@ -64,3 +64,10 @@ func Estimate(block, tables []byte, t *Terms, out *[BlockRows]float32) uint32 {
 	_ = block[BlockBytes(width)-1]
 	return estimateAsm(&block[0], &tables[0], width/Lanes, t, out)
 }
+
+// Prefetch has the processor begin to load values that will soon be read.
+func Prefetch(values []int8) {
+	if accelerated() && len(values) > 0 {
+		prefetchAsm(&values[0], len(values))
+	}
+}

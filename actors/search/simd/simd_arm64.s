@@ -155,3 +155,15 @@ group:
 	VMOV  V28.S[0], R0
 	MOVW  R0, ret+40(FP)
 	RET
+
+// func prefetchAsm(values *int8, n int)
+TEXT ·prefetchAsm(SB), NOSPLIT, $0-16
+	MOVD values+0(FP), R0
+	MOVD n+8(FP), R1
+
+line:
+	PRFM (R0), PLDL1KEEP
+	ADD  $64, R0
+	SUBS $64, R1
+	BGT  line
+	RET

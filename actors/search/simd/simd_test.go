@@ -27,6 +27,7 @@ func TestP4_DotProductsAgreeWithPlainGo(t *testing.T) {
 			q := filled(width, func() int16 { return int16(random.IntN(2*units+1) - units) })
 			rows := filled(n*width, func() int8 { return int8(random.IntN(255) - 127) })
 			got, want := make([]int32, n+1), make([]int32, n+1)
+			Prefetch(rows)
 			Dot(q, rows, got[:n])
 			dotGo(q, rows, want[:n])
 			if !slices.Equal(got, want) {
