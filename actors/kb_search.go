@@ -211,8 +211,7 @@ func (q *query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 
 // show reads what was found, and marks what answers the question.
 func (q *query) show(ctx context.Context, res search.Result) (hits []*granaryv1.Hit, moved bool, err error) {
-	q.highlighter = search.NewHighlighter(q.request.GetQuery())
-	q.highlighter.Weights = res.Weights
+	q.highlighter = res.Highlighter(q.request.GetQuery())
 	return q.hits(ctx, res.Hits)
 }
 

@@ -358,3 +358,10 @@ func BenchmarkP3_Build(b *testing.B) {
 		segment(b, d)
 	}
 }
+
+// BenchmarkP4_MillionWords: what it saves to skip the lists of frequent words.
+func BenchmarkP4_MillionWords(b *testing.B) {
+	find := search.MillionWords(b)
+	base := timed(b, "granary", 0, func(i int) { find(i, true) })
+	timed(b, "all-postings", base, func(i int) { find(i, false) })
+}

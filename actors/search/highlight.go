@@ -40,6 +40,16 @@ func NewHighlighter(query string) *Highlighter {
 	return h
 }
 
+// Highlighter returns a highlighter of the query that this result answers.
+func (r *Result) Highlighter(query string) *Highlighter {
+	h := NewHighlighter(query)
+	h.Weights = r.Weights
+	if r.words != nil {
+		h.words[r.language] = h.queryWords(r.words, r.language)
+	}
+	return h
+}
+
 // Highlight is as the function Highlight.
 func (h *Highlighter) Highlight(text, language string) []Range {
 	return merge(h.matches(text, language))
@@ -54,7 +64,7 @@ func (h *Highlighter) matches(text, language string) []match {
 	}
 	words, ok := known[language]
 	if !ok {
-		words = h.queryWords(query, language)
+		words = h.queryWords(analyzeQuery(query, []string{language}), language)
 		known[language] = words
 	}
 	matches = matchesIn(text, words, matches)
@@ -117,10 +127,10 @@ type wanted struct {
 	seen    map[string]int // words of texts that passed the sieve → place, or -1
 }
 
-func (h *Highlighter) queryWords(query, language string) *wanted {
-	w := &wanted{forms: make(map[string]int), begin: make(map[string]int), seen: make(map[string]int),
+func (h *Highlighter) queryWords(words []queryTerm, language string) *wanted {
+	w := &wanted{forms: make(map[string]int, 2*len(words)), begin: make(map[string]int), seen: make(map[string]int),
 		sieve: newSieve(language), stemmer: newStemmer(language)}
-	for i, q := range analyzeQuery(query, []string{language}) {
+	for i, q := range words {
 		weight, ok := h.Weights[q.word]
 		if !ok && h.Weights == nil {
 			weight = 1
@@ -132,6 +142,11 @@ func (h *Highlighter) queryWords(query, language string) *wanted {
 		}
 		if q.begin {
 			w.begin[q.word] = i
+		}
+	}
+	for _, q := range words { // most matches are spelled as in the question
+		if ascii(q.word) {
+			w.seen[q.word] = w.forms[q.forms[0].term]
 		}
 	}
 	return w

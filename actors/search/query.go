@@ -119,7 +119,9 @@ type Result struct {
 	Revision   uint64             // of the view that answered
 	Weights    map[string]float64 // of the question's words, for a [Highlighter]
 	Plan       Plan
-	view       *View // that answered
+	view       *View       // that answered
+	words      []queryTerm // of the question, if it was analysed in one language
+	language   string      // that one
 }
 
 // Hit refers to one chunk.

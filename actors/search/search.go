@@ -71,7 +71,7 @@ func (r *run) do(ctx context.Context) error {
 		*d, clock = now.Sub(clock), now
 	}
 	if r.query.Mode != ModeVector {
-		r.terms = v.lookUp(analyzeQuery(r.query.Text, v.languagesFor(r.query.Language)))
+		r.terms = v.lookUp(r.analyze())
 		r.terms, r.bound = focus(r.terms)
 		r.result.Weights = make(map[string]float64, len(r.terms))
 		for i := range r.terms {
@@ -116,6 +116,16 @@ func (r *run) do(ctx context.Context) error {
 	step(&plan.FuseTime)
 	r.explain()
 	return nil
+}
+
+// analyze returns the words of the question, and leaves them for the highlighter if they suit it.
+func (r *run) analyze() []queryTerm {
+	languages := r.view.languagesFor(r.query.Language)
+	words := analyzeQuery(r.query.Text, languages)
+	if len(languages) == 1 {
+		r.result.words, r.result.language = words, languages[0]
+	}
+	return words
 }
 
 // languagesFor is the languages in which a query is analysed.

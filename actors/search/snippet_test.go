@@ -75,3 +75,17 @@ func TestSnippetsPreferRareWords_C5(t *testing.T) {
 		t.Errorf("got %q", text[part.Start:part.End])
 	}
 }
+
+func TestC5_TheHighlighterOfAResultMarksAsANewOneDoes(t *testing.T) {
+	const text = "Keys are rotated by the WHO, see plan A. Rotating QX-7130 keys in the café, or die Häuser."
+	v := texts(t, "en", text)
+	for _, query := range []string{"rotating key", "the WHO and plan a", "qx-7130 cafe", `"keys are" plan`, "Haus keys"} {
+		res := find(t, v, words(query))
+		for _, language := range []string{"en", "de"} {
+			got, want := res.Highlighter(query).Highlight(text, language), search.Highlight(text, query, language)
+			if len(got) == 0 || !slices.Equal(got, want) {
+				t.Errorf("%s in %s: %v, want %v", query, language, got, want)
+			}
+		}
+	}
+}

@@ -146,8 +146,8 @@ func (c *RemoteConfig) body(texts []string, as role, f form) ([]byte, error) {
 
 type embeddingResponse struct {
 	Data []struct {
-		Index     int       `json:"index"`
-		Embedding []float32 `json:"embedding"`
+		Index     int     `json:"index"`
+		Embedding numbers `json:"embedding"`
 	} `json:"data"`
 	Embeddings struct { // Cohere
 		Float [][]float32 `json:"float"`

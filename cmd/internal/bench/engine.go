@@ -175,7 +175,7 @@ func (r engineRun) ingest(ctx context.Context) (memory resident, err error) {
 		fmt.Sprintf("client and embedding service %.1f s CPU", used.cpu.Seconds()), "–")
 	size, err := s.onDisk()
 	int8s := int64(r.chunks) * dims
-	r.row("on disk", megabytes(size), fmt.Sprintf("3 × %s of text + %s of int8 vectors", megabytes(text), megabytes(int8s)), times(size, 3*text+int8s)+" (goal 1)")
+	r.row("on disk, without the fixed reserve", megabytes(size), fmt.Sprintf("3 × %s of text + %s of int8 vectors", megabytes(text), megabytes(int8s)), times(size, 3*text+int8s)+" (goal 1)")
 	return memory, err
 }
 

@@ -64,7 +64,7 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 		case err != nil:
 			return err
 		default:
-			peer, ratio = how+": "+theirs.String(), times(theirs.cpu, ours.cpu)
+			peer, ratio = how+": "+theirs.String(), times(ours.cpu, theirs.cpu)+" its CPU"
 		}
 	}
 	r.row("new questions by vectors, one connection", ours.String(), peer, ratio)

@@ -101,7 +101,7 @@ func (s *engineServer) resident() (resident, error) {
 
 func (s *engineServer) onDisk() (size int64, err error) {
 	err = filepath.WalkDir(s.dir, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil || d.IsDir() || d.Name() == "reserve" { // 64 MiB for a disk that is full, whatever is stored
 			return err
 		}
 		info, err := d.Info()
