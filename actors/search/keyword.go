@@ -60,6 +60,10 @@ func (s *shared) accumulator(chunks int) *accumulator {
 
 // release zeroes what was written and gives the accumulator back.
 func (s *shared) release(a *accumulator) {
+	if a.n > len(a.scores)/16 { // one in each line of the processor's cache
+		clear(a.scores)
+		a.n = 0
+	}
 	for _, c := range a.touched[:a.n] {
 		a.scores[c] = 0
 	}

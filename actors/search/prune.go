@@ -8,7 +8,7 @@ import (
 )
 
 // lookCost is how many postings are read in the time of one look at a chunk in a list.
-const lookCost = 32
+const lookCost = 24
 
 // roundingRoom widens bounds by more than sums of 32-bit numbers can be off.
 const roundingRoom = 1.001
@@ -90,42 +90,56 @@ func (w *wordScores) read(ctx context.Context, n int) error {
 // best returns the limit best chunks that are allowed and have a score, in no order.
 func (w *wordScores) best(ctx context.Context, allowed []bitmap, limit int) ([]scored, error) {
 	for len(w.unread) > 0 {
-		// A try costs a pass over the sums, and is made before a list that costs more.
-		if w.unread[0].postings > max(w.sums.n/2, limit*lookCost) {
-			if best, ok := w.bestByLooks(allowed, limit); ok {
-				return best, nil
-			}
+		if w.maySkip(allowed, limit) {
+			return w.bestByLooks(allowed, limit), nil
 		}
 		if err := w.read(ctx, 1); err != nil {
 			return nil, err
 		}
 	}
-	near, floor := w.leading(allowed, limit, 0)
+	near, floor := w.leading(w.sums.touched[:w.sums.n], allowed, limit, 0)
 	return w.view.cutAt(near, floor, limit), nil
 }
 
-// bestByLooks reports false if a chunk without a sum may be among the best, or reading is quicker.
-func (w *wordScores) bestByLooks(allowed []bitmap, limit int) ([]scored, bool) {
-	next := &w.unread[0]
-	near, floor := w.leading(allowed, limit, next.rest)
-	if next.rest*roundingRoom >= floor || len(near)*lookCost > next.postings {
-		return nil, false
+// maySkip tells that no chunk without a sum can be among the best, and that looks seem quicker
+// than to read on. It costs little beside the next list: the best of all are at least as good as
+// the best of the first chunks, those of the rarest words, and a sample says how many are near.
+func (w *wordScores) maySkip(allowed []bitmap, limit int) bool {
+	const samples = 128
+	next, a := &w.unread[0], w.sums
+	if next.postings < limit*lookCost {
+		return false
 	}
+	_, floor := w.leading(a.touched[:min(a.n, next.postings/8)], allowed, limit, 0)
+	if next.rest*roundingRoom >= floor {
+		return false
+	}
+	near, step := 0, 1+a.n/samples
+	for i := step / 2; i < a.n; i += step {
+		if a.scores[a.touched[i]]+next.rest >= floor {
+			near += step
+		}
+	}
+	return near*lookCost <= next.postings
+}
+
+func (w *wordScores) bestByLooks(allowed []bitmap, limit int) []scored {
+	near, floor := w.leading(w.sums.touched[:w.sums.n], allowed, limit, w.unread[0].rest)
 	top := newHighest(limit)
 	for i := range near {
 		near[i].score = w.reaching(near[i].chunk, max(floor, top.floor()))
 		top.offer(near[i].score)
 	}
-	return w.view.cutAt(near, top.floor(), limit), true
+	return w.view.cutAt(near, top.floor(), limit)
 }
 
 // leading returns the lowest of the limit best sums of allowed chunks, 0 if there are fewer, and
 // the chunks that may reach it with so much more. They are valid until the next call.
-func (w *wordScores) leading(allowed []bitmap, limit int, more float32) (near []scored, floor float32) {
+func (w *wordScores) leading(chunks []uint32, allowed []bitmap, limit int, more float32) (near []scored, floor float32) {
 	v, a, top := w.view, w.sums, newHighest(limit)
 	near, least := a.near[:0], float32(0)
 	at := 0 // the segment that the last chunk was in: lists go segment by segment
-	for _, c := range a.touched[:a.n] {
+	for _, c := range chunks {
 		score := a.scores[c]
 		if score <= least {
 			continue

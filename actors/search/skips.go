@@ -1,6 +1,7 @@
 package search
 
 import (
+	"encoding/binary"
 	"sort"
 	"sync"
 )
@@ -43,19 +44,25 @@ func (d *termDict) skipsOf(i int) []skip {
 
 // frequencyIn tells how often a chunk has the term of a list.
 func frequencyIn(list []byte, skips []skip, chunk uint32) uint32 {
-	p := readPostings(list)
+	data, at, now := readPostings(list).data, 0, int64(-1)
 	if n := sort.Search(len(skips), func(i int) bool { return skips[i].chunk >= chunk }); n > 0 {
-		p = postingReader{data: list[skips[n-1].at:], left: p.left - n*skipEvery, chunk: int64(skips[n-1].chunk)}
+		data, now = list[skips[n-1].at:], int64(skips[n-1].chunk)
 	}
-	for p.chunk < int64(chunk) {
-		if p.left > 0 && p.data[0]&0x81 == 0 { // one byte, as most are
-			p.chunk, p.freq, p.left, p.data = p.chunk+int64(p.data[0]>>1)+1, 1, p.left-1, p.data[1:]
-		} else if !p.next() {
+	for at < len(data) { // as postingReader does, by hand
+		gap, frequency := uint64(data[at]), uint64(1)
+		if at++; gap >= 0x80 {
+			v, size := binary.Uvarint(data[at-1:])
+			gap, at = v, at+size-1
+		}
+		if gap&1 != 0 {
+			f, size := binary.Uvarint(data[at:])
+			frequency, at = f+2, at+size
+		}
+		if now += int64(gap>>1) + 1; now == int64(chunk) {
+			return uint32(frequency)
+		} else if now > int64(chunk) {
 			break
 		}
 	}
-	if p.chunk != int64(chunk) {
-		return 0
-	}
-	return p.freq
+	return 0
 }
