@@ -48,7 +48,7 @@ func reads(m *nodev1.KnowledgeBaseCall) bool {
 		*nodev1.KnowledgeBaseCall_ListChunks, *nodev1.KnowledgeBaseCall_GetText, *nodev1.KnowledgeBaseCall_Search,
 		*nodev1.KnowledgeBaseCall_ReadEvents, *nodev1.KnowledgeBaseCall_ReadExport, *nodev1.KnowledgeBaseCall_Erased, *nodev1.KnowledgeBaseCall_GetUse,
 		*nodev1.KnowledgeBaseCall_GetSite, *nodev1.KnowledgeBaseCall_ListSites, *nodev1.KnowledgeBaseCall_ListSiteRuns, *nodev1.KnowledgeBaseCall_PreviewSite,
-		*nodev1.KnowledgeBaseCall_ListFeedback,
+		*nodev1.KnowledgeBaseCall_ListFeedback, *nodev1.KnowledgeBaseCall_ListRevisions,
 		*nodev1.KnowledgeBaseCall_FindSource, *nodev1.KnowledgeBaseCall_ListDocumentEvents,
 		*nodev1.KnowledgeBaseCall_GetAnalytics, *nodev1.KnowledgeBaseCall_ListUnanswered, *nodev1.KnowledgeBaseCall_DeleteUnanswered, *nodev1.KnowledgeBaseCall_ListTestQuestions,
 		*nodev1.KnowledgeBaseCall_SuggestTestQuestions, *nodev1.KnowledgeBaseCall_ListTestRuns, *nodev1.KnowledgeBaseCall_GetTestRun,
@@ -114,6 +114,8 @@ func (g *kbGrain) serve(c call, m *nodev1.KnowledgeBaseCall) {
 		c.Reply(&nodev1.KnowledgeBaseReply{Revision: g.committed, Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}}, nil)
 	case *nodev1.KnowledgeBaseCall_GetSite, *nodev1.KnowledgeBaseCall_ListSites, *nodev1.KnowledgeBaseCall_ListSiteRuns, *nodev1.KnowledgeBaseCall_PreviewSite:
 		g.readSites(c, m)
+	case *nodev1.KnowledgeBaseCall_ListRevisions:
+		g.listRevisions(c, op.ListRevisions)
 	case *nodev1.KnowledgeBaseCall_ListFeedback:
 		g.listFeedback(c, op.ListFeedback)
 	case *nodev1.KnowledgeBaseCall_GetAnalytics, *nodev1.KnowledgeBaseCall_ListUnanswered, *nodev1.KnowledgeBaseCall_DeleteUnanswered, *nodev1.KnowledgeBaseCall_ListTestQuestions,
@@ -223,7 +225,10 @@ func (g *kbGrain) describe() *granaryv1.KnowledgeBase {
 		DocumentCounts: make(map[string]int64), ChunkCount: g.kb.Chunks(), SourceBytes: g.kb.SourceBytes() + g.kb.FileBytes(),
 		CreateTime: timestamp(g.kb.CreatedAt()), UpdateTime: timestamp(g.kb.UpdatedAt()), ChangeTime: timestamp(g.kb.ChangedAt()), Revision: g.head,
 		Etag: g.kb.Etag(), Workspace: g.kb.Workspace(), DocumentLimit: s.limits.DocumentsPerKB,
-		Retention: retentionProto(g.kb.Retention()), Generations: g.generationsProto(), Labels: g.kb.Labels(),
+		Retention: retentionProto(g.kb.Retention()), Generations: g.generationsProto(), Labels: g.kb.Labels(), History: g.historyProto(),
+	}
+	if keep := g.kb.KeepVersions(); keep > 0 {
+		out.KeepVersions = durationpb.New(keep)
 	}
 	if idle := g.kb.Idle(); idle > 0 {
 		out.ExpireAfterIdle, out.LastUseTime, out.ExpireTime = durationpb.New(idle), timestamp(g.lastUse()), timestamp(g.kb.IdleUntil(g.used))

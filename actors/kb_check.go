@@ -92,7 +92,7 @@ func (k *checker) compare(g *kbGrain) {
 			}
 		}
 	}
-	needed, _ := g.needed()
+	needed := g.neededPoints()
 	for _, there := range k.there {
 		for attempt, n := range there {
 			if !needed[attempt] {

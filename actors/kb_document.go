@@ -21,11 +21,14 @@ func (g *kbGrain) findSource(r *granaryv1.DownloadDocumentRequest) *nodev1.Knowl
 		return errorReply(err)
 	}
 	var found *nodev1.FoundSource
+	former := d.FormerContent(r.GetVersion())
 	switch v := r.GetVersion(); {
 	case v == 0 || v == d.Version:
 		found = &nodev1.FoundSource{Blob: d.Source.Blob, Version: d.Version, MediaType: firstOf(d.Content.MediaType, d.MediaType)}
 	case d.Live != nil && v == d.Live.Version:
 		found = &nodev1.FoundSource{Blob: d.Live.Blob, Version: v, MediaType: d.Live.MediaType}
+	case former.Input != nil:
+		found = &nodev1.FoundSource{Blob: former.Input.Source.Blob, Version: v, MediaType: former.Live.MediaType}
 	default:
 		return errorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState,
 			"document %q is at version %d, and has no source of version %d", d.ID, d.Version, v))

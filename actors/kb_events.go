@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -324,21 +325,22 @@ func (g *kbGrain) getText(c call, r *granaryv1.GetDocumentTextRequest) {
 	reply := func(out *granaryv1.GetDocumentTextResponse) *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Text{Text: out}}
 	}
-	if v := r.GetVersion(); v != 0 && (d.Live == nil || d.Live.Version != v) {
+	live := cmp.Or(d.FormerContent(r.GetVersion()).Live, d.Live)
+	if v := r.GetVersion(); v != 0 && (live == nil || live.Version != v) {
 		if rows, ok := g.formerText(d.ID, v); ok {
 			g.answer(c, reply(textPart(rows, v, r)))
 			return
 		}
 	}
-	if d.Live == nil || d.Live.Chunks == 0 {
+	if live == nil || live.Chunks == 0 {
 		g.answer(c, reply(&granaryv1.GetDocumentTextResponse{Offset: r.GetOffset()}))
 		return
 	}
 	g.readAside(c, func(ctx context.Context, scope journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		rows, err := chunksOfText(ctx, g.deps.Chunks, scope, d.Live, r)
+		rows, err := chunksOfText(ctx, g.deps.Chunks, scope, live, r)
 		if err != nil {
 			return nil, err
 		}
-		return reply(textPart(rows, d.Live.Version, r)), nil
+		return reply(textPart(rows, live.Version, r)), nil
 	})
 }

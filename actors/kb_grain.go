@@ -86,6 +86,8 @@ type kbWork struct {
 	collecting string  // model whose vectors are being removed
 	buildShown bool    // operators see that a generation is built
 
+	sides []*sideIndex // of other revisions and generations that are searched, the oldest first
+
 	droppedFiles map[string]bool // files of the tenant that were deleted since this part is there
 	desk         *desk           // nil when nobody works at a draft
 	// committing is the draft whose commit is being decided.
@@ -307,19 +309,21 @@ func (g *kbGrain) afterCommit(ctx actor.Context, done []*write) {
 	g.freed(done)
 	for _, wr := range done {
 		var left kb.Garbage // of events that change any number of documents
+		counted := 0
 		for _, e := range wr.effects {
 			if e.doc() != "" && kb.OfManyDocuments(e.event) {
 				gone := kb.GarbageBetween(e.before, e.after)
 				left.Attempts, left.Blobs = append(left.Attempts, gone.Attempts...), append(left.Blobs, gone.Blobs...)
 			} else {
+				g.followSides(e.event)
 				g.effect(ctx, e)
 				g.followBuild(e)
 			}
 			if leavesGarbage(e) {
-				g.work.uncollected--
-				g.checkCollected()
+				counted++
 			}
 		}
+		g.work.uncollected -= counted // not before: the wake-up row must stand until what is left counts for itself
 		g.collect(left)
 		if wr.filled > 0 && g.deps.Filled != nil {
 			g.deps.Filled(wr.filled)

@@ -36,7 +36,7 @@ func isUse(m *nodev1.KnowledgeBaseCall) bool {
 	case *nodev1.KnowledgeBaseCall_Search, *nodev1.KnowledgeBaseCall_GetText, *nodev1.KnowledgeBaseCall_ListChunks, *nodev1.KnowledgeBaseCall_FindSource,
 		*nodev1.KnowledgeBaseCall_AddDocument, *nodev1.KnowledgeBaseCall_AddDocuments, *nodev1.KnowledgeBaseCall_UpdateDocument,
 		*nodev1.KnowledgeBaseCall_DeleteDocument, *nodev1.KnowledgeBaseCall_BatchChange, *nodev1.KnowledgeBaseCall_BatchDelete, *nodev1.KnowledgeBaseCall_ReprocessDocument,
-		*nodev1.KnowledgeBaseCall_CommitDraft:
+		*nodev1.KnowledgeBaseCall_CommitDraft, *nodev1.KnowledgeBaseCall_Restore:
 		return !m.GetHeader().GetInternal() && !m.GetTrial()
 	}
 	return false

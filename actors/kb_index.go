@@ -109,7 +109,10 @@ func (g *kbGrain) ensureIndex(f func(error)) {
 
 // wanted is what searches should see now: the documents as committed, also
 // where a change of one is on its way to the journal.
-func (g *kbGrain) wanted() []*kb.Document {
+func (g *kbGrain) wanted() []*kb.Document { return g.asCommitted(visible) }
+
+// asCommitted gives some of the documents; which is asked with nil for one that is not committed.
+func (g *kbGrain) asCommitted(which func(*kb.Document) bool) []*kb.Document {
 	changing := make(map[string]*kb.Document)
 	for _, wr := range slices.Concat(g.inflight, g.queue) {
 		for _, e := range wr.effects {
@@ -125,7 +128,7 @@ func (g *kbGrain) wanted() []*kb.Document {
 		if was, ok := changing[d.ID]; ok {
 			d = was
 		}
-		if visible(d) {
+		if which(d) {
 			out = append(out, d)
 		}
 	}
@@ -419,6 +422,7 @@ func (g *kbGrain) dropIndex() {
 	}
 	g.dropBeside(movedError())
 	g.retireFormer()
+	g.dropAllSides()
 	if g.work.index == nil {
 		return
 	}

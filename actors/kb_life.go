@@ -54,6 +54,7 @@ func (g *kbGrain) dropWork() {
 	}
 	g.dropBeside(movedError())
 	g.retireFormer()
+	g.dropAllSides()
 	w.end()
 	g.deps.counts.queue.move(w.queue, kb.Queue{})
 	g.deps.counts.builds.set(w, nil)

@@ -23,6 +23,7 @@ func (g *kbGrain) expire() {
 	if g.endIdle(now) {
 		return
 	}
+	g.record(g.kb.ExpireVersions(now), nil)
 	for {
 		events := g.kb.Expire(now, expireBatch)
 		if len(events) == 0 || g.broken != nil {
@@ -50,7 +51,7 @@ func (g *kbGrain) dueLater() time.Time {
 		return time.Time{}
 	}
 	next := g.kb.NextExpiry()
-	others := []time.Time{g.kb.NextSiteRun(), g.kb.StraysDue(), g.kb.IdleUntil(g.used)}
+	others := []time.Time{g.kb.NextSiteRun(), g.kb.StraysDue(), g.kb.VersionsDue(), g.kb.IdleUntil(g.used)}
 	if former := g.kb.FormerGeneration(); former != nil {
 		others = append(others, former.Until)
 	}

@@ -62,6 +62,9 @@ func (g *kbGrain) search(c call, r *granaryv1.SearchRequest, stale bool) {
 			q.message = g.otherModel()
 		}
 		q.answers, q.state, q.revision = ix.asked(g.deps.Cache, g.id), g.calm(), g.committed
+		if !g.turnAside(c, q) {
+			return
+		}
 		ix.searches.Add(1)
 		go func() {
 			defer ix.searches.Add(-1)
@@ -120,6 +123,8 @@ type query struct {
 	answers     *cache.Group // that hold for this state of the knowledge base
 	state       string       // what names it for all nodes; "" when nothing does
 	revision    int64
+	side        *sideView // nil: the present is searched
+	current     int64     // the revision, if the request names one or a generation
 
 	searches *searchlog.Recorder // nil: it is for a test question, and not told of
 
@@ -149,6 +154,12 @@ func (q *query) on(d *Deps, ix *kbIndex, idx *search.Index) {
 // run answers the query. So many searches run on a node at a time: more would
 // only make all of them slower and hold more memory.
 func (q *query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
+	if q.side != nil {
+		defer q.side.of.searches.Add(-1)
+		if err := q.awaitSide(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := q.count(ctx); err != nil {
 		return nil, err
 	}
@@ -178,7 +189,7 @@ func (q *query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 	sq := search.Query{Text: q.request.GetQuery(), Language: q.language, Vectors: vectors, Second: q.second(ctx), Mode: q.mode(),
 		Scaled: q.deps.Embedder.Model() == embed.BuiltinModel,
 		Fusion: fusionOf(q.eff.Fusion), TopN: q.depth(), Candidates: q.eff.Candidates, KeywordWeight: keywordWeight(q.eff),
-		MinScore: q.eff.MinScore, Diversity: q.eff.Diversity, Filter: q.filter, Explain: q.request.GetExplain(), Texts: q.searched, Outside: q.outside()}
+		MinScore: q.eff.MinScore, Diversity: q.eff.Diversity, Filter: q.filter, Explain: q.request.GetExplain(), Texts: q.searched, Outside: q.withFormer(q.outside())}
 	start := time.Now()
 	var res search.Result
 	var hits []*granaryv1.Hit
@@ -222,7 +233,7 @@ func (q *query) respond(res search.Result, hits []*granaryv1.Hit) *granaryv1.Sea
 	}
 	method, message := q.weaker()
 	return &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
-		Applied: effectiveProto(q.eff, q.own, q.tenant), OnTheWay: q.onTheWay,
+		Applied: effectiveProto(q.eff, q.own, q.tenant), OnTheWay: q.onTheWay, CurrentRevision: q.current,
 		Doubtful: res.Doubtful && len(hits) > 0}
 }
 

@@ -26,9 +26,10 @@ func (g *kbGrain) searchLog() *searchlog.Recorder {
 	return w.searches
 }
 
-// searchLogFor gives where a search is noted; nil for that of a test question.
+// searchLogFor gives where a search is noted; nil for a test, and for what does not serve.
 func (g *kbGrain) searchLogFor(c call) *searchlog.Recorder {
-	if m, _ := c.Request().(*nodev1.KnowledgeBaseCall); m.GetTrial() {
+	m, _ := c.Request().(*nodev1.KnowledgeBaseCall)
+	if r := m.GetSearch(); m.GetTrial() || r.GetTrial() || r.GetAsOfRevision() != 0 || r.GetGeneration() != 0 {
 		return nil
 	}
 	return g.searchLog()

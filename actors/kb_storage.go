@@ -38,7 +38,7 @@ type storageMsg struct {
 }
 
 // stored is the most that may be stored, whatever becomes of the commits under way.
-func (g *kbGrain) stored() int64 { return g.kb.SourceBytes() + g.storage.freed }
+func (g *kbGrain) stored() int64 { return g.kb.StoredBytes() + g.storage.freed }
 
 // holds is what may be used.
 func (g *kbGrain) holds() int64 {
@@ -74,10 +74,10 @@ func freedBy(w *write) int64 {
 	n := int64(0)
 	for _, e := range w.effects {
 		if e.before != nil {
-			n += e.before.Source.Stored()
+			n += e.before.Stored()
 		}
 		if e.after != nil {
-			n -= e.after.Source.Stored()
+			n -= e.after.Stored()
 		}
 	}
 	return max(0, n)
@@ -281,6 +281,9 @@ func (g *kbGrain) noRoom(c call, m *nodev1.KnowledgeBaseCall, err error) {
 func (g *kbGrain) fetched(m *fetchedReport) {
 	r := m.run
 	err := g.kb.CheckStorage(r.doc, m.source.Size, g.work.settings.limits, g.granted())
+	if d := g.kb.Document(r.doc); g.kb.KeepVersions() > 0 && d != nil && d.Refetch && d.Source.SHA256 == m.source.SHA256 {
+		err = nil // the page is as it was, and is not kept twice
+	}
 	if short, ok := errors.AsType[*kb.StorageShort](err); ok {
 		g.needStorage(short.More, func(err error) {
 			if c := g.work.children[r.doc]; c == nil || c.run != r || g.stopping || g.broken != nil {

@@ -11,7 +11,7 @@ import (
 
 // use tells what the knowledge base uses of its tenant's limits.
 func (g *kbGrain) use() *nodev1.Use {
-	u := &nodev1.Use{Uid: g.kb.UID(), Documents: int64(g.kb.Len()), SourceBytes: g.kb.SourceBytes(), Granted: g.holds(),
+	u := &nodev1.Use{Uid: g.kb.UID(), Documents: int64(g.kb.Len()), SourceBytes: g.kb.StoredBytes(), Granted: g.holds(),
 		Deleting: g.kb.Phase() == kb.PhaseDeleting || g.kb.Phase() == kb.PhaseDeleted}
 	if g.work != nil {
 		u.Running = int64(len(g.work.children))
@@ -60,13 +60,22 @@ func (g *kbGrain) countAnew(ctx context.Context, head int64, u *nodev1.Use) erro
 	}
 	for d := range m.state.(kbState).All {
 		u.DocumentsCounted++
-		if d.Source.Blob == "" || d.Source.File != "" {
+		if err := g.countSources(ctx, d, u); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g *kbGrain) countSources(ctx context.Context, d *kb.Document, u *nodev1.Use) error {
+	for _, s := range append(d.FormerSources(), d.Source) {
+		if s.Blob == "" || s.File != "" {
 			continue // a URL not fetched yet, or a file that the tenant counts
 		}
-		r, info, err := g.deps.Blobs.OpenBlob(ctx, g.id.Tenant, d.Source.Blob)
+		r, info, err := g.deps.Blobs.OpenBlob(ctx, g.id.Tenant, s.Blob)
 		switch {
 		case errors.Is(err, journal.ErrNotFound) && d.State == kb.StateDeleting:
-			u.SourceBytesCounted += d.Source.Size // counts until its erasure is committed
+			u.SourceBytesCounted += s.Size // counts until its erasure is committed
 		case errors.Is(err, journal.ErrNotFound):
 			u.BlobsMissing++
 		case err != nil:

@@ -213,7 +213,7 @@ func (g *kbGrain) collectStrays() {
 			return
 		}
 		// Whoever wrote what was listed had begun by then, which the state knows now.
-		needed, _ := g.needed()
+		needed := g.neededPoints()
 		s.attempts, s.models = slices.DeleteFunc(s.attempts, func(a string) bool { return needed[a] }), g.outsideModels()
 		g.inBackground(s.remove, end)
 	})

@@ -71,7 +71,7 @@ func (g *kbGrain) admits(m *nodev1.KnowledgeBaseCall) error {
 
 func validateOnly(m *nodev1.KnowledgeBaseCall) bool {
 	return m.GetCreate().GetValidateOnly() || m.GetUpdate().GetValidateOnly() || m.GetAddDocument().GetValidateOnly() ||
-		m.GetBeginImport().GetCreate().GetValidateOnly()
+		m.GetBeginImport().GetCreate().GetValidateOnly() || m.GetRestore().GetValidateOnly()
 }
 
 func (g *kbGrain) commitDecision(c call, m *nodev1.KnowledgeBaseCall, d decision) {
@@ -206,6 +206,8 @@ func (g *kbGrain) decide(m *nodev1.KnowledgeBaseCall) (decision, error) {
 		return decision{events: events, reply: g.documentReply(id)}, err
 	case *nodev1.KnowledgeBaseCall_ReprocessDocument:
 		return g.decideReprocess(op.ReprocessDocument)
+	case *nodev1.KnowledgeBaseCall_Restore:
+		return g.decideRestore(op.Restore, m.GetHeader().GetPrincipal())
 	case *nodev1.KnowledgeBaseCall_GiveFeedback:
 		return g.decideFeedback(m)
 	case *nodev1.KnowledgeBaseCall_SetTestQuestions:
@@ -251,7 +253,8 @@ func (g *kbGrain) decideCreate(r *granaryv1.CreateKnowledgeBaseRequest) (decisio
 		return decision{}, err
 	}
 	events, err := g.kb.Create(uuid.NewString(), kb.Patch{DisplayName: r.GetDisplayName(), Description: r.GetDescription(),
-		Config: config, Retention: retentionOf(r.GetRetention()), Labels: r.GetLabels(), Idle: r.GetExpireAfterIdle().AsDuration()})
+		Config: config, Retention: retentionOf(r.GetRetention()), Labels: r.GetLabels(), Idle: r.GetExpireAfterIdle().AsDuration(),
+		KeepVersions: r.GetKeepVersions().AsDuration()})
 	for _, e := range events {
 		if c, ok := e.(*kb.Created); ok {
 			c.Model, c.Vectors = g.newModel(config), g.deps.NewVectors
@@ -266,7 +269,7 @@ func (g *kbGrain) decideCreate(r *granaryv1.CreateKnowledgeBaseRequest) (decisio
 			return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{
 				KnowledgeBase: &granaryv1.KnowledgeBase{Name: kbName(g.id.ID), DisplayName: r.GetDisplayName(),
 					Description: r.GetDescription(), Config: r.GetConfig(), Workspace: kb.WorkspaceOr(r.GetWorkspace()),
-					Retention: r.GetRetention(), Labels: r.GetLabels(), ExpireAfterIdle: r.GetExpireAfterIdle()}}}
+					Retention: r.GetRetention(), Labels: r.GetLabels(), ExpireAfterIdle: r.GetExpireAfterIdle(), KeepVersions: r.GetKeepVersions()}}}
 		}
 	}
 	return d, err
@@ -313,7 +316,8 @@ func (g *kbGrain) update(k *granaryv1.KnowledgeBase, mask []string) (events []kb
 // patchOf is what a request says of a knowledge base.
 func patchOf(k *granaryv1.KnowledgeBase) kb.Patch {
 	return kb.Patch{DisplayName: k.GetDisplayName(), Description: k.GetDescription(), Config: configOf(k.GetConfig()),
-		Retention: retentionOf(k.GetRetention()), Labels: k.GetLabels(), Idle: k.GetExpireAfterIdle().AsDuration()}
+		Retention: retentionOf(k.GetRetention()), Labels: k.GetLabels(), Idle: k.GetExpireAfterIdle().AsDuration(),
+		KeepVersions: k.GetKeepVersions().AsDuration()}
 }
 
 // relisted reports whether the tenant's list says something else after these events.

@@ -44,6 +44,7 @@ part p2 gobench "one node, no network, JSON, a grain that answers at once; besid
 part p3 "$bench" ingest -docs "$p3_docs" -latency-docs "$p3_latency"
 part p3 "$bench" flood -granary "$granary" -docs "$flood_docs"
 part p4 gobench "10 best, 384 dimensions or 80 words a chunk" ./actors/search 'P4' "$p4_time"
+part p4 gobench "hybrid, 10,000 chunks of 384 dimensions of which 1 % changed since; without the store" ./actors/search 'N3_Past' "$p4_time"
 part p4 "$bench" hot -granary "$granary"
 part p4 "$bench" levels # beside Debian's Redis
 part p4 "$bench" vectors # skipped unless GRANARY_TEST_QDRANT names a Qdrant

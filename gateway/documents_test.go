@@ -206,7 +206,7 @@ func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 		"KnowledgeBaseService/RollBackKnowledgeBase": {`{"name":"handbook"}`, knowledgeBaseReply("handbook", 3), `{"knowledgeBase":{"name":"knowledgeBases/handbook","uid":"uid-handbook","revision":"3"}}`},
 		"KnowledgeBaseService/ListRevisions": {`{"name":"handbook"}`, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Revisions{
 			Revisions: &v1.ListRevisionsResponse{NextPageToken: "next"}}}, `{"nextPageToken":"next"}`},
-		"KnowledgeBaseService/RestoreKnowledgeBase": {`{"name":"handbook","revision":1}`, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Restored{
+		"KnowledgeBaseService/RestoreKnowledgeBase": {`{"name":"handbook","revision":3}`, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Restored{
 			Restored: &v1.RestoreKnowledgeBaseResponse{PreviousRevision: 3}}}, `{"previousRevision":"3"}`},
 		"KnowledgeBaseService/CheckKnowledgeBase": {`{"name":"handbook"}`, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Checked{
 			Checked: &v1.CheckKnowledgeBaseResponse{Vectors: "qdrant"}}}, `{"vectors":"qdrant"}`},

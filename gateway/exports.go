@@ -208,6 +208,9 @@ func (e *exporter) header(first *nodev1.ExportPage) (archive.Header, error) {
 	if h.KnowledgeBase.ExpireAfterIdle, err = message(k.GetExpireAfterIdle()); err != nil {
 		return h, err
 	}
+	if h.KnowledgeBase.KeepVersions, err = message(k.GetKeepVersions()); err != nil {
+		return h, err
+	}
 	if h.KnowledgeBase.Config, err = message(k.GetConfig()); err != nil {
 		return h, err
 	}

@@ -2,7 +2,14 @@ package gateway
 
 import (
 	"context"
+	"math"
+	"path"
+	"slices"
+	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -17,8 +24,51 @@ func (s knowledgeBases) ListRevisions(ctx context.Context, req *v1.ListRevisions
 func (s knowledgeBases) RestoreKnowledgeBase(ctx context.Context, req *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error) {
 	key := req.GetRequestId()
 	req.RequestId = ""
-	return askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Restore{Restore: req}},
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Restore{Restore: req}},
 		key, (*nodev1.KnowledgeBaseReply).GetRestored)
+	if err != nil {
+		return nil, err
+	}
+	erased, err := s.erasedSince(ctx, req, out.GetPreviousRevision())
+	switch {
+	case err != nil && !req.GetValidateOnly():
+		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt,
+			"The restore is committed, but what was erased since the revision cannot be listed now; repeat the request.").After(time.Second)
+	case err != nil:
+		return nil, err
+	case len(erased) == 0:
+		return out, nil
+	}
+	whole := &v1.RestoreKnowledgeBaseResponse{Documents: erased, Counts: map[string]int64{"ERASED": int64(len(erased))}}
+	proto.Merge(whole, out)
+	whole.Documents = whole.Documents[:min(len(whole.Documents), kb.MaxRestoredListed)]
+	return whole, nil
+}
+
+// erasedSince lists the documents that were there at a restore's revision, and deleted until
+// another. Only the journal knows of them.
+func (s knowledgeBases) erasedSince(ctx context.Context, req *v1.RestoreKnowledgeBaseRequest, until int64) (erased []*v1.RestoredDocument, err error) {
+	name, only, newer := req.GetName(), req.GetDocumentIds(), make(map[string]bool)
+	for at := req.GetRevision(); at < until; {
+		page, err := askNamed(ctx, s, &name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{
+			ReadEvents: &nodev1.ReadEvents{AfterRevision: at, Limit: int32(min(until-at, math.MaxInt32))}}}, "", (*nodev1.KnowledgeBaseReply).GetEvents)
+		if err != nil {
+			return nil, err
+		}
+		if len(page.GetEvents()) == 0 {
+			return nil, errReply
+		}
+		for _, e := range page.GetEvents() {
+			at = e.GetRevision()
+			switch doc := e.GetDocument(); {
+			case e.GetType() == (*kb.DocumentAdded)(nil).Type() && e.GetVersion() == 1:
+				newer[doc] = true
+			case e.GetType() == (*kb.DocumentDeleteRequested)(nil).Type() && !newer[doc] && (len(only) == 0 || slices.Contains(only, path.Base(doc))):
+				erased = append(erased, &v1.RestoredDocument{Document: doc, Outcome: v1.RestoreOutcome_RESTORE_OUTCOME_ERASED})
+			}
+		}
+	}
+	return erased, nil
 }
 
 // askNamed is [knowledgeBases.named] for any kind of result.

@@ -179,6 +179,12 @@ func (im *importer) Header(h archive.Header) error {
 			return invalid(kb.ReasonArchiveInvalid, "data", "The time without use in the archive cannot be read.")
 		}
 	}
+	if k.KeepVersions != nil {
+		im.create.KeepVersions = &durationpb.Duration{}
+		if protojson.Unmarshal(k.KeepVersions, im.create.KeepVersions) != nil {
+			return invalid(kb.ReasonArchiveInvalid, "data", "The time for which versions are kept cannot be read in the archive.")
+		}
+	}
 	if err := im.valid(im.create); err != nil {
 		return err
 	}

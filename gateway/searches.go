@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 
+	"granary.dev/granary/actors/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -27,6 +28,9 @@ func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.Search
 	}
 	if reply.GetSearch() == nil {
 		return nil, errReply
+	}
+	if (req.GetAsOfRevision() != 0 || req.GetGeneration() != 0) && reply.GetSearch().GetCurrentRevision() == 0 {
+		return nil, kb.UpgradeUnfinished() // a node of the release before has searched the present
 	}
 	return reply.GetSearch(), nil
 }

@@ -2,6 +2,7 @@ package kb
 
 import (
 	"fmt"
+	"time"
 )
 
 // NotAdded says which of several additions is refused, and why.
@@ -20,7 +21,7 @@ func (e *NotAdded) Unwrap() error { return e.Err }
 // them or none. The events are to be applied together. An error is a *[NotAdded], or a
 // *[StorageShort] for what all of them need beyond what is granted.
 func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
-	t := tryout{k: k, revision: k.revision, bytes: k.bytes}
+	t := tryout{k: k, revision: k.revision, bytes: k.StoredBytes(), keeping: k.keeping, changed: k.changed}
 	defer t.takeBack()
 	out := make([]Addition, len(list))
 	for i, r := range list {
@@ -33,8 +34,8 @@ func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
 			return nil, &NotAdded{i, err}
 		}
 	}
-	if len(list) > 0 && list[0].Granted != nil && k.bytes > t.bytes && k.bytes > *list[0].Granted {
-		return nil, &StorageShort{More: k.bytes - *list[0].Granted}
+	if len(list) > 0 && list[0].Granted != nil && k.StoredBytes() > t.bytes && k.StoredBytes() > *list[0].Granted {
+		return nil, &StorageShort{More: k.StoredBytes() - *list[0].Granted}
 	}
 	return out, nil
 }
@@ -45,6 +46,8 @@ type tryout struct {
 	k        *KB
 	revision int64
 	bytes    int64
+	keeping  keeping
+	changed  time.Time
 	done     []tried
 }
 
@@ -73,5 +76,5 @@ func (t *tryout) takeBack() {
 		t.k.replace(x.before)
 		t.k.account(x.after, x.before)
 	}
-	t.k.revision = t.revision
+	t.k.revision, t.k.keeping, t.k.changed = t.revision, t.keeping, t.changed
 }

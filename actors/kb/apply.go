@@ -191,6 +191,7 @@ func (k *KB) applyDescribed(seq int64, at time.Time, e *DocumentUpdated) error {
 	d.Name, d.Origin, d.ExpireAt, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Batch
 	d.Metadata, d.Types = ownMap(e.Metadata), ownMap(e.Types)
 	d.touch(seq, at)
+	k.remember(old, d, seq, at)
 	k.replace(d)
 	k.account(old, d)
 	k.changeRun(e.Site, func(r *SiteRun) { r.Moved++ })
@@ -217,6 +218,7 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 		d.Trace = nil
 	}
 	d.keepInStep(old)
+	k.remember(old, d, seq, at)
 	k.replace(d)
 	k.account(old, d)
 	k.leaves(old, d, at)
@@ -256,6 +258,8 @@ func (k *KB) account(old, now *Document) {
 		k.fileBytes += now.Source.Size - now.Source.Stored()
 		k.chunks += now.liveChunks()
 	}
+	k.formerVersions += int64(len(now.past().Versions) - len(old.past().Versions))
+	k.formerBytes += now.formerBytes() - old.formerBytes()
 	k.countBatch(old, -1)
 	k.countBatch(now, 1)
 	k.schedule(old, now)

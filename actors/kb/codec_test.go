@@ -50,6 +50,7 @@ func samples() []kb.Event {
 		&kb.GenerationEnded{ID: 2, Declined: true},
 		&kb.VectorsCollected{Model: "m"},
 		&kb.StraysCollected{Until: epoch},
+		&kb.VersionsExpired{},
 		&kb.SiteSet{ID: "s", Address: "https://example.com/", Pages: 5, Every: time.Hour, Paused: true},
 		&kb.SiteRemoved{ID: "s"},
 		&kb.SiteRunBegun{Site: "s", Run: 2, All: true, SiteRunRequest: kb.SiteRunRequest{Force: true, By: "p"}},

@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"time"
@@ -40,6 +41,8 @@ type Patch struct {
 	Retention   Retention
 	Labels      map[string]string
 	Idle        time.Duration // it ends after so long without use; 0: never
+
+	KeepVersions time.Duration // so long after they were replaced
 }
 
 // Create decides a new incarnation.
@@ -60,11 +63,11 @@ func (k *KB) Create(uid string, p Patch) ([]Event, error) {
 	if err := retention.Validate(); err != nil {
 		return nil, err
 	}
-	if err := checkIdle(p.Idle); err != nil {
+	if err := cmp.Or(checkIdle(p.Idle), checkKeepVersions(p.KeepVersions)); err != nil {
 		return nil, err
 	}
 	return []Event{&Created{UID: uid, DisplayName: p.DisplayName, Description: p.Description, Config: p.Config, Retention: retention,
-		Labels: p.Labels, Idle: p.Idle}}, nil
+		Labels: p.Labels, Idle: p.Idle, KeepVersions: p.KeepVersions}}, nil
 }
 
 // Update decides a change of description, configuration or retention along mask paths.
@@ -79,7 +82,7 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask is empty")
 	}
 	e := &Updated{DisplayName: k.name, Description: k.descr, Config: k.config, ConfigVersion: k.configVersion + 1, Retention: k.retention,
-		Labels: k.labels, Idle: k.idle}
+		Labels: k.labels, Idle: k.idle, KeepVersions: k.keeping.For}
 	for _, path := range mask {
 		switch path {
 		case "display_name":
@@ -90,6 +93,8 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 			e.Labels = p.Labels
 		case "expire_after_idle":
 			e.Idle = p.Idle
+		case "keep_versions":
+			e.KeepVersions = p.KeepVersions
 		case "retention", "retention.max_age", "retention.from":
 			e.Retention.set(path, p.Retention)
 		default:
@@ -104,8 +109,11 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 	if err := e.Retention.Validate(); err != nil {
 		return nil, err
 	}
-	if err := checkIdle(e.Idle); err != nil {
+	if err := cmp.Or(checkIdle(e.Idle), checkKeepVersions(e.KeepVersions)); err != nil {
 		return nil, err
+	}
+	if e.KeepVersions < k.keeping.For {
+		return []Event{e, &VersionsExpired{}}, nil
 	}
 	return []Event{e}, nil
 }
@@ -183,14 +191,14 @@ func (e *StorageShort) Error() string {
 }
 
 // checkStorage weighs what the knowledge base holds: of each document the source of its
-// newest version, until the document is erased.
+// newest version and of those that are kept, until the document is erased.
 func (k *KB) checkStorage(old *Document, size int64, limits Limits, granted *int64) error {
-	held, grows := k.bytes, size
-	if old != nil {
+	held, grows := k.StoredBytes(), size
+	if old != nil && !k.keepsSource(old) {
 		held, grows = held-old.Source.Stored(), size-old.Source.Stored()
 	}
 	if size > limits.StorageBytes-held {
-		return StorageLimitError(limits.StorageBytes, k.bytes, grows)
+		return StorageLimitError(limits.StorageBytes, k.StoredBytes(), grows)
 	}
 	if granted != nil && grows > 0 && held+size > *granted {
 		return &StorageShort{More: held + size - *granted}

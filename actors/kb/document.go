@@ -175,6 +175,8 @@ type Document struct {
 	CreatedSeq  int64             `json:"created_seq"`
 	UpdatedSeq  int64             `json:"updated_seq"`
 	Earlier     []int64           `json:"earlier,omitempty"` // see [Document.History]
+	Shown       int64             `json:"shown,omitempty"`   // revision since which searches see this content, name and metadata
+	Past        *Past             `json:"past,omitempty"`    // what they saw before
 }
 
 // Trace is what the processing of a version belongs to, for those who look at traces.

@@ -49,6 +49,7 @@ const (
 	ReasonFilterInvalid         = "FILTER_INVALID"
 	ReasonQueryEmpty            = "QUERY_EMPTY"
 	ReasonRevisionNotReached    = "REVISION_NOT_REACHED"
+	ReasonRevisionNotKept       = "REVISION_NOT_KEPT"
 	ReasonResumeTokenInvalid    = "RESUME_TOKEN_INVALID"
 	ReasonUploadTooLarge        = "UPLOAD_TOO_LARGE"
 	ReasonUploadInvalid         = "UPLOAD_INVALID"

@@ -24,6 +24,8 @@ type (
 
 		Labels map[string]string `json:"labels,omitempty"`
 		Idle   time.Duration     `json:"idle,omitempty"` // it ends after so long without use
+
+		KeepVersions time.Duration `json:"keep_versions,omitempty"`
 	}
 	// Imported says that all of the archive is in.
 	Imported struct{}
@@ -40,6 +42,8 @@ type (
 
 		Labels map[string]string `json:"labels,omitempty"`
 		Idle   time.Duration     `json:"idle,omitempty"`
+
+		KeepVersions time.Duration `json:"keep_versions,omitempty"`
 	}
 	// Placed puts the knowledge base into a workspace; without one it is in [DefaultWorkspace].
 	Placed struct {
@@ -268,6 +272,8 @@ func newEvent(typ string) Event { //nolint:cyclop // one flat table
 		return &KBUnregistered{}
 	}
 	switch typ {
+	case "kb.versions_expired":
+		return &VersionsExpired{}
 	case "feedback.given":
 		return &FeedbackGiven{}
 	case "test.questions_changed":

@@ -71,7 +71,7 @@ func newGenerationEvent(typ string) Event {
 // OfManyDocuments reports whether an event changes what is known of any number of documents.
 func OfManyDocuments(e Event) bool {
 	switch e.(type) {
-	case *GenerationPromoted, *GenerationRolledBack, *GenerationEnded:
+	case *GenerationPromoted, *GenerationRolledBack, *GenerationEnded, *VersionsExpired:
 		return true
 	}
 	return false

@@ -50,6 +50,10 @@ type KB struct {
 	batches   map[string]*batch // nil when nothing was added in one
 	gone      []goneDocument    // that were deleted last; a help for lists, and in no snapshot
 
+	keeping        keeping
+	formerVersions int64 // that documents keep
+	formerBytes    int64 // of their sources
+
 	filling  Filling
 	feedback []FeedbackMark // by seq
 	tests    *testSet       // nil until there is a question
@@ -240,6 +244,8 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		uid, first, erasure := k.uid, k.firstSeq, k.erasure
 		k.clear()
 		k.phase, k.uid, k.firstSeq, k.erasure = PhaseDeleted, uid, first, erasure
+	case *VersionsExpired:
+		k.applyVersionsExpired(at)
 	case *FeedbackGiven:
 		k.applyFeedback(seq, e)
 	case *TestQuestionsChanged:
@@ -272,6 +278,7 @@ func (k *KB) applyCreated(seq int64, e *Created, at time.Time) error {
 	k.phase, k.uid, k.name, k.descr = PhaseActive, e.UID, e.DisplayName, e.Description
 	k.config, k.configVersion, k.created, k.updated = e.Config, 1, at, at
 	k.retention, k.firstSeq, k.importing, k.generations = e.Retention, seq, e.Importing, firstGeneration(e.Model, e.Vectors)
+	k.keeping = keeping{For: e.KeepVersions, Oldest: seq}
 	k.labels = ownMap(e.Labels)
 	k.setIdle(e.Idle, at)
 	return nil
@@ -279,6 +286,7 @@ func (k *KB) applyCreated(seq int64, e *Created, at time.Time) error {
 
 func (k *KB) applyUpdated(e *Updated, at time.Time) {
 	k.name, k.descr, k.config, k.configVersion, k.updated = e.DisplayName, e.Description, e.Config, e.ConfigVersion, at
+	k.keeping.For = e.KeepVersions
 	k.labels = ownMap(e.Labels)
 	k.setIdle(e.Idle, at)
 	if e.Model != "" {

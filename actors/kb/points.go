@@ -49,7 +49,7 @@ func (k *KB) strayed(at time.Time) {
 
 // leaves notes what a document does not need any more in the store of vectors.
 func (k *KB) leaves(before, after *Document, at time.Time) {
-	if k.Outside() && len(GarbageBetween(before, after).Attempts) > 0 {
+	if k.Outside() && len(GarbageBetween(before.Present(), after.Present()).Attempts) > 0 {
 		k.strayed(at)
 	}
 }

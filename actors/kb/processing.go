@@ -229,6 +229,10 @@ func GarbageBetween(before, after *Document) Garbage {
 	if before == nil {
 		return Garbage{}
 	}
+	if before.Past != nil || after != nil && after.Past != nil {
+		was, is := before.bulk(), after.bulk()
+		return Garbage{Attempts: except(was.Attempts, is.Attempts), Blobs: except(was.Blobs, is.Blobs)}
+	}
 	wasAttempts, wasBlobs := before.refs()
 	attempts, blobs := after.refs()
 	return Garbage{Attempts: wasAttempts.without(&attempts), Blobs: wasBlobs.without(&blobs)}

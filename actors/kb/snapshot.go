@@ -35,6 +35,7 @@ type image struct {
 	Labels   map[string]string `json:"labels,omitempty"`
 	Idle     time.Duration     `json:"idle,omitempty"`
 	IdleFrom time.Time         `json:"idle_from,omitzero"`
+	Keeping  keeping           `json:"keeping,omitzero"`
 
 	Feedback  []FeedbackMark `json:"feedback,omitempty"`
 	Tests     *testSet       `json:"tests,omitempty"`
@@ -54,7 +55,7 @@ func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
 	im := image{Format: imageFormat, Phase: k.phase, UID: k.uid, DisplayName: k.name, Description: k.descr,
 		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
 		Created: k.created, Updated: k.updated, Origins: true, Sites: k.sites, Filling: k.filling, Feedback: k.feedback, Documents: slices.Collect(k.All),
-		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.tests, Remarks: k.remarks, Changed: k.changed}
+		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.tests, Remarks: k.remarks, Changed: k.changed, Keeping: k.keeping}
 	if g := k.generations; !g.plain() {
 		im.Generations = &g
 	}
@@ -78,7 +79,10 @@ func Restore(id string, data []byte) (*KB, error) {
 	}
 	k := &KB{id: id, phase: im.Phase, uid: im.UID, name: im.DisplayName, descr: im.Description, config: im.Config,
 		configVersion: im.ConfigVersion, workspace: im.Workspace, retention: im.Retention, listed: im.Listed, revision: im.Revision, firstSeq: im.FirstSeq, importing: im.Importing, erasure: im.Erasure, created: im.Created, updated: im.Updated, sites: im.Sites, filling: im.Filling, feedback: im.Feedback,
-		labels: im.Labels, idle: im.Idle, idleFrom: im.IdleFrom, tests: im.Tests, remarks: im.Remarks, changed: im.Changed}
+		labels: im.Labels, idle: im.Idle, idleFrom: im.IdleFrom, tests: im.Tests, remarks: im.Remarks, changed: im.Changed, keeping: im.Keeping}
+	if k.keeping.Oldest == 0 && im.Phase == PhaseActive { // earlier releases did not note since when a version is seen
+		k.keeping.Oldest = im.Revision
+	}
 	if im.Generations != nil {
 		k.generations = *im.Generations
 	} else if im.Phase == PhaseActive || im.Phase == PhaseDeleting {

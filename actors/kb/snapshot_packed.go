@@ -50,6 +50,7 @@ func (d *Document) common(c fieldCoder) {
 	c.number(&d.CreatedSeq)
 	c.number(&d.UpdatedSeq)
 	c.numbers(&d.Earlier)
+	c.number(&d.Shown)
 }
 
 func (s *Source) common(c fieldCoder) {

@@ -64,6 +64,7 @@ type KnowledgeBase struct {
 
 	Labels          map[string]string `json:"labels,omitempty"`
 	ExpireAfterIdle json.RawMessage   `json:"expire_after_idle,omitempty"` // protobuf JSON
+	KeepVersions    json.RawMessage   `json:"keep_versions,omitempty"`     // protobuf JSON
 }
 
 // Document is one line of a page: what is needed to add it again.

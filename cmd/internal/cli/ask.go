@@ -32,6 +32,7 @@ func (a *app) askCommand() *cobra.Command {
 	req := &granaryv1.AskRequest{}
 	cmd.Flags().StringVar(&req.Filter, "filter", "", "only chunks for which this `expression` holds")
 	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "answer from at least this revision")
+	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "answer from the documents as they were at this revision")
 	cmd.Flags().StringVar(&req.Style, "style", "", "what you wish for the form of the answer, such as \"two sentences\"")
 	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "ask the model also when nothing found seems to answer")
 	set := addSettings(cmd, "retrieval.")

@@ -67,6 +67,7 @@ type session struct {
 	drafts  granaryv1connect.DraftServiceClient
 	search  granaryv1connect.SearchServiceClient
 	answers granaryv1connect.AskServiceClient
+	quality granaryv1connect.QualityServiceClient
 	events  granaryv1connect.EventServiceClient
 	tenants granaryv1connect.TenantServiceClient
 	erasure granaryv1connect.ErasureServiceClient
@@ -144,6 +145,7 @@ func (a *app) session(server *url.URL, found foundToken) (*session, error) {
 	s.drafts = granaryv1connect.NewDraftServiceClient(client)
 	s.search = granaryv1connect.NewSearchServiceClient(client)
 	s.answers = granaryv1connect.NewAskServiceClient(client)
+	s.quality = granaryv1connect.NewQualityServiceClient(client)
 	s.events = granaryv1connect.NewEventServiceClient(client)
 	s.tenants = granaryv1connect.NewTenantServiceClient(client)
 	s.erasure = granaryv1connect.NewErasureServiceClient(client)

@@ -28,7 +28,7 @@ func (a *app) docCommand() *cobra.Command {
 		Example: `  granary doc add handbook ./docs --wait
   granary doc list handbook --state failed`,
 	}))
-	cmd.AddCommand(a.docAdd(), a.docGet(), a.docList(), a.docDelete(), a.docCancel(), a.docReprocess(),
+	cmd.AddCommand(a.docAdd(), a.docGet(), a.docList(), a.docDelete(), a.docCancel(), a.docReprocess(), a.docRestore(),
 		a.docChunks(), a.docText(), a.docPreview())
 	return cmd
 }

@@ -26,7 +26,7 @@ func (a *app) kbCommand() *cobra.Command {
   granary kb list --json | jq -r '.knowledgeBases[].name'`,
 	}))
 	cmd.AddCommand(a.kbCreate(), a.kbGet(), a.kbList(), a.kbUpdate(), a.kbDelete(), a.kbExport(), a.kbImport(), a.kbCheck(),
-		a.kbRebuild(), a.kbPromote(), a.kbRollback())
+		a.kbRebuild(), a.kbPromote(), a.kbRollback(), a.kbRevisions(), a.kbRestore(), a.kbCompare())
 	return cmd
 }
 
@@ -60,6 +60,7 @@ func (a *app) kbCreate() *cobra.Command {
 			Retention:       retention,
 			Labels:          noted.GetLabels(),
 			ExpireAfterIdle: noted.GetExpireAfterIdle(),
+			KeepVersions:    noted.GetKeepVersions(),
 			RequestId:       requestID(),
 		}
 		if len(set.paths) > 0 {
@@ -171,7 +172,7 @@ func (a *app) kbUpdate() *cobra.Command {
 // set and cleared.
 func unsetPaths(names, set []string) ([]string, error) {
 	known := map[string]string{"display-name": "display_name", "description": "description", "keep": "retention", "config": "config",
-		"label": "labels", "unused": "expire_after_idle"}
+		"label": "labels", "unused": "expire_after_idle", "keep-versions": "keep_versions"}
 	for _, f := range settingFlags() {
 		known[f.flag] = "config." + f.path
 	}
@@ -262,6 +263,7 @@ func (o *output) knowledgeBase(k *granaryv1.KnowledgeBase) error {
 		{"waits for promote", beside(k, granaryv1.GenerationState_GENERATION_STATE_READY)},
 		{"way back", beside(k, granaryv1.GenerationState_GENERATION_STATE_FORMER)},
 		{"keeps documents", retentionText(k.GetRetention())},
+		{"keeps versions", o.historyText(k)},
 		{"labels", labelsText(k.GetLabels())},
 		{"deleted if not used", stamp(k.GetExpireTime())},
 		{"revision", fmt.Sprint(k.GetRevision())},

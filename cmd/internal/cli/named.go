@@ -12,6 +12,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
+const reasonAmbiguous = "DOCUMENT_AMBIGUOUS"
+
 // named does something with a document that is given by its id or resource name, or by its
 // display name if no document has that id and only one has that name.
 func named[Res any](ctx context.Context, s *session, base, arg string, do func(name string) (Res, error)) (Res, error) {
@@ -37,6 +39,6 @@ func named[Res any](ctx context.Context, s *session, base, arg string, do func(n
 	case len(ids) == 1:
 		return do(docName(base, ids[0]))
 	}
-	return res, &failure{reason: "DOCUMENT_AMBIGUOUS", cause: err,
+	return res, &failure{reason: reasonAmbiguous, cause: err,
 		message: fmt.Sprintf("several documents are called %s; name one by its id: %s", oneLine(arg), strings.Join(ids, ", "))}
 }

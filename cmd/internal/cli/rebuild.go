@@ -172,7 +172,7 @@ func beside(k *granaryv1.KnowledgeBase, state granaryv1.GenerationState) string 
 	case g == nil:
 		return ""
 	case state == granaryv1.GenerationState_GENERATION_STATE_FORMER:
-		return fmt.Sprintf("by %s, until %s", g.GetModel(), stamp(g.GetExpireTime()))
+		return fmt.Sprintf("by %s, until %s (generation %d)", g.GetModel(), stamp(g.GetExpireTime()), g.GetNumber())
 	}
-	return fmt.Sprintf("by %s, %s", g.GetModel(), howFar(g))
+	return fmt.Sprintf("by %s, %s (generation %d)", g.GetModel(), howFar(g), g.GetNumber())
 }

@@ -27,6 +27,8 @@ func (a *app) searchCommand() *cobra.Command {
 	cmd.Flags().StringVar(&req.Filter, "filter", "", "only chunks for which this `expression` holds")
 	cmd.Flags().BoolVar(&req.Explain, "explain", false, "also show how the answer was made")
 	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "answer from at least this revision")
+	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "answer from the documents as they were at this revision")
+	cmd.Flags().Int64Var(&req.Generation, "generation", 0, "search the generation with this number instead of the one that serves")
 	cmd.Flags().BoolVar(&req.AllowStale, "allow-stale", false, "while the store is down, take an answer that may be out of date")
 	cmd.Flags().StringVar(&req.Language, "language", "", "language of the query, ISO 639-1 (default: told from the texts that have its words)")
 	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0, "also show so many passages before and after each hit")
@@ -35,7 +37,7 @@ func (a *app) searchCommand() *cobra.Command {
 		req.KnowledgeBase = kbName(args[0])
 		req.Query = strings.Join(args[1:], " ")
 		req.Retrieval = set.config.GetRetrieval()
-		res, err := call(ctx, s, s.search.Search, req)
+		res, err := s.searchAsAsked(ctx, req)
 		return out.show(res, err, func() error { return out.answer(res) })
 	})
 	return cmd

@@ -11,16 +11,19 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// noteFlags say what people note of a knowledge base, and when it ends without use.
+// noteFlags say what people note of a knowledge base, how long it keeps former versions, and
+// when it ends without use.
 type noteFlags struct {
-	labels []string
-	unused string
+	labels   []string
+	unused   string
+	versions string
 }
 
 func addNotes(cmd *cobra.Command) *noteFlags {
 	n := &noteFlags{}
 	cmd.Flags().StringSliceVar(&n.labels, "label", nil, "note `key=value` of it; may be repeated")
 	cmd.Flags().StringVar(&n.unused, "unused", "", "delete it after so long without use, e.g. 30d")
+	cmd.Flags().StringVar(&n.versions, "keep-versions", "", "keep replaced versions so long, to search and restore them, e.g. 30d")
 	return n
 }
 
@@ -36,6 +39,13 @@ func (n *noteFlags) set(k *granaryv1.KnowledgeBase) (paths []string, err error) 
 			return nil, usagef("--label %s: want key=value", text)
 		}
 		k.Labels[key] = value
+	}
+	if n.versions != "" {
+		keep, err := parseAge(n.versions)
+		if err != nil {
+			return nil, usagef("--keep-versions: %s", err)
+		}
+		k.KeepVersions, paths = durationpb.New(keep), append(paths, "keep_versions")
 	}
 	if n.unused == "" {
 		return paths, nil

@@ -108,6 +108,7 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	everyDocumentMethod(t, c, s, kb, web)
 	fromFiles(t, s, kb)
 	rebuilds(t, s, kb)
+	goesBack(t, s, kb)
 	ranked, err := s.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: kb, Query: "rotate the signing key", Explain: true})
 	must("search", err)
 	if len(ranked.GetHits()) == 0 || !strings.HasPrefix(ranked.GetExplain().GetNode(), owner.Name) {

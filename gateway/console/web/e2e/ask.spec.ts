@@ -44,6 +44,17 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
   await expect(page).toHaveURL(/documents\/canteen.md\?version=1&chunk=0&from=\d+&to=\d+/);
 });
 
+test("N3: a search as of a revision does not find what came later", async ({ page, open }) => {
+  await open("/kbs/handbook/ask?q=soup");
+  await expect(page.getByRole("article")).toHaveCount(3);
+  await page.getByLabel("As of revision").fill("1");
+  await page.keyboard.press("Enter");
+  await expect(page.getByText("Nothing was found")).toBeVisible();
+  await page.getByLabel("As of revision").fill("999");
+  await page.keyboard.press("Enter");
+  await expect(page.getByRole("alert")).toContainText("REVISION_NOT_REACHED");
+});
+
 test("J1: two settings stand side by side, and a wrong filter says why", async ({ page, open }) => {
   await open("/kbs/handbook/ask?q=soup");
   await page.getByRole("button", { name: "Compare two settings" }).click();

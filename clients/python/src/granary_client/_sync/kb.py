@@ -147,13 +147,14 @@ class KnowledgeBase:
         neighbours: int = 0,
         language: str = "",
         min_revision: int = 0,
+        as_of_revision: int = 0,
         retrieval: v1.RetrievalConfig | None = None,
     ) -> v1.SearchResponse:
         """Finds passages by meaning and by words, the best first.
 
         The answer can be iterated, and tells more than its hits. ``filter`` is like
         ``metadata.team = "search" AND page >= 3``; ``neighbours`` asks for so many passages before
-        and after each hit.
+        and after each hit; ``as_of_revision`` searches the documents as they were then.
         """
         settings = v1.RetrievalConfig(**{**vars(retrieval or v1.RetrievalConfig()), **({"top_n": top_n} if top_n else {})})
         return self._api.search.search(
@@ -164,6 +165,7 @@ class KnowledgeBase:
                 neighbours=neighbours,
                 language=language,
                 min_revision=min_revision,
+                as_of_revision=as_of_revision,
                 retrieval=settings,
             )
         )

@@ -42,6 +42,7 @@ export function SettingsFields({ side, named, values, onType, onChoose }: Props)
           {...field("weight")}
         />
         <TextInput label="Hits" type="number" min={1} max={100} placeholder="1 to 100" {...field("hits")} />
+        <TextInput label="As of revision" type="number" min={1} max={1e15} placeholder="Now" {...field("revision")} />
         <TextInput
           label="Filter"
           placeholder='metadata.team = "search" AND page >= 3'

@@ -17,7 +17,7 @@ export function asCurl(request: SearchRequest): string {
   return curl("/granary.v1.SearchService/Search", toJsonString(SearchRequestSchema, request));
 }
 
-export function asPython({ knowledgeBase, query, filter, retrieval }: SearchRequest): string {
+export function asPython({ knowledgeBase, query, filter, retrieval, asOfRevision }: SearchRequest): string {
   const quoted = JSON.stringify; // a string of JSON is one of Python
   const list = (...parts: unknown[]): string => parts.filter(Boolean).join(", ");
   const { mode, fusion, topN, keywordWeight } = retrieval ?? {};
@@ -30,6 +30,7 @@ export function asPython({ knowledgeBase, query, filter, retrieval }: SearchRequ
   const call = list(
     quoted(query),
     filter && `filter=${quoted(filter)}`,
+    asOfRevision && `as_of_revision=${asOfRevision}`,
     settings && `retrieval=v1.RetrievalConfig(${settings})`,
   );
   return `from granary_client import ${list("Granary", settings && "v1")}
@@ -39,12 +40,14 @@ for hit in kb.search(${call}):
     print(hit.citation, hit.text, sep="\\n")`;
 }
 
-export function asMcp({ knowledgeBase, query, filter, retrieval }: SearchRequest): string {
+export function asMcp({ knowledgeBase, query, filter, retrieval, asOfRevision }: SearchRequest): string {
   const params = { name: "query", arguments: { query, filter: filter || undefined, top_n: retrieval?.topN } };
   const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "tools/call", params });
   const lost = (retrieval?.mode ?? retrieval?.fusion ?? retrieval?.keywordWeight) !== undefined;
   const note = lost ? "# MCP searches with the mode, fusion and weight of the knowledge base.\n" : "";
+  const past = asOfRevision ? "# MCP searches the documents as they are now.\n" : "";
   return (
+    past +
     note +
     curl(`/mcp/${knowledgeBase}`, body, "Content-Type: application/json", "Accept: application/json, text/event-stream")
   );

@@ -23,10 +23,12 @@ export function requestOf(kb: string, address: URLSearchParams, side: Side): Sea
     topN: number("hits", /^\d{1,9}$/),
     keywordWeight: number("weight", /^\d*\.?\d+$/),
   };
+  const revision = Number(text("revision"));
   return create(SearchRequestSchema, {
     knowledgeBase: kb,
     query: address.get("q") ?? "",
     filter: text("filter"),
+    asOfRevision: Number.isSafeInteger(revision) ? BigInt(revision) : undefined,
     retrieval: Object.values(retrieval).some((value) => value !== undefined) ? retrieval : undefined,
   });
 }

@@ -1,0 +1,188 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/actors/quality"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func (a *app) kbCompare() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "compare NAME BEFORE [AFTER]",
+		Short: "Compare two revisions, settings or generations on a set of questions",
+		Long: "Searches for each question twice, and tells which answers got better and which got worse.\n\n" +
+			"BEFORE and AFTER are now, a revision, generation=N or settings such as mode=keyword, joined by commas.\n" +
+			"AFTER is now unless it is given. Flags hold for both.\n\n" +
+			"The questions are the knowledge base's test questions, or those of a file: one a line, or CSV, TSV,\n" +
+			"JSON or JSON Lines with question and, for the right answer, document or phrase.",
+		Example: `  granary kb compare handbook 42
+  granary kb compare handbook mode=keyword mode=hybrid,keyword-weight=0.3 --questions questions.csv
+  granary kb compare handbook now generation=2 --fail-if-worse`,
+		Args: argRange(3, []string{"NAME", "BEFORE"}),
+	}
+	file := cmd.Flags().String("questions", "", "`file` with the questions, - for standard input")
+	filter := cmd.Flags().String("filter", "", "only chunks for which this `expression` holds")
+	strict := cmd.Flags().Bool("fail-if-worse", false, "exit with 1 if an answer got worse, or could not be judged")
+	set := addSettings(cmd, "retrieval.")
+	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
+		var sides [2]*granaryv1.SearchRequest
+		for i, text := range slices.Concat(args[1:], []string{"now"})[:2] {
+			if sides[i], err = parseSide(text, set.config); err != nil {
+				return usagef("%q: %s", text, err)
+			}
+			sides[i].KnowledgeBase, sides[i].Filter = kbName(args[0]), *filter
+		}
+		questions, err := a.questions(ctx, s, out, args[0], *file)
+		if err != nil {
+			return err
+		}
+		pairs, err := s.searchBoth(ctx, out, sides, questions)
+		if err != nil {
+			return err
+		}
+		c := quality.Compare(pairs)
+		if err := out.comparison(c); err != nil {
+			return err
+		}
+		if worse, open := c.Counts[quality.Worse], c.Counts[quality.Changed]+c.Counts[quality.Unsure]; *strict && worse+open > 0 {
+			return &failure{message: fmt.Sprintf("%d of %d answers got worse, %d could not be judged", worse, len(pairs), open)}
+		}
+		return nil
+	})
+	return cmd
+}
+
+// parseSide reads what one side of a comparison searches, on top of the settings of both.
+func parseSide(text string, both *granaryv1.Config) (*granaryv1.SearchRequest, error) {
+	req, config := &granaryv1.SearchRequest{Trial: true}, proto.CloneOf(both)
+	numbers := map[string]*int64{"revision": &req.AsOfRevision, "generation": &req.Generation}
+	for part := range strings.SplitSeq(text, ",") {
+		key, value, paired := strings.Cut(strings.TrimSpace(part), "=")
+		if !paired && key == "now" {
+			continue
+		}
+		if !paired {
+			key, value = "revision", key
+		}
+		if number := numbers[key]; number != nil {
+			n, err := strconv.ParseInt(value, 10, 64)
+			if err != nil || n < 1 {
+				return nil, fmt.Errorf("%q is not the number of a %s", value, key)
+			}
+			*number = n
+			continue
+		}
+		path := "retrieval." + strings.TrimPrefix(key, "retrieval.")
+		for _, f := range settingFlags() {
+			if f.flag == flagName(key) {
+				path = f.path
+			}
+		}
+		if !strings.HasPrefix(path, "retrieval.") {
+			return nil, fmt.Errorf("%s is no setting of a search; build it with granary kb rebuild --hold, and compare generation=N", key)
+		}
+		if err := setPath(config, path, value); err != nil {
+			return nil, err
+		}
+	}
+	req.Retrieval = config.GetRetrieval()
+	return req, nil
+}
+
+// searchBoth asks the sides in turn, so that a change meanwhile meets both alike.
+func (s *session) searchBoth(ctx context.Context, out *output, sides [2]*granaryv1.SearchRequest, questions []kb.TestQuestion) ([]quality.Pair, error) {
+	pairs, noted := make([]quality.Pair, len(questions)), map[string]bool{"": true}
+	note := func(text string) {
+		if !noted[text] {
+			noted[text] = true
+			out.notef("note: %s", oneLine(text))
+		}
+	}
+	for i, q := range questions {
+		var answers [2]quality.Answer
+		for j, req := range sides {
+			req.Query = q.Query
+			res, err := s.searchAsAsked(ctx, req)
+			if err != nil {
+				return nil, err
+			}
+			if note(res.GetMessage()); res.GetOnTheWay() != nil {
+				note("documents are still being processed")
+			}
+			answers[j] = judge(q, res)
+		}
+		pairs[i] = quality.PairOf(q, answers[0], answers[1])
+	}
+	return pairs, nil
+}
+
+// searchAsAsked refuses the answer of a server that knows no revisions, and searched the present.
+func (s *session) searchAsAsked(ctx context.Context, req *granaryv1.SearchRequest) (*granaryv1.SearchResponse, error) {
+	res, err := call(ctx, s, s.search.Search, req)
+	if err == nil && (req.GetAsOfRevision() != 0 || req.GetGeneration() != 0) && res.GetCurrentRevision() == 0 {
+		return nil, &failure{message: "the server is of a release that cannot search other revisions or generations"}
+	}
+	return res, err
+}
+
+func judge(q kb.TestQuestion, res *granaryv1.SearchResponse) quality.Answer {
+	hits := make([]quality.Hit, len(res.GetHits()))
+	for i, h := range res.GetHits() {
+		hits[i] = quality.Hit{Document: shortDoc(h.GetDocument()), Text: h.GetText()}
+	}
+	answer := quality.Answer{Rank: quality.Rank(q, hits), Fallback: res.GetFallbackUsed()}
+	if len(hits) > 0 {
+		answer.Document, answer.Name, answer.Text = hits[0].Document, hitName(res.GetHits()[0]), hits[0].Text
+	}
+	return answer
+}
+
+func (o *output) comparison(c quality.Comparison) error {
+	if o.json {
+		raw, err := json.Marshal(c)
+		if err != nil {
+			return err
+		}
+		return o.rawJSON(raw)
+	}
+	var rows [][]cell
+	var counts []string
+	for _, verdict := range []quality.Verdict{quality.Worse, quality.Better, quality.Changed, quality.Unsure, quality.Same} {
+		if n := c.Counts[verdict]; n > 0 || verdict == quality.Worse || verdict == quality.Better {
+			counts = append(counts, fmt.Sprintf("%d %s", n, verdict))
+		}
+		for _, p := range c.Questions {
+			if p.Verdict == verdict && verdict != quality.Same {
+				rows = append(rows, cells(string(verdict), ordinalText(p.Before.Rank), ordinalText(p.After.Rank), orHyphen(p.Before.Name), orHyphen(p.After.Name), p.Query))
+			}
+		}
+	}
+	if len(rows) > 0 {
+		if err := o.table([]string{"ANSWER", "RANK BEFORE", "AFTER", "FIRST HIT BEFORE", "AFTER", "QUESTION"}, rows); err != nil {
+			return err
+		}
+		if err := o.printf("\n"); err != nil {
+			return err
+		}
+	}
+	sums := [][2]string{{"questions", fmt.Sprintf("%d: %s", len(c.Questions), strings.Join(counts, ", "))}}
+	sum := func(name string, before, after float64) {
+		sums = append(sums, [2]string{name, scoreText(before) + " → " + scoreText(after)})
+	}
+	if c.Before.Questions > 0 {
+		sum("hit rate", c.Before.HitRate, c.After.HitRate)
+		sum("first hit rate", c.Before.FirstHitRate, c.After.FirstHitRate)
+		sum("mean reciprocal rank", c.Before.MeanReciprocalRank, c.After.MeanReciprocalRank)
+	}
+	return o.pairs(nil, sums)
+}

@@ -1,0 +1,266 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func (a *app) kbRevisions() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "revisions NAME",
+		Short: "List the revisions at which documents changed, the newest first",
+		Long:  "Lists when a document became ready, got another name or metadata, or was deleted. Revisions that are\nkept can be searched, compared and restored.",
+		Example: `  granary kb revisions handbook --doc leave.md
+  granary kb revisions handbook --until 2d --limit 1`,
+		Args: exactArgs("NAME"),
+	}
+	doc := cmd.Flags().String("doc", "", "only those of this `document`")
+	until := cmd.Flags().String("until", "", "only those up to a `time`: 2027-03-01T12:00:00Z, the end of 2027-03-01 in UTC, or 2d ago")
+	limit := cmd.Flags().Int("limit", 50, "most revisions to list")
+	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
+		if *limit < 1 {
+			return usagef("--limit must be at least 1")
+		}
+		req := &granaryv1.ListRevisionsRequest{Name: kbName(args[0]), PageSize: int32(min(*limit, listPage))}
+		if req.UntilTime, err = parseUntil(*until); err != nil {
+			return err
+		}
+		if *doc != "" {
+			if req.DocumentId, err = s.documentID(ctx, args[0], *doc); err != nil {
+				return err
+			}
+		}
+		all := &granaryv1.ListRevisionsResponse{}
+		for page, err := range pages(ctx, s, s.kbs.ListRevisions, req) {
+			if err != nil {
+				return err
+			}
+			all.Revisions, all.History = append(all.Revisions, page.GetRevisions()...), page.GetHistory()
+			if len(all.Revisions) >= *limit {
+				all.Revisions = all.Revisions[:*limit]
+				break
+			}
+		}
+		return out.show(all, nil, func() error { return out.revisions(all) })
+	})
+	return cmd
+}
+
+func parseUntil(text string) (*timestamppb.Timestamp, error) {
+	if text == "" {
+		return nil, nil
+	}
+	if at, err := time.Parse(time.RFC3339, text); err == nil {
+		if at.Nanosecond() == 0 { // lists show whole seconds
+			at = at.Add(time.Second - 1)
+		}
+		return timestamppb.New(at), nil
+	}
+	if date, err := time.Parse(time.DateOnly, text); err == nil {
+		return timestamppb.New(date.Add(day - 1)), nil
+	}
+	if age, err := parseAge(text); err == nil {
+		return timestamppb.New(time.Now().Add(-age)), nil
+	}
+	return nil, usagef("--until: %q is not a time such as 2027-03-01T12:00:00Z, a date, or an age such as 2d", text)
+}
+
+// documentID finds a document by its id or display name.
+func (s *session) documentID(ctx context.Context, base, arg string) (string, error) {
+	res, err := named(ctx, s, base, arg, func(name string) (*granaryv1.GetDocumentResponse, error) {
+		return call(ctx, s, s.docs.GetDocument, &granaryv1.GetDocumentRequest{Name: name})
+	})
+	return shortDoc(res.GetDocument().GetName()), err
+}
+
+func (o *output) revisions(list *granaryv1.ListRevisionsResponse) error {
+	if len(list.GetRevisions()) == 0 {
+		o.notef("no revisions")
+		return nil
+	}
+	changes := map[string]string{"kb.created": "created", "document.indexed": "ready", "document.updated": "updated", "document.delete_requested": "deleted"}
+	var rows [][]cell
+	for _, r := range list.GetRevisions() {
+		kept := "yes"
+		if r.GetRevision() < list.GetHistory().GetOldestRevision() {
+			kept = "no"
+		}
+		rows = append(rows, cells(fmt.Sprint(r.GetRevision()), stamp(r.GetTime()), kept, cmp.Or(changes[r.GetType()], r.GetType()),
+			ordinalText(r.GetVersion()), cmp.Or(r.GetDisplayName(), shortDoc(r.GetDocument()), "-")))
+	}
+	return o.table([]string{"REVISION", "TIME", "KEPT", "CHANGE", "VERSION", "DOCUMENT"}, rows)
+}
+
+// ordinalText prints what counts from 1.
+func ordinalText[N int | int64](n N) string {
+	if n == 0 {
+		return "-"
+	}
+	return fmt.Sprint(n)
+}
+
+func (o *output) historyText(k *granaryv1.KnowledgeBase) string {
+	if k.GetKeepVersions() == nil {
+		return ""
+	}
+	h := k.GetHistory()
+	return fmt.Sprintf("%s: %d kept (%s), back to revision %d", ageText(k.GetKeepVersions().AsDuration()), h.GetFormerVersions(),
+		o2bytes(o, h.GetFormerBytes()), h.GetOldestRevision())
+}
+
+func (a *app) kbRestore() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore NAME REVISION",
+		Short: "Take all documents back to a revision",
+		Long: "Gives documents the content, name and metadata that they had. What they have now is kept as a former\n" +
+			"version. Deleted documents are erased and do not come back; newer ones stay without --delete-newer.",
+		Example: "  granary kb restore handbook 42 --dry-run\n  granary kb restore handbook 42 --delete-newer --wait",
+		Args:    exactArgs("NAME", "REVISION"),
+	}
+	r := addRestore(cmd)
+	cmd.Flags().BoolVar(&r.request.DeleteNewer, "delete-newer", false, "erase the documents that were added after the revision, for good")
+	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask before deleting")
+	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
+		if err := r.to(args[0], args[1]); err != nil {
+			return err
+		}
+		if r.request.GetDeleteNewer() && !r.request.GetValidateOnly() && !*yes {
+			if err := a.confirm(ctx, fmt.Sprintf("Erase all documents that were added to %q after revision %s?", shortKB(args[0]), args[1])); err != nil {
+				return err
+			}
+		}
+		res, err := call(ctx, s, s.kbs.RestoreKnowledgeBase, r.request)
+		return r.report(ctx, s, out, res, err)
+	})
+	return cmd
+}
+
+func (a *app) docRestore() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "restore KB DOC REVISION",
+		Short:   "Take a document back to a revision of its knowledge base",
+		Long:    "Gives a document the content, name and metadata that it had. granary kb revisions --doc lists its revisions.",
+		Example: "  granary doc restore handbook leave.md 42 --wait",
+		Args:    exactArgs("KB", "DOC", "REVISION"),
+	}
+	r := addRestore(cmd)
+	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
+		if err := r.to(args[0], args[2]); err != nil {
+			return err
+		}
+		res, err := named(ctx, s, args[0], args[1], func(name string) (*granaryv1.RestoreKnowledgeBaseResponse, error) {
+			if name != docName(args[0], shortDoc(name)) {
+				return nil, usagef("%s is not in %s", oneLine(name), shortKB(args[0]))
+			}
+			r.request.DocumentIds, r.request.RequestId = []string{shortDoc(name)}, requestID()
+			return call(ctx, s, s.kbs.RestoreKnowledgeBase, r.request)
+		})
+		if err = r.report(ctx, s, out, res, err); err == nil && len(res.GetDocuments()) > 0 && res.GetCounts()["RESTORED"] == 0 {
+			return &failure{message: "the document cannot be restored to this revision"}
+		}
+		return err
+	})
+	return cmd
+}
+
+// restore is what both commands of that name share.
+type restore struct {
+	request *granaryv1.RestoreKnowledgeBaseRequest
+	wait    bool
+}
+
+func addRestore(cmd *cobra.Command) *restore {
+	r := &restore{request: &granaryv1.RestoreKnowledgeBaseRequest{}}
+	cmd.Flags().BoolVar(&r.request.ValidateOnly, "dry-run", false, "show what would be done, and change nothing")
+	cmd.Flags().BoolVar(&r.wait, "wait", false, "wait until the knowledge base has processed all its documents")
+	return r
+}
+
+func (r *restore) to(base, revision string) error {
+	n, err := strconv.ParseInt(revision, 10, 64)
+	if err != nil || n < 1 {
+		return usagef("%q is not a revision; granary kb revisions lists them", revision)
+	}
+	r.request.Name, r.request.Revision, r.request.RequestId = kbName(base), n, requestID()
+	return nil
+}
+
+func (r *restore) report(ctx context.Context, s *session, out *output, res *granaryv1.RestoreKnowledgeBaseResponse, err error) error {
+	switch err := out.show(res, err, func() error { return out.restored(res) }); {
+	case err != nil:
+		return err
+	case r.request.GetValidateOnly():
+		out.notef("dry run: nothing was changed")
+		return nil
+	case res.GetCounts()["RESTORED"] > 0:
+		out.notef("searches see each document once it is processed; before the restore was revision %d", res.GetPreviousRevision())
+	}
+	if !r.wait {
+		return nil
+	}
+	return s.awaitProcessed(ctx, out, r.request.GetName())
+}
+
+// awaitProcessed asks until no document is on its way, and tells how they stand then.
+func (s *session) awaitProcessed(ctx context.Context, out *output, name string) error {
+	for n := 0; ; n++ {
+		res, err := call(ctx, s, s.kbs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: name})
+		if err != nil {
+			return err
+		}
+		counts, rests := res.GetKnowledgeBase().GetDocumentCounts(), true
+		for state := range counts {
+			rests = rests && terminal(granaryv1.DocumentState(granaryv1.DocumentState_value["DOCUMENT_STATE_"+state]))
+		}
+		if rests {
+			out.notef("documents now: %s", countsText(counts))
+			return nil
+		}
+		if err := s.sleep(ctx, backoff(min(n, 10))); err != nil {
+			return err
+		}
+	}
+}
+
+func (o *output) restored(res *granaryv1.RestoreKnowledgeBaseResponse) error {
+	if len(res.GetDocuments()) == 0 {
+		o.notef("nothing to restore: all is as it was")
+		return nil
+	}
+	var rows [][]cell
+	for _, d := range res.GetDocuments() {
+		rows = append(rows, cells(shortEnum(d.GetOutcome().Descriptor(), d.GetOutcome().Number()), cmp.Or(d.GetDisplayName(), shortDoc(d.GetDocument())), outcomeNote(d)))
+	}
+	err := o.table([]string{"OUTCOME", "DOCUMENT", "NOTE"}, rows)
+	if len(rows) > 1 {
+		o.notef("listed %d of %s", len(rows), countsText(res.GetCounts()))
+	}
+	return err
+}
+
+func outcomeNote(d *granaryv1.RestoredDocument) string {
+	switch d.GetOutcome() {
+	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_RESTORED:
+		if d.GetFormerVersion() == d.GetVersion() {
+			return "name and metadata"
+		}
+		return fmt.Sprintf("version %d as version %d", d.GetFormerVersion(), d.GetVersion())
+	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_NEWER:
+		return "not searchable then; it stays"
+	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_DELETED:
+		return "added since"
+	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_ERASED:
+		return "deleted since; it cannot be brought back"
+	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_NOT_KEPT:
+		return fmt.Sprintf("the source of version %d is not kept; it stays", d.GetFormerVersion())
+	}
+	return "-"
+}

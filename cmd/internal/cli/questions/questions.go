@@ -1,0 +1,206 @@
+// Package questions reads files of questions as editors, spreadsheets and programs save them.
+package questions
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"granary.dev/granary/actors/kb"
+)
+
+const (
+	maxBytes      = 16 << 20
+	maxQuestions  = 10_000
+	maxQueryBytes = 8192 // of a search
+)
+
+// Read reads lines, a table or JSON. Documents are as the file calls them.
+func Read(name string, from io.Reader) (list []kb.TestQuestion, err error) {
+	text, err := readText(from)
+	if err != nil {
+		return nil, err
+	}
+	ext, start := strings.ToLower(filepath.Ext(name)), strings.TrimSpace(text)
+	if strings.Contains(ext, "json") || strings.HasPrefix(start, "{") || strings.HasPrefix(start, "[") && json.Valid([]byte(start)) {
+		list, err = fromJSON(text)
+	} else {
+		list, err = fromText(text, ext)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(list) == 0 || len(list) > maxQuestions:
+		return nil, fmt.Errorf("it has %d questions; 1 to %d can be compared", len(list), maxQuestions)
+	}
+	for i, q := range list {
+		if q.Query == "" || len(q.Query) > maxQueryBytes {
+			return nil, fmt.Errorf("entry %d has no question, or one of more than %d bytes", i+1, maxQueryBytes)
+		}
+	}
+	return list, nil
+}
+
+func readText(from io.Reader) (string, error) {
+	data, err := io.ReadAll(io.LimitReader(from, maxBytes+1))
+	if err != nil {
+		return "", err
+	}
+	if len(data) > maxBytes {
+		return "", fmt.Errorf("it is larger than %d MiB", maxBytes>>20)
+	}
+	unmarked := encoding.Nop
+	if !utf8.Valid(data) {
+		unmarked = charmap.Windows1252 // Excel's plain "CSV"
+	}
+	data, _, err = transform.Bytes(unicode.BOMOverride(unmarked.NewDecoder()), data)
+	if err != nil || bytes.IndexByte(data, 0) >= 0 {
+		return "", errors.New("it is not text; save a spreadsheet as CSV")
+	}
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)), nil
+}
+
+// set takes the value of a column or field; others than these are people's own notes.
+func set(q *kb.TestQuestion, field, value string) {
+	value = strings.TrimSpace(value)
+	switch field = fieldName(field); {
+	case value == "":
+	case isQuestion(field):
+		q.Query = value
+	case field == "document" || field == "doc" || field == "file" || field == "expected":
+		q.Documents = append(q.Documents, value)
+	case field == "phrase":
+		q.Phrase = value
+	}
+}
+
+// fieldName makes "document" of "Expected documents".
+func fieldName(heading string) string {
+	name := kb.FoldText(strings.ReplaceAll(heading, "_", " "))
+	return strings.TrimSuffix(strings.TrimSuffix(strings.TrimPrefix(name, "expected "), "s"), " id")
+}
+
+func isQuestion(heading string) bool {
+	name := fieldName(heading)
+	return name == "question" || name == "query"
+}
+
+func table(text string, separator rune) *csv.Reader {
+	r := csv.NewReader(strings.NewReader(text))
+	r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = separator, -1, separator != '\t'
+	return r
+}
+
+func fromText(text, ext string) (list []kb.TestQuestion, err error) {
+	if strings.HasPrefix(text, "sep=") { // a hint for Excel
+		_, text, _ = strings.Cut(text, "\n")
+	}
+	// A heading by itself fits each separator: tabs go first, which questions do not have.
+	for _, separator := range "\t,;" {
+		r := table(text, separator)
+		if heading, err := r.Read(); err == nil && slices.ContainsFunc(heading, isQuestion) {
+			return fromTable(r, heading)
+		}
+	}
+	columns := []string{"question", "document", "phrase"}
+	switch {
+	case ext == ".tsv" || ext == ".csv" && strings.Contains(text, "\t"):
+		return fromTable(table(text, '\t'), columns)
+	case ext == ".csv" && strings.Count(text, ";") > strings.Count(strings.TrimSpace(text), "\n"):
+		return fromTable(table(text, ';'), columns)
+	case ext == ".csv":
+		return fromTable(table(text, ','), columns)
+	}
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "# ") {
+			list = append(list, fromRow(strings.Split(line, "\t"), columns))
+		}
+	}
+	return list, nil
+}
+
+func fromTable(r *csv.Reader, columns []string) (list []kb.TestQuestion, err error) {
+	blank := func(cells []string) bool { return strings.TrimSpace(strings.Join(cells, "")) == "" }
+	for {
+		row, err := r.Read()
+		switch {
+		case errors.Is(err, io.EOF):
+			return list, nil
+		case err != nil:
+			return nil, err
+		case len(row) > len(columns) && !blank(row[len(columns):]):
+			line, _ := r.FieldPos(0)
+			return nil, fmt.Errorf("line %d has more than %d columns; put text that has %q in quotation marks", line, len(columns), r.Comma)
+		case !blank(row):
+			list = append(list, fromRow(row, columns))
+		}
+	}
+}
+
+func fromRow(row, columns []string) (q kb.TestQuestion) {
+	for i := range min(len(row), len(columns)) {
+		set(&q, columns[i], row[i])
+	}
+	return q
+}
+
+// fromJSON reads a list, one value after another, or the answer of ListTestQuestions.
+func fromJSON(text string) (list []kb.TestQuestion, err error) {
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	for {
+		var value any
+		if err := d.Decode(&value); errors.Is(err, io.EOF) {
+			return list, nil
+		} else if err != nil {
+			return nil, fmt.Errorf("it is not valid JSON after %d questions: %w", len(list), err)
+		}
+		for _, entry := range each(inner(value, "questions")) {
+			list = append(list, fromEntry(entry))
+		}
+	}
+}
+
+func fromEntry(entry any) (q kb.TestQuestion) {
+	fields, ok := entry.(map[string]any)
+	if !ok {
+		fields = map[string]any{"question": entry}
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		for _, value := range each(fields[name]) {
+			switch value := inner(value, "id").(type) {
+			case string, json.Number:
+				set(&q, name, fmt.Sprint(value))
+			}
+		}
+	}
+	return q
+}
+
+// inner gives a field of value if it has that, and else value itself.
+func inner(value any, field string) any {
+	if fields, _ := value.(map[string]any); fields[field] != nil {
+		return fields[field]
+	}
+	return value
+}
+
+func each(value any) []any {
+	if list, ok := value.([]any); ok {
+		return list
+	}
+	return []any{value}
+}
