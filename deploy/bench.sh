@@ -36,11 +36,25 @@ gobench() {
 	go test -run '^$' -bench "$3" -benchtime "$4" -timeout 2h "$2" | BENCH_SETTING=$1 "$bench" report
 }
 
+# onnx needs Python with pip, and the model hub, unless GRANARY_BENCH_PYTHON has what it takes.
+onnx() {
+	if [ -z "${GRANARY_BENCH_PYTHON:-}" ]; then
+		if ! { python3 -m venv "$work/onnx" && "$work/onnx/bin/pip" install -q --no-compile -r tools/onnx/requirements.txt; } >&2; then
+			echo "bench: ONNX Runtime cannot be installed, and is left out" >&2
+			return 0
+		fi
+		export GRANARY_BENCH_PYTHON="$work/onnx/bin/python"
+	fi
+	gobench "all-MiniLM-L6-v2, one thread each, in turns; cosines to the floats" ./actors/pipeline/embed BesideONNX 10x
+}
+
 "$bench" header >"$table"
 part p1 gobench "one node, 64-byte calls, medians of $p1_time rounds" ./cluster/bench 'AskLocal_P1' "$p1_time"
 part p1 gobench "two nodes over loopback in one process, 64-byte calls, medians of $p1_time rounds" ./cluster/bench 'AskRemote_P1' "$p1_time"
 part p2 gobench "calls with and without their audit on the disk, no network; ratio = audited / bare" ./gateway '^BenchmarkAudited$' "$store_time"
 part p2 gobench "one node, no network, JSON, a grain that answers at once; beside the same without the quota check" ./gateway '^BenchmarkUnary_P2$' "$p2_time"
+part p3 gobench "the built-in models, one thread" ./actors/pipeline/embed '^BenchmarkEmbed$' "$p4_time"
+part p3 onnx
 part p3 "$bench" ingest -docs "$p3_docs" -latency-docs "$p3_latency"
 part p3 "$bench" flood -granary "$granary" -docs "$flood_docs"
 part p4 gobench "10 best, 384 dimensions or 80 words a chunk" ./actors/search 'P4' "$p4_time"

@@ -20,6 +20,7 @@ const (
 func BenchmarkEmbed(b *testing.B) {
 	first, former, second := NewBuiltin(1), NewFormer(1), NewSecond()
 	in, passages := Input{Text: question}, slices.Repeat([]Input{{Text: paragraph}}, batch)
+	lines := slices.Repeat([]Input{in}, batch)
 	firstQuestion := func() error { _, err := first.Query(b.Context(), in); return err }
 	secondQuestion := func() error {
 		if !second.Answers(in) {
@@ -43,6 +44,8 @@ func BenchmarkEmbed(b *testing.B) {
 		}},
 		{"question/former", 1, func() error { _, err := former.Query(b.Context(), in); return err }},
 		{"passage/first", batch, func() error { _, err := first.Passages(b.Context(), passages); return err }},
+		{"line/alone", 1, func() error { _, err := first.Passages(b.Context(), lines[:1]); return err }},
+		{"line/together", batch, func() error { _, err := first.Passages(b.Context(), lines); return err }},
 		{"passage/second", 1, func() error { _, err := second.Passage(b.Context(), paragraph); return err }},
 		{"passage/former", batch, func() error { _, err := former.Passages(b.Context(), passages); return err }},
 	} {

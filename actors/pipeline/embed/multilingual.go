@@ -19,8 +19,7 @@ const (
 	queryBytes  = 4096
 )
 
-// multilingual is [BuiltinModel]. It is read where it lies in the program, so all that it
-// takes are workspaces.
+// multilingual is [BuiltinModel]. Nearly all of it is read where it lies in the program.
 type multilingual struct {
 	load    func() (*loadedMultilingual, error)
 	bulk    workspaces[usemulti.Workspace]

@@ -102,6 +102,10 @@ func (r *result) alone() {
 	case m["remote-ask/s"] > 0:
 		row(r.name, fmt.Sprintf("%.0f asks/s, %s CPU each", m["remote-ask/s"], nanos(m["remote-ask-cpu-ns"])),
 			fmt.Sprintf("grpc-go unary %.0f/s, %s CPU", m["unary/s"], nanos(m["unary-cpu-ns"])), fmt.Sprintf("%.2f of its CPU", m["x-cpu"]), setting())
+	case m["our-cosine"] > 0:
+		row(r.name, fmt.Sprintf("%s CPU, cosine %.4f", nanos(m["our-cpu-ns"]), m["our-cosine"]),
+			fmt.Sprintf("ONNX Runtime in 8 bits %s CPU, cosine %.4f; in floats %s CPU", nanos(m["bytes-cpu-ns"]), m["bytes-cosine"], nanos(m["floats-cpu-ns"])),
+			fmt.Sprintf("%.2f ×; %.2f ×", m["bytes-cpu-ns"]/m["our-cpu-ns"], m["floats-cpu-ns"]/m["our-cpu-ns"]), setting())
 	case m["grouped/s"] > 0:
 		row(r.name, fmt.Sprintf("%.0f appends/s, %.1f a commit", m["grouped/s"], m["ops/commit"]),
 			fmt.Sprintf("one commit each %.0f/s", m["single/s"]), fmt.Sprintf("%.1f ×", m["ratio"]), setting())

@@ -1,14 +1,15 @@
-// Package gemm multiplies matrices of float32 for the embedding models.
+// Package gemm multiplies matrices for the embedding models.
 //
-// The work is done tile by tile, by one small kernel. On amd64 it is assembly for
-// AVX2 or AVX-512, chosen at run time; elsewhere, and with the build tag noasm, it
-// is plain Go.
+// The work is done tile by tile, by small kernels. They are assembly for AVX2, AVX-512 or NEON,
+// chosen at run time; elsewhere, and with the build tag noasm, they are plain Go.
 //
-// With AVX2 alone, products of several rows are of integers of 16 bits, where the caller lets
-// them be ([Kernel.MultiplyAddRounded]): that takes half of the time. AVX-512 has floats as
-// wide.
+// The left side of a product is float32, and the caller says how far it may be rounded:
 //
-// The right side of a product is packed in panels: for every 16 columns, all
-// rows after one another. It is float32 ([Panels]) or, to be read where it lies in
-// the binary, 8-bit integers with a scale ([Bytes]).
+//	[Kernel.MultiplyAdd]         not at all
+//	[Kernel.MultiplyAddRounded]  to 16 bits: on amd64 half of the time
+//	[Kernel.Apply]               to bytes, in blocks of 32: little more than half of that
+//
+// The right side is packed in panels: for every 16 columns, all rows after one another. It is
+// float32 ([Panels]) or, to be read where it lies in the binary, 8-bit integers with a scale
+// ([Bytes]). A [Matrix] has the same integers in another order.
 package gemm

@@ -43,6 +43,7 @@ type Kernel struct {
 	rows   rowKernel
 	// integers are for processors on which they are faster; else nil.
 	integers *integers
+	blocks   *blockKernel // likewise
 }
 
 // Name tells which instructions the kernel uses.

@@ -16,10 +16,11 @@ type integers struct {
 // first-level cache.
 const mostStretch = 512
 
-// Scratch is memory that [Kernel.MultiplyAddRounded] uses on its way. It serves one call at a
+// Scratch is memory that products use on their way. It serves one call at a
 // time, and grows to what the largest product needs.
 type Scratch struct {
 	floats []float32
+	blocks []block
 
 	panel  []int16
 	a      []int16

@@ -148,6 +148,7 @@ TEXT ·rowAVX2(SB), NOSPLIT, $0-40
 	VXORPS       Y7, Y7, Y7
 
 rowfour:
+	PREFETCHT0 2048(DI) // each weight is used once, so they come from far
 	ROWSTEP(0, 0, Y0, Y1)
 	ROWSTEP(4, 16, Y2, Y3)
 	ROWSTEP(8, 32, Y4, Y5)

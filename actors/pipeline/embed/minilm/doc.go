@@ -13,11 +13,12 @@
 //
 // weights.bin (see NOTICE; tools/weights makes it) is part of the program's data and is
 // used where it lies. The operating system loads the pages that are read, shares them
-// between processes, and can drop them again. A [Tokenizer] takes 3 MB, a [Model] by itself
-// 0.6 MB, and a [Workspace] 9 KB for each token.
+// between processes, and can drop them again. A [Tokenizer] takes 3 MB, a [Model] 11 MB for
+// its matrices in the order of the kernel, and a [Workspace] 9 KB for each token.
 //
 // The weights have 8 bits for each number: the cosine of the vectors to those of the
-// published model is above .999.
+// published model is above .999. The kernel rounds what they are multiplied with, which costs
+// about as much again.
 //
 // # Invariants
 //

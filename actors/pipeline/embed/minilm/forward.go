@@ -39,7 +39,7 @@ func (m *Model) Embed(ws *Workspace, texts [][]int32) ([][]float32, error) {
 	if err != nil || total == 0 {
 		return nil, err
 	}
-	rows := m.kernel.Rows(total)
+	rows := m.kernel.ApplyRows(total)
 	m.lookUp(ws, texts)
 	clear(ws.residual[total*Dims : rows*Dims])
 	for i := range m.layers {
@@ -103,7 +103,7 @@ func (m *Model) layer(ws *Workspace, l *layer, texts [][]int32, rows int) {
 func (m *Model) apply(ws *Workspace, d dense, rows int, from, to []float32) {
 	to = to[:rows*d.Cols]
 	clear(to)
-	m.kernel.MultiplyAddRounded(rows, from, d.Rows, d.Bytes, to, d.Cols, &ws.scratch)
+	m.kernel.Apply(rows, from, &d.Matrix, to, d.Cols, &ws.scratch)
 	for ; len(to) > 0; to = to[d.Cols:] {
 		m.kernel.ScaleAdd(to[:d.Cols], d.scale, d.bias)
 	}

@@ -22,7 +22,7 @@ const (
 
 // dense is y = x·W·scale + bias, with a scale for each column.
 type dense struct {
-	gemm.Bytes
+	gemm.Matrix
 	scale, bias []float32
 }
 
@@ -36,8 +36,8 @@ type layer struct {
 	fed              layerNorm
 }
 
-// Model is the network. It is immutable and safe for concurrent use, and takes some 600 KB:
-// the matrices and the embeddings of tokens are read where they lie in the program.
+// Model is the network. It is immutable and safe for concurrent use. The embeddings
+// of tokens are read where they lie in the program.
 type Model struct {
 	wordScales []float32
 	words      []byte    // a row of Dims for each token
@@ -47,8 +47,7 @@ type Model struct {
 	kernel     gemm.Kernel
 }
 
-// Open returns the tokenizer and the model in the program's data. It costs some 10 ms, most
-// of them for the vocabulary.
+// Open returns the tokenizer and the model in the program's data. It costs some 40 ms.
 func Open() (*Tokenizer, *Model, error) { return open(weights, gemm.Best()) }
 
 func open(file []byte, k gemm.Kernel) (*Tokenizer, *Model, error) {
@@ -73,6 +72,12 @@ func open(file []byte, k gemm.Kernel) (*Tokenizer, *Model, error) {
 	}
 	if r.Err != nil {
 		return nil, nil, r.Err
+	}
+	for i := range m.layers {
+		l := &m.layers[i]
+		for _, d := range []*dense{&l.qkv, &l.out, &l.expand, &l.contract} {
+			d.Matrix = k.Prepare(d.Bytes, d.Rows)
+		}
 	}
 	return t, m, nil
 }

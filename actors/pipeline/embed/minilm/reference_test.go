@@ -72,7 +72,7 @@ func TestTokensEqualThePublishedOnes(t *testing.T) {
 
 // The model was made for English; what it makes of other texts matters less.
 func TestVectorsMatchThePublishedModel(t *testing.T) {
-	for _, k := range []gemm.Kernel{gemm.Best(), gemm.Generic()} {
+	for _, k := range []gemm.Kernel{gemm.Best().Exact(), gemm.Generic().Exact()} {
 		_, m := openTest(t, k)
 		samples := readSamples(t)
 		if k.Name() == gemm.Generic().Name() {
@@ -98,13 +98,24 @@ func TestVectorsMatchThePublishedModel(t *testing.T) {
 	}
 }
 
-// What a kernel rounds on its way costs next to nothing.
+// Vectors that were stored without rounding to bytes, or by another kind of processor, are
+// compared with these.
 func TestKernelsAgree(t *testing.T) {
-	_, fast := openTest(t, gemm.Best())
-	_, exact := openTest(t, gemm.Generic())
-	for _, s := range readSamples(t)[:8] {
-		if c := cosine(embedOne(t, fast, s.Tokens), embedOne(t, exact, s.Tokens)); c < 0.9999 {
-			t.Errorf("cosine %.6f for %.40q", c, s.Text)
+	_, exact := openTest(t, gemm.Best().Exact())
+	for _, k := range []gemm.Kernel{gemm.Best(), gemm.Generic()} {
+		_, fast := openTest(t, k)
+		samples := readSamples(t)
+		if k.Name() == gemm.Generic().Name() {
+			samples = samples[:8] // plain Go is slow
+		}
+		lowest, mean := 1.0, 0.0
+		for _, s := range samples {
+			near := cosine(embedOne(t, fast, s.Tokens), embedOne(t, exact, s.Tokens))
+			lowest, mean = min(lowest, near), mean+near/float64(len(samples))
+		}
+		t.Logf("%s: lowest cosine %.6f, mean %.6f", k.Name(), lowest, mean)
+		if !(lowest >= 0.995 && mean >= 0.999) {
+			t.Errorf("%s rounds too much", k.Name())
 		}
 	}
 }

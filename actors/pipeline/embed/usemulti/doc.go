@@ -19,7 +19,7 @@
 //
 // weights.bin (see NOTICE; tools/weights makes it) is part of the program's data and is
 // used where it lies. The operating system loads the pages that are read, shares them
-// between processes, and can drop them again. A [Model] by itself takes 30 KB, and a
+// between processes, and can drop them again. A [Model] by itself takes 1.7 MB, and a
 // [Workspace] 8 KB for each row.
 //
 // The embeddings of tokens have 4 bits for each number, which the vectors hardly notice:

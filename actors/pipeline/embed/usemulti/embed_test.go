@@ -131,7 +131,7 @@ func TestDamagedWeightsAreRefused(t *testing.T) {
 	}
 }
 
-// Opening reads nothing but headers, so a server that embeds nothing pays nothing.
+// Opening copies the matrices of the branches, and leaves the other 39 MB where they are.
 func TestOpeningTakesLittleMemory(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -139,7 +139,7 @@ func TestOpeningTakesLittleMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	runtime.ReadMemStats(&after)
-	if size := after.TotalAlloc - before.TotalAlloc; size > 64<<10 {
+	if size := after.TotalAlloc - before.TotalAlloc; size > 2<<20 {
 		t.Errorf("%d bytes", size)
 	}
 }

@@ -121,12 +121,12 @@ func (m *Model) lookUp(ws *Workspace, texts []Text) {
 // branch computes one n-gram branch into ws.tokens, from the given column on. What lies
 // outside of a text counts as zeros.
 func (m *Model) branch(ws *Workspace, b *branch, texts []Text, rows, column int) {
-	rows = m.kernel.Rows(rows)
+	rows = m.kernel.ApplyRows(rows)
 	first := gap * branchWidth
 	in, out := ws.in[first:], ws.out[first:]
 
 	fill(in, branchWidth, rows, b.project.bias)
-	m.kernel.MultiplyAddRounded(rows, ws.tokens, tokenWidth, b.project.Bytes, in, branchWidth, &ws.scratch)
+	m.kernel.Apply(rows, ws.tokens, &b.project.Matrix, in, branchWidth, &ws.scratch)
 	for r := range rows {
 		m.kernel.Normalise(in[r*branchWidth:][:branchWidth], b.norm.scale, b.norm.bias)
 	}
@@ -136,7 +136,7 @@ func (m *Model) branch(ws *Workspace, b *branch, texts []Text, rows, column int)
 	// whose rows overlap.
 	neighbours := first - b.left*branchWidth
 	fill(out, branchWidth, rows, b.layers[0].bias)
-	m.kernel.MultiplyAddRounded(rows, ws.in[neighbours:], branchWidth, b.layers[0].Bytes, out, branchWidth, &ws.scratch)
+	m.kernel.Apply(rows, ws.in[neighbours:], &b.layers[0].Matrix, out, branchWidth, &ws.scratch)
 	for r := range rows {
 		m.kernel.RectifyAdd(out[r*branchWidth:][:branchWidth], in[r*branchWidth:])
 	}
@@ -144,7 +144,7 @@ func (m *Model) branch(ws *Workspace, b *branch, texts []Text, rows, column int)
 
 	result := ws.tokens[column:]
 	fill(result, tokenWidth, rows, b.layers[1].bias)
-	m.kernel.MultiplyAddRounded(rows, ws.out[neighbours:], branchWidth, b.layers[1].Bytes, result, tokenWidth, &ws.scratch)
+	m.kernel.Apply(rows, ws.out[neighbours:], &b.layers[1].Matrix, result, tokenWidth, &ws.scratch)
 	for r := range rows {
 		m.kernel.RectifyAdd(result[r*tokenWidth:][:branchWidth], out[r*branchWidth:])
 	}

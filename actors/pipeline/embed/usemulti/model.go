@@ -23,7 +23,7 @@ const (
 
 // dense is y = x·W + bias.
 type dense struct {
-	gemm.Bytes
+	gemm.Matrix
 	bias []float32
 }
 
@@ -39,8 +39,8 @@ type branch struct {
 	layers  [2]dense
 }
 
-// Model is the network. It is immutable and safe for concurrent use, and takes some 30 KB:
-// the matrices and the embeddings are read where they lie in the program.
+// Model is the network. It is immutable and safe for concurrent use. The embeddings of tokens
+// are read where they lie in the program.
 type Model struct {
 	words    table
 	branches [branchCount]branch
@@ -53,7 +53,7 @@ type Model struct {
 // head turns the sum over a text into its embedding.
 type head struct{ d0, d1, p1, d2, d3, p3 gemm.Bytes }
 
-// Open returns the tokenizer and the model in the program's data. It costs microseconds.
+// Open returns the tokenizer and the model in the program's data. It costs some 5 ms.
 func Open() (*Tokenizer, *Model, error) { return open(weights, gemm.Best()) }
 
 func open(file []byte, k gemm.Kernel) (*Tokenizer, *Model, error) {
@@ -86,5 +86,18 @@ func open(file []byte, k gemm.Kernel) (*Tokenizer, *Model, error) {
 	case m.words.tokens() != len(t.scores)/4:
 		return nil, nil, fmt.Errorf("%w: %d embeddings of %d tokens", ErrWeights, m.words.tokens(), len(t.scores)/4)
 	}
+	m.prepare()
 	return t, m, nil
+}
+
+// prepare readies the products that each token goes through. Those of whole windows stay
+// finer: they are few, and no mean over tokens evens out what they would round.
+func (m *Model) prepare() {
+	for i := range m.branches {
+		b := &m.branches[i]
+		b.project.Matrix = m.kernel.Prepare(b.project.Bytes, tokenWidth)
+		for l := range b.layers {
+			b.layers[l].Matrix = m.kernel.Prepare(b.layers[l].Bytes, branchWidth)
+		}
+	}
 }

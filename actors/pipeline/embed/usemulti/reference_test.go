@@ -105,7 +105,7 @@ func TestTokensEqualThePublishedOnes(t *testing.T) {
 // With the published embeddings of tokens the vectors are the published ones, so what
 // the shipped ones differ by comes from their 4 bits alone.
 func TestVectorsMatchThePublishedModel(t *testing.T) {
-	for _, k := range []gemm.Kernel{gemm.Best(), gemm.Generic()} {
+	for _, k := range []gemm.Kernel{gemm.Best().Exact(), gemm.Generic().Exact()} {
 		_, m := openTest(t, k)
 		shipped := m.words
 		for _, c := range []struct {
@@ -135,6 +135,28 @@ func TestVectorsMatchThePublishedModel(t *testing.T) {
 			if mean < c.mean {
 				t.Errorf("%s, %s: mean cosine %.6f", k.Name(), c.name, mean)
 			}
+		}
+	}
+}
+
+// Vectors that were stored without rounding to bytes, or by another kind of processor, are
+// compared with these.
+func TestKernelsAgree(t *testing.T) {
+	_, exact := openTest(t, gemm.Best().Exact())
+	for _, k := range []gemm.Kernel{gemm.Best(), gemm.Generic()} {
+		_, fast := openTest(t, k)
+		samples := readSamples(t)
+		if k.Name() == gemm.Generic().Name() {
+			samples = samples[:8] // plain Go is slow
+		}
+		lowest, mean := 1.0, 0.0
+		for _, s := range samples {
+			near := cosine(embedOne(t, fast, s.Tokens), embedOne(t, exact, s.Tokens))
+			lowest, mean = min(lowest, near), mean+near/float64(len(samples))
+		}
+		t.Logf("%s: lowest cosine %.6f, mean %.6f", k.Name(), lowest, mean)
+		if !(lowest >= 0.9995 && mean >= 0.9998) {
+			t.Errorf("%s rounds too much", k.Name())
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (r *reader) matrix(rows, cols int) gemm.Bytes {
 }
 
 func (r *reader) dense(rows, cols int) dense {
-	return dense{Bytes: r.matrix(rows, cols), bias: r.Floats(cols)}
+	return dense{Matrix: gemm.Matrix{Bytes: r.matrix(rows, cols)}, bias: r.Floats(cols)}
 }
 
 func (r *reader) norm(width int) norm {
