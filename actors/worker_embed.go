@@ -168,26 +168,7 @@ func (j *job) compute(ctx context.Context, model string, in []embed.Input, hashe
 	if err := j.count(ctx); err != nil {
 		return nil, err
 	}
-	slots := j.deps.EmbedSlots
-	release, err := j.acquire(ctx, slots, j.embedding(in))
-	if err != nil {
-		return nil, err
-	}
-	start := time.Now()
-	within, span := tracing.Start(ctx, "embed")
-	span.Number("texts", len(in))
-	got, embedErr := j.deps.Embedder.Passages(embed.WithTurns(within, func(ctx context.Context) (err error) {
-		release()
-		release, err = j.acquire(ctx, slots, j.embedding(in))
-		return err
-	}), in)
-	span.End(failureOf(ctx, embedErr))
-	if release != nil { // else the wait for the next turn was ended
-		release()
-	}
-	if embedErr == nil {
-		j.deps.took(ctx, StepVectors, start)
-	}
+	got, embedErr := j.passages(ctx, in)
 	fresh := make([]journal.Vectors, len(got))
 	for i, e := range got {
 		fresh[i] = journal.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: journal.Rounded(e.Vectors)}
@@ -199,6 +180,53 @@ func (j *job) compute(ctx context.Context, model string, in []embed.Input, hashe
 		j.progressed = true
 	}
 	return fresh, embedErr
+}
+
+// passages embeds under a slot, which others may have in between.
+func (j *job) passages(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
+	if service, ok := j.deps.Embedder.(*embed.Remote); ok {
+		return j.together(ctx, &service.Batches, in)
+	}
+	release, err := j.acquire(ctx, j.deps.EmbedSlots, j.embedding(in))
+	if err != nil {
+		return nil, err
+	}
+	got, err := j.askEmbedder(embed.WithTurns(ctx, func(ctx context.Context) (err error) {
+		release()
+		release, err = j.acquire(ctx, j.deps.EmbedSlots, j.embedding(in))
+		return err
+	}), in)
+	if release != nil { // else the wait for the next turn was ended
+		release()
+	}
+	return got, err
+}
+
+// together shares a request with other documents of the knowledge base. Its time is on the watch of
+// the one that sends it.
+func (j *job) together(ctx context.Context, batches *embed.Batches, in []embed.Input) ([]pipeline.Embedding, error) {
+	j.watch.stop()
+	defer j.watch.start()
+	return batches.Embed(ctx, embed.Part{Group: j.scope, Texts: in, Most: embedBatch,
+		Turn: func(ctx context.Context) (func(), error) {
+			return j.deps.EmbedSlots.Acquire(ctx, j.scope.Tenant, j.kbID, j.slots, j.embedding(in))
+		},
+		Embed: func(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
+			j.watch.start()
+			return j.askEmbedder(ctx, in)
+		}})
+}
+
+func (j *job) askEmbedder(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
+	start := time.Now()
+	within, span := tracing.Start(ctx, "embed")
+	span.Number("texts", len(in))
+	got, err := j.deps.Embedder.Passages(within, in)
+	span.End(failureOf(ctx, err))
+	if err == nil {
+		j.deps.took(ctx, StepVectors, start)
+	}
+	return got, err
 }
 
 // count takes a vector operation of the tenant's for one batch, and says so while it waits

@@ -126,6 +126,9 @@ func (c *RemoteConfig) id() string {
 // Remote asks an embedding service. It finds out by itself how many texts of which length the
 // service takes and how long it needs, and whether it is away.
 type Remote struct {
+	// Batches is where documents meet that wait for the service.
+	Batches Batches
+
 	config RemoteConfig
 	id     string
 	client *service.Client

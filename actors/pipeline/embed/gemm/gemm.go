@@ -21,6 +21,7 @@ const (
 	// them wait for ten milliseconds each time. A question never makes way.
 	questionRows = 132
 	yieldCols    = 128
+	smallMatrix  = 1 << 14 // such as of one head of attention: done sooner than others are woken
 )
 
 // tile adds a tile to c: c[r][j] += Σ_i a[r][i]·b[i][j] for i < depth. a and c are
@@ -77,7 +78,9 @@ func (k Kernel) MultiplyAdd(rows int, a []float32, lda int, b Panels, c []float3
 		for r := 0; r < rows; r += rowBlock {
 			block := min(rowBlock, rows-r)
 			for col := 0; col < b.Cols; col += TileCols {
-				makeWay(rows, col)
+				if b.Rows*b.Cols > smallMatrix {
+					makeWay(rows, col)
+				}
 				k.column(block, depth, a[r*lda+d:], lda, b.Data[col*b.Rows+d*TileCols:], c[r*ldc+col:], ldc)
 			}
 		}
