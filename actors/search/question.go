@@ -44,17 +44,49 @@ func focus(terms []wordTerm) ([]wordTerm, float64) {
 	if n <= shortQuestion || highest == 0 {
 		return terms, bound(terms)
 	}
-	excess := float64(n) / shortQuestion
-	power := min(2, math.Log2(excess))
 	terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.df == 0 })
+	return focusLong(terms, highest, float64(n)/shortQuestion)
+}
+
+// A long question in which no word stands out describes a subject, and repeats what matters.
+const (
+	subjectPower = 0.5 // of how fast weights fall otherwise
+	subjectWords = 6   // that a passage is expected to have, at least
+	mostRepeats  = 4   // that count: a pasted log says some words in each line
+)
+
+// focusLong is for a question of excess times the words of a short one, all of them known.
+func focusLong(terms []wordTerm, highest, excess float64) ([]wordTerm, float64) {
+	power, few, repeats := min(2, math.Log2(excess)), max(2, int(math.Round(shortQuestion/excess))), 0
+	if !standsOut(terms, highest) {
+		power, few, repeats = power*subjectPower, max(few, subjectWords), mostRepeats
+	}
 	for i := range terms {
-		terms[i].idf *= math.Pow(terms[i].idf/highest, power)
+		t := &terms[i]
+		t.idf *= math.Pow(t.idf/highest, power) * float64(1+min(t.again, repeats))
 	}
 	byWeight := slices.SortedFunc(slices.Values(terms), func(a, b wordTerm) int { return cmp.Compare(b.idf, a.idf) })
 	if len(byWeight) > maxQueryTerms {
 		least := byWeight[maxQueryTerms-1].idf
 		terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.idf < least })
 	}
-	few := max(2, int(math.Round(shortQuestion/excess)))
 	return terms, bound(byWeight[:min(few, len(byWeight))])
+}
+
+// standsOut tells whether the rarest word is a code, or a few words are far rarer than all others.
+func standsOut(terms []wordTerm, highest float64) bool {
+	const (
+		nearlyAsRare = 0.6
+		fewWords     = 3
+	)
+	rare := 0
+	for i := range terms {
+		if terms[i].code && terms[i].idf == highest {
+			return true
+		}
+		if terms[i].idf >= nearlyAsRare*highest {
+			rare++
+		}
+	}
+	return rare <= fewWords
 }

@@ -253,6 +253,9 @@ func (r *run) compare(a, b *candidate) int {
 	if a.score != b.score {
 		return cmp.Compare(b.score, a.score)
 	}
+	if a.bm25 != b.bm25 { // scores by words end at 1
+		return cmp.Compare(b.bm25, a.bm25)
+	}
 	r.locate(a)
 	r.locate(b)
 	return cmp.Or(strings.Compare(a.doc.id, b.doc.id), cmp.Compare(a.chunk, b.chunk))

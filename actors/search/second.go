@@ -75,7 +75,10 @@ func (v *View) Second() bool {
 	return false
 }
 
-// secondOpinion takes the mean of both models' cosines for the best candidates. The second
+// secondShare is the weight of the second model, which is the better one, beside the first.
+const secondShare = 0.65
+
+// secondOpinion takes a mean of both models' cosines for the best candidates. The second
 // model costs too much for all chunks, and reads English only: a candidate without its
 // vector gets what the second one differs by from the first one for the others, so that
 // neither kind goes before the other for what it is.
@@ -110,7 +113,7 @@ func (r *run) secondOpinion() {
 			d = mean
 		}
 		if r.found[i].embedded {
-			r.found[i].near.cosine += d / 2
+			r.found[i].near.cosine += d * secondShare
 		}
 	}
 	r.result.Plan.Second = n

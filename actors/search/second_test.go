@@ -40,7 +40,7 @@ func TestC5_TheSecondModelTellsCandidatesApart(t *testing.T) {
 		if got := ids(r.Hits); !slices.Equal(got, []string{"good/0", "other/0", "bad/0"}) || r.Plan.Second != 2 {
 			t.Errorf("order %v, %d scored twice", got, r.Plan.Second)
 		}
-		for i, want := range []float64{0.7, 0.5, 0.3} { // the mean of both; in the middle that of the others
+		for i, want := range []float64{0.73, 0.47, 0.21} { // a weighted mean of both; in the middle that of the others
 			if math.Abs(r.Hits[i].Parts.Cosine-want) > 1e-3 {
 				t.Errorf("%s: cosine %v, want %v", r.Hits[i].DocumentID, r.Hits[i].Parts.Cosine, want)
 			}

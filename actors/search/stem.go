@@ -2,6 +2,7 @@ package search
 
 import (
 	"github.com/blevesearch/snowballstem"
+	"github.com/blevesearch/snowballstem/arabic"
 	"github.com/blevesearch/snowballstem/danish"
 	"github.com/blevesearch/snowballstem/dutch"
 	"github.com/blevesearch/snowballstem/english"
@@ -23,6 +24,8 @@ import (
 // is none: then words are indexed as they stand.
 func stemFunc(language string) func(*snowballstem.Env) bool {
 	switch language {
+	case "ar":
+		return arabic.Stem
 	case "da":
 		return danish.Stem
 	case "de":

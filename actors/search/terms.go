@@ -20,6 +20,7 @@ const (
 type queryTerm struct {
 	word  string // lower case
 	forms []form // distinct
+	again int    // how often the query repeats it
 	begin bool   // a single character of a dense script: the terms that begin with it count, too
 	code  bool   // letters and digits, or several numbers: who types that wants just that
 	part  bool   // of the compound before it
@@ -33,9 +34,9 @@ const partShare = 0.5
 // queryReader gathers the words of a query.
 type queryReader struct {
 	stemmers     []*stemmer
-	all          bool // stop words and repeated ones, too
-	names        bool // capitals mean something
-	seen         map[string]bool
+	all          bool           // stop words and repeated ones, too
+	names        bool           // capitals mean something
+	seen         map[string]int // how often
 	words, stops []queryTerm
 	last         queryTerm
 }
@@ -44,6 +45,9 @@ type queryReader struct {
 // there is nothing else. languages are those of the index and of the query.
 func analyzeQuery(text string, languages []string) []queryTerm {
 	q := readQuery(text, languages, false)
+	for i := range q.words {
+		q.words[i].again = q.seen[q.words[i].word] - 1
+	}
 	q.end()
 	if len(q.words) == 0 {
 		return q.stops
@@ -58,13 +62,14 @@ func analyzeAll(text string, languages []string) []queryTerm {
 
 func readQuery(text string, languages []string, all bool) *queryReader {
 	text = norm.NFC.String(cutText(text, MaxQueryBytes))
-	q := &queryReader{all: all, seen: make(map[string]bool), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
+	q := &queryReader{all: all, seen: make(map[string]int), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
 	plain := len(languages) == 0
 	for _, l := range languages {
 		if stemFunc(l) == nil {
 			plain = true
 			continue
 		}
+		plain = plain || l == "ar" // older segments have its words as they stand
 		q.stemmers = append(q.stemmers, newStemmer(l))
 	}
 	if plain {
@@ -109,11 +114,10 @@ func (q *queryReader) token(t token) {
 		return
 	}
 	q.last = w
-	if q.seen[w.word] {
+	if q.seen[w.word]++; q.seen[w.word] > 1 {
 		return
 	}
-	q.seen[w.word] = true
-	if !isStopWord(w.word) {
+	if !isStopWord(w.word) && !isQuestionWord(w.word) {
 		q.words = append(q.words, w)
 	} else if len(q.stops) < maxQueryTerms {
 		q.stops = append(q.stops, w)
