@@ -19,7 +19,7 @@ func (w *world) capIndexes(log *slog.Logger) *search.Memory {
 	ctx := w.t.Context()
 	go func() {
 		defer close(done)
-		m.Run(ctx)
+		m.Run(ctx, nil)
 	}()
 	w.t.Cleanup(func() { <-done })
 	return m

@@ -52,6 +52,15 @@ func (l *indexLoader) run(ctx context.Context) error {
 
 // forgetOthers takes what is not wanted out of loaded, and returns its ids.
 func forgetOthers(loaded map[string]liveKey, wanted []*kb.Document) (ids []string) {
+	others := len(loaded)
+	for _, d := range wanted {
+		if _, there := loaded[d.ID]; there {
+			others--
+		}
+	}
+	if others == 0 {
+		return nil
+	}
 	want := make(map[string]bool, len(wanted))
 	for _, d := range wanted {
 		want[d.ID] = true

@@ -79,7 +79,7 @@ func (g *kbGrain) writeIndex(s *indexSave) {
 	s.changes = s.ix.changes
 	go func() {
 		began := time.Now()
-		err := storeIndex(s.ctx, g.deps.Store, fence, head, view)
+		err := g.deps.storeIndex(s.ctx, fence, head, view)
 		if errors.Is(err, journal.ErrFenced) {
 			g.tell(&lostMsg{fence})
 		}

@@ -132,7 +132,7 @@ func readIndexHeader(r io.Reader) (h indexHeader, err error) {
 }
 
 // storeIndex streams a snapshot to the store: it may be larger than the node's memory.
-func storeIndex(ctx context.Context, store journal.Store, fence journal.Fence, h indexHeader, v *search.View) error {
+func (d *Deps) storeIndex(ctx context.Context, fence journal.Fence, h indexHeader, v *search.View) error {
 	if v.Dated() {
 		h.Docs = maps.Collect(v.Attempts)
 	}
@@ -151,8 +151,9 @@ func storeIndex(ctx context.Context, store journal.Store, fence journal.Fence, h
 		}
 		_ = w.CloseWithError(err) // never fails
 	}()
-	err = store.SaveIndexFrom(ctx, fence, r, int64(len(head))+snapshot.Size())
+	err = d.Store.SaveIndexFrom(ctx, fence, r, int64(len(head))+snapshot.Size())
 	_ = r.Close() // never fails
 	<-written
+	d.Indexes.Passed(snapshot.Size())
 	return err
 }

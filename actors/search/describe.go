@@ -2,7 +2,6 @@ package search
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -31,9 +30,10 @@ type pair struct {
 
 func describe(d Description) *described {
 	out := &described{version: d.Version, name: d.Name}
-	for _, key := range slices.Sorted(maps.Keys(d.Metadata)) {
-		out.metadata = append(out.metadata, pair{key, d.Metadata[key], d.Types[key]})
+	for key, value := range d.Metadata {
+		out.metadata = append(out.metadata, pair{key, value, d.Types[key]})
 	}
+	slices.SortFunc(out.metadata, func(a, b pair) int { return cmp.Compare(a.key, b.key) })
 	return out
 }
 

@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -21,8 +22,9 @@ const (
 	worthReturning = 32 << 20
 )
 
-// Run keeps the indexes within the cap until ctx ends, and then closes their files.
-func (m *Memory) Run(ctx context.Context) {
+// Run keeps the indexes within the cap until ctx ends, and then closes their files. shrink is
+// called when much work has come to rest, for others to give memory back, too; it may be nil.
+func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 	defer m.scratch.closeAll()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -43,7 +45,7 @@ func (m *Memory) Run(ctx context.Context) {
 				m.scratch.log.Warn("the indexes in use need more than memory.indexes", "bytes", m.held.Load(), "limit", m.limit)
 			}
 			if changes == m.changes.Load() {
-				m.giveBack()
+				m.giveBack(ctx, shrink)
 			}
 			changes = m.changes.Load()
 		}
@@ -52,10 +54,22 @@ func (m *Memory) Run(ctx context.Context) {
 
 // giveBack returns to the system what merges and closed indexes have left, their files too.
 // A process that has gone quiet would keep it for minutes.
-func (m *Memory) giveBack() {
-	if m.garbage.Load() >= max(worthReturning, m.held.Load()/4) {
-		m.garbage.Store(0)
-		debug.FreeOSMemory()
+func (m *Memory) giveBack(ctx context.Context, shrink func(context.Context)) {
+	if m.garbage.Load() < max(worthReturning, m.held.Load()/4) {
+		return
+	}
+	m.garbage.Store(0)
+	if shrink != nil {
+		shrink(ctx)
+	}
+	runtime.GC() // what lies in pools outlives one collection
+	debug.FreeOSMemory()
+}
+
+// Passed notes that so many bytes went through memory, as those of a snapshot do.
+func (m *Memory) Passed(bytes int64) {
+	if m != nil {
+		m.garbage.Add(bytes)
 	}
 }
 

@@ -238,3 +238,13 @@ func privateDir(dir string) error {
 func micros(t time.Time) int64 { return t.UnixMicro() }
 
 func fromMicros(us int64) time.Time { return time.UnixMicro(us).UTC() }
+
+// Shrink empties the caches of pages, which bulk work leaves full: some 200 MB that Go's
+// collector does not see. The kernel still caches the file.
+func (s *Store) Shrink(ctx context.Context) {
+	s.read.db.SetMaxIdleConns(0)
+	s.read.db.SetMaxIdleConns(readers)
+	if err := s.write(ctx, "", 256, func(t *txn) error { return t.exec(`PRAGMA shrink_memory`) }); err != nil && ctx.Err() == nil {
+		s.log.Warn("the cache of pages was not emptied", "err", err)
+	}
+}

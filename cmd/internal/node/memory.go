@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"math"
 	"os"
@@ -86,6 +87,6 @@ func (n *Node) capIndexes() (*search.Memory, error) {
 		return nil, err
 	}
 	m := search.NewMemory(cmp.Or(n.cfg.Memory.Indexes, max(serverMemory()/3, leastIndexes)), dir, n.log)
-	n.beside("indexes", m.Run)
+	n.beside("indexes", func(ctx context.Context) { m.Run(ctx, n.shrink) })
 	return m, nil
 }

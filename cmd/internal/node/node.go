@@ -51,9 +51,10 @@ type Node struct {
 	spans    *otlp.Sender    // nil: there are no traces
 	tracer   *tracing.Tracer // nil: the same
 	store    store
-	sealed   *sealed.Store   // the store, as what encrypts
-	database *postgres.Store // what is below it, when it is shared
-	full     func() bool     // the disk of the store is; nil when that is another machine's
+	sealed   *sealed.Store         // the store, as what encrypts
+	database *postgres.Store       // what is below it, when it is shared
+	full     func() bool           // the disk of the store is; nil when that is another machine's
+	shrink   func(context.Context) // empties the store's caches; nil likewise
 	cluster  *cluster.Node
 	grains   *actors.Grains
 	gateway  *gateway.Gateway

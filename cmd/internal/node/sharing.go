@@ -63,7 +63,7 @@ func (n *Node) openInner(ctx context.Context) (sealed.Inner, error) {
 		if err != nil {
 			return nil, err
 		}
-		n.full = own.Full
+		n.full, n.shrink = own.Full, own.Shrink
 		return own, nil
 	}
 	var err error
