@@ -74,7 +74,7 @@ func (f *engineFlags) parse(args []string) error {
 	fs := flag.NewFlagSet("engine", flag.ContinueOnError)
 	fs.StringVar(&f.granary, "granary", "bin/granary", "the program")
 	fs.StringVar(&f.sizes, "chunks", "1000,10000", "sizes of the knowledge base; empty: none")
-	fs.IntVar(&f.perDoc, "per-document", 5, "chunks of a document; with some hundreds the ingest is quickest")
+	fs.IntVar(&f.perDoc, "per-document", 5, "chunks of a document; with 1000 the ingest is quickest")
 	fs.IntVar(&f.sentences, "sentences", 8, "of 14 words, in a chunk; fewer make the ingest quicker")
 	fs.StringVar(&f.rates, "rates", "", "models for the rates at 539 chunks, of: given,first,builtin (first: without the second model)")
 	fs.IntVar(&f.questions, "questions", 1000, "for each figure; a quarter of them one at a time")

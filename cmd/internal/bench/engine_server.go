@@ -209,7 +209,7 @@ func (s *engineServer) awaitReady(ctx context.Context, docs int) error {
 		if err != nil || k.GetDocumentCounts()["READY"] >= int64(docs) {
 			return err
 		}
-		if err := pause(ctx, 50*time.Millisecond); err != nil {
+		if err := pause(ctx, pollEvery); err != nil {
 			return err
 		}
 	}
@@ -222,7 +222,12 @@ func (s *engineServer) fill(ctx context.Context, c *corpus, chunks int) (text in
 	if err != nil {
 		return 0, err
 	}
-	const round = 64
+	// Short documents share their commits. Long ones must not queue: those at work would make way
+	// for them, and be analysed once more.
+	round, ahead := 64, 128
+	if c.perDoc >= 100 {
+		round, ahead = 1, 3
+	}
 	docs, told := c.documents(chunks), time.Now()
 	for from := 0; from < docs; from += round {
 		texts := make([]string, min(round, docs-from))
@@ -236,7 +241,7 @@ func (s *engineServer) fill(ctx context.Context, c *corpus, chunks int) (text in
 				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: id, MediaType: "text/markdown"},
 				Source: &granaryv1.CreateDocumentRequest_Text{Text: texts[i]}}, &granaryv1.CreateDocumentResponse{})
 		})
-		if err := errors.Join(err, s.awaitReady(ctx, from-round)); err != nil {
+		if err := errors.Join(err, s.awaitReady(ctx, from+len(texts)-ahead)); err != nil {
 			return 0, err
 		}
 		if time.Since(told) > 15*time.Second {
