@@ -10,10 +10,9 @@ import (
 )
 
 const (
-	// Of a large index, a filter may let this many vectors through, or one in narrowShare,
-	// and they are still all compared: codes would have to be read in vain for the others.
-	narrowUpTo  = 4000
-	narrowShare = 100
+	// A filter that lets at most narrowRows × the root of the number of vectors through has these
+	// all compared, which is quicker than to read the codes of the others in vain.
+	narrowRows = 35
 
 	shortlistRows = 0.6 // × the root of the number of vectors, at least
 	widenBy       = 4   // a shortlist that was too short
@@ -30,7 +29,8 @@ type probed struct{ codes, visited, clusters int }
 // run returns the limit nearest chunks, best first. The first n of them are the
 // true nearest when s.exact is set.
 func (s *scan) run(ctx context.Context, limit, n int) ([]nearest, error) {
-	if s.vectors <= provenUpTo || s.allowed <= max(narrowUpTo, s.vectors/narrowShare, 2*widenBy*limit) {
+	narrow := int(narrowRows * math.Sqrt(float64(s.vectors)))
+	if s.vectors <= provenUpTo || s.allowed <= max(narrow, 2*widenBy*limit) {
 		return s.flat(ctx, limit, n)
 	}
 	probes, uncoded := s.divide()

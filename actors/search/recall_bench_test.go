@@ -173,7 +173,7 @@ func BenchmarkP4_Recall(b *testing.B) {
 }
 
 func besideTheScan(b *testing.B, v *search.View, questions [][]float32) {
-	filters := []struct{ name, text string }{{"all", ""}, {"10pct", "metadata.bucket < 10"}, {"10pct-together", "metadata.tenth = 2"}}
+	filters := []struct{ name, text string }{{"all", ""}, {"20pct", "metadata.bucket < 20"}, {"20pct-together", "metadata.tenth < 2"}}
 	coded := make([]answers, len(filters))
 	for i, f := range filters {
 		coded[i] = answersTo(b, v, questions, f.text)
