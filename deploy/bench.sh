@@ -58,6 +58,8 @@ part p3 onnx
 part p3 "$bench" ingest -docs "$p3_docs" -latency-docs "$p3_latency"
 part p3 "$bench" flood -granary "$granary" -docs "$flood_docs"
 part p4 gobench "10 best, 384 dimensions or 80 words a chunk" ./actors/search 'P4' "$p4_time"
+part p4 gobench "built-in model, 512 dimensions" ./actors/search '^BenchmarkRecall$' 1x # skipped without GRANARY_BENCH_TEXTS
+part p4 gobench "clusters and codes of one segment, 384 dimensions" ./actors/search/codes '^BenchmarkBuild$' 1x
 part p4 gobench "hybrid, 10,000 chunks of 384 dimensions of which 1 % changed since; without the store" ./actors/search 'N3_Past' "$p4_time"
 part p4 "$bench" hot -granary "$granary"
 part p4 "$bench" levels # beside Debian's Redis

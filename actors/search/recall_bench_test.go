@@ -156,9 +156,9 @@ func (a answers) recall(exact answers) float64 {
 	return float64(found) / float64(all)
 }
 
-// BenchmarkP4_Recall: codes beside the scan of all vectors, on the texts in the folder that
+// BenchmarkRecall: codes beside the scan of all vectors, on the texts in the folder that
 // GRANARY_BENCH_TEXTS names. Each question is asked once, whatever -benchtime says.
-func BenchmarkP4_Recall(b *testing.B) {
+func BenchmarkRecall(b *testing.B) {
 	folder := os.Getenv("GRANARY_BENCH_TEXTS")
 	if folder == "" {
 		b.Skip("GRANARY_BENCH_TEXTS names no folder with passages.txt and questions.txt")

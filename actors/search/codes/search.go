@@ -11,7 +11,7 @@ import (
 
 // A search reads clusters in rounds, the most promising first, until a round changes little.
 // So it reads few where the query's neighbours lie together, and all where nothing does.
-// The values were chosen with BenchmarkP4_Recall of package search.
+// The values were chosen with BenchmarkRecall of package search.
 const (
 	firstRound = 30.0  // × the root of the number of allowed rows
 	growth     = 1.3   // of what has been read, by each further round
