@@ -53,7 +53,7 @@ func (s *scan) run(ctx context.Context, limit, n int) ([]nearest, error) {
 	if len(top.items) > 0 {
 		found = s.bestOf(append(found[:limit], uncoded.score(top.items)...))
 	}
-	s.compared, s.workers = uncoded.allowed, uncoded.workers
+	s.compared, s.workers = uncoded.vectors, uncoded.workers
 	s.rescored += uncoded.rescored
 	return found[:limit], nil
 }
@@ -67,6 +67,7 @@ func (s *scan) divide() (probes []*probe, uncoded *scan) {
 		case src.open == 0:
 		case src.set.codes == nil:
 			uncoded.sources = append(uncoded.sources, *src)
+			uncoded.vectors += len(src.set.chunks)
 			uncoded.allowed += src.open
 		default:
 			if len(probes) == 0 || probes[len(probes)-1].query != src.query {
@@ -168,7 +169,7 @@ func (s *scan) account(plan *Plan) {
 	switch {
 	case plan.Codes > 0:
 		plan.Why = fmt.Sprintf("%d vectors are too many to compare: 1-bit codes of the nearest %d of %d clusters, candidates rescored",
-			s.allowed, s.probed.visited, s.probed.clusters)
+			s.vectors, s.probed.visited, s.probed.clusters)
 	case plan.Exact:
 		plan.Why = "flat scan of all vectors, candidates rescored at 16 bits, proven by the error bound"
 	default:

@@ -50,7 +50,7 @@ func likeTheScan(t *testing.T, v *search.View, questions [][]float32, filter str
 	if recall := got.recall(answersTo(t, plain, questions, filter)); !(recall >= 0.95) {
 		t.Errorf("filter %q: recall@10 %.3f", filter, recall)
 	}
-	if p := got.results[0].Plan; p.Exact || p.Codes == 0 || !strings.Contains(p.Why, "1-bit codes") {
+	if p := got.results[0].Plan; p.Exact || p.Codes == 0 || !strings.HasPrefix(p.Why, fmt.Sprint(v.Stats().Vectors, " vectors are too many")) {
 		t.Errorf("filter %q: %+v", filter, p)
 	}
 	return got

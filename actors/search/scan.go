@@ -76,7 +76,7 @@ type scan struct {
 	sources  []source
 	vectors  int
 	allowed  int // of them, about
-	compared int // in their high planes
+	compared int // of them, those in sets that were scanned
 	probed   probed
 	rescored int
 	workers  int
@@ -108,7 +108,7 @@ func (v *View) sourcesOf(vectors []pipeline.QueryVector, allowed []bitmap) *scan
 
 // flat is run by comparing all vectors that are allowed.
 func (s *scan) flat(ctx context.Context, limit, n int) ([]nearest, error) {
-	s.compared = s.allowed
+	s.compared = s.vectors
 	top, err := s.pass(ctx, limit, float32(math.Inf(-1)))
 	if err != nil {
 		return nil, err
