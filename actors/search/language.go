@@ -86,7 +86,7 @@ func (s *Segment) having(term, language string) float64 {
 	switch n := postingCount(list); {
 	case spoken == s.Chunks():
 		return float64(n)
-	case n < skipEvery:
+	case n < sampledTexts/4: // most words: to remember them all would cost more
 		return s.sample(list, language)
 	}
 	known, ok := s.terms.learnt.spoken.Load(spokenTerm{at, language})
@@ -104,16 +104,28 @@ type spokenTerm struct {
 }
 
 func (s *Segment) sample(list []byte, language string) float64 {
-	read, found, doc := 0, 0, uint32(0)
+	read, found, spoken := 0, 0, s.chunksIn(language)
 	for p := readPostings(list); read < sampledTexts && p.next(); read++ {
-		if int64(s.docStart[doc+1]) <= p.chunk {
-			doc = s.docOf(uint32(p.chunk))
-		}
-		if s.docs[doc].language == language {
+		if spoken.has(uint32(p.chunk)) {
 			found++
 		}
 	}
 	return float64(found) * float64(postingCount(list)) / float64(read)
+}
+
+// chunksIn returns the chunks of the documents in a language.
+func (s *Segment) chunksIn(language string) bitmap {
+	if known, ok := s.terms.learnt.chunks.Load(language); ok {
+		return known.(bitmap)
+	}
+	chunks := newBitmap(s.Chunks())
+	for i := range s.docs {
+		if s.docs[i].language == language {
+			chunks.setRange(s.docStart[i], s.docStart[i+1])
+		}
+	}
+	s.terms.learnt.chunks.Store(language, chunks)
+	return chunks
 }
 
 // countLanguages counts the chunks of documents in each language.

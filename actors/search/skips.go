@@ -14,6 +14,7 @@ const skipEvery = 64
 type learnt struct {
 	skips  sync.Map // place of a term → []skip
 	spoken sync.Map // spokenTerm → float64, see [Segment.having]
+	chunks sync.Map // language → bitmap
 }
 
 // skip is a place in a posting list from which it can be read on.

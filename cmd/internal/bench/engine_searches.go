@@ -102,7 +102,10 @@ func (r engineRun) steps(ctx context.Context, mode granaryv1.SearchMode) error {
 			return err
 		}
 		last = res.GetExplain()
-		for _, s := range last.GetSteps() {
+		for i, s := range last.GetSteps() {
+			if i > 0 && s.GetName() == last.GetSteps()[i-1].GetName() {
+				s.Name += " by the second model"
+			}
 			took[s.GetName()] = append(took[s.GetName()], s.GetTook().AsDuration())
 		}
 	}

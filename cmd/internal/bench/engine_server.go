@@ -113,15 +113,16 @@ func (s *engineServer) onDisk() (size int64, err error) {
 	return size, err
 }
 
-// calm waits until the server has ended what it does by itself, such as merges.
+// calm waits until the server has ended what it does by itself, such as merges. Some of that
+// begins only after a quiet moment.
 func (s *engineServer) calm(ctx context.Context) error {
 	for before := -time.Second; ; {
 		now, err := s.cpu()
-		if err != nil || now-before <= 3*tick {
+		if err != nil || now-before <= 6*tick {
 			return err
 		}
 		before = now
-		if err := pause(ctx, time.Second); err != nil {
+		if err := pause(ctx, 3*time.Second); err != nil {
 			return err
 		}
 	}
