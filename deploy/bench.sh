@@ -70,9 +70,9 @@ part p6 "$bench" placement
 part p6 "$bench" scale -granary "$granary" -lasts "$p6_lasts"
 part p7 "$bench" failover -granary "$granary" -kills "$p7_kills"
 part p8 "$bench" quota
-part p9 "$bench" engine -granary "$granary" -chunks "$p9_chunks" -peer-up-to 100000 -rates given,first,builtin
+part p9 "$bench" engine -idle 15s -granary "$granary" -chunks "$p9_chunks" -peer-up-to 100000 -rates given,first,builtin
 if [ -n "${BENCH_LARGE:-}" ]; then
-	part p9 "$bench" engine -granary "$granary" -chunks 1000000 -per-document 1000 -memory 2000
+	part p9 "$bench" engine -idle 15s -granary "$granary" -chunks 1000000 -per-document 1000 -memory 2000
 fi
 part console "$bench" console -granary "$granary" -docs "$console_docs"
 part store gobench "encrypted beside plain, embedded store, in turns; ratio = plain time / sealed time" ./storage/sealed '^BenchmarkSealed(Append|Activate)$' "$store_time"

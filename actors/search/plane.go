@@ -137,9 +137,9 @@ func (w *planeWriter) finish() *plane {
 	p.file.Store(w.file)
 	if w.broken {
 		all := make([]int8, 0, w.file.count*w.stride+len(w.rows))
-		if all = append(p.rows(0, w.file.count, &all), w.rows...); p.err() == nil {
+		if all = p.rows(0, w.file.count, &all); p.err() == nil {
 			w.file.of.close(w.file.file)
-			return newPlane(w.stride, all)
+			return newPlane(w.stride, append(all, w.rows...))
 		}
 	}
 	return p
