@@ -133,7 +133,7 @@ func (g *kbGrain) startLacking(ctx actor.Context, n kb.Need) (waiting int) {
 			later = append(later, id)
 			g.wakeAt(d.RetryAt)
 		default:
-			c := &child{extra: g.mayRunExtra(d)}
+			c := &child{}
 			if c.place = g.takePlace(id, c, n); c.place == nil {
 				return len(w.toRun.queues[n])
 			}

@@ -49,6 +49,7 @@ type kbWork struct {
 	children   map[string]*child // by document id
 	sites      map[string]*siteRun
 	wantsPlace bool        // a document waits for a place
+	wantsExtra bool        // for an extra one, too
 	retry      *time.Timer // wakes at the earliest retry
 	retryAt    time.Time   // when that is
 
@@ -106,7 +107,6 @@ type child struct {
 	pid   *actor.PID
 	run   run
 	place *place
-	extra bool // see extraRuns
 }
 
 // progress is the passing state of a run: never journaled.

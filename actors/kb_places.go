@@ -15,49 +15,25 @@ type placeLostMsg struct {
 
 func (g *kbGrain) placeKey() placeKey { return g.deps.places.key(g.id.Tenant, g.fence.Node) }
 
-// A small document waits for the store longer than it works, and holds little memory. So of a long
-// queue more small ones are at work: they share their commits, and keep the processors busy.
-const (
-	smallSource = 16 << 10 // bytes
-	longQueue   = 64
-	extraRuns   = 24
-)
-
-// mostRuns is how many documents the knowledge base may have at work. Extra runs that are under
-// way take nobody's place.
+// mostRuns is how many documents the knowledge base may have at work.
 func (g *kbGrain) mostRuns() int {
-	extra := 0
-	for _, c := range g.work.children {
-		if c.extra {
-			extra++
-		}
-	}
-	return g.runsWith(min(extra, extraRuns))
-}
-
-func (g *kbGrain) runsWith(extra int) int {
-	return min(g.deps.ChildrenPerKB+extra, max(1, int(g.work.settings.limits.ConcurrentProcessing)))
-}
-
-// mayRunExtra reports whether a document may have an extra run. One that was at work in a crash may
-// not, so that the next crash is counted against few.
-func (g *kbGrain) mayRunExtra(d *kb.Document) bool {
-	small := d.Source.Blob != "" && !d.Refetch && d.Source.Size <= smallSource
-	return small && len(g.work.toRun.at) >= longQueue && !d.Running && d.Crashes == 0
+	return min(g.deps.ChildrenPerKB, max(1, int(g.work.settings.limits.ConcurrentProcessing)))
 }
 
 // takePlace gives a place for a run of a document that lacks this, or nil.
 func (g *kbGrain) takePlace(id string, c *child, n kb.Need) *place {
-	most := g.mostRuns()
-	if c.extra {
-		most = g.runsWith(extraRuns)
+	lost := func() { g.tell(&placeLostMsg{id, c}) }
+	pl := g.deps.places.take(g.placeKey(), asker{kb: g.id.ID}, n, g.mostRuns(), lost)
+	if pl == nil && g.mayRunExtra(id) {
+		return g.deps.places.take(g.placeKey(), g.extraAsker(), n, extraRuns, lost)
 	}
-	return g.deps.places.take(g.placeKey(), asker{kb: g.id.ID}, n, most, func() { g.tell(&placeLostMsg{id, c}) })
+	return pl
 }
 
 // wantPlaces says how many documents wait for a place. One that was wanted and is not any
 // more is left to others.
 func (g *kbGrain) wantPlaces(w wants) {
+	g.wantExtraPlaces(w)
 	some, most := w.sum() > 0, 0
 	if !some && !g.work.wantsPlace {
 		return

@@ -1,0 +1,38 @@
+package actors
+
+import "granary.dev/granary/actors/kb"
+
+// A small document waits for the store longer than it works, and holds little memory. So of a long
+// queue more small ones are at work: they share their commits, and keep the processors busy.
+const (
+	smallSource = 16 << 10 // bytes
+	longQueue   = 64
+	extraRuns   = 24
+)
+
+// extraAsker counts extra runs apart, so that they never have the places of other documents.
+func (g *kbGrain) extraAsker() asker { return asker{kb: g.id.ID + "/extra"} }
+
+// mayRunExtra reports whether a document may have an extra run. One that was at work in a crash may
+// not, so that the next crash is counted against few.
+func (g *kbGrain) mayRunExtra(id string) bool {
+	if len(g.work.toRun.at) < longQueue || g.work.settings.limits.ConcurrentProcessing <= int64(g.mostRuns()+extraRuns) {
+		return false
+	}
+	d := g.kb.Document(id)
+	return d != nil && d.Source.Blob != "" && !d.Refetch && d.Source.Size <= smallSource && !d.Running && d.Crashes == 0
+}
+
+// wantExtraPlaces says for which of those that wait an extra place would do.
+func (g *kbGrain) wantExtraPlaces(all wants) {
+	var w wants
+	for n := kb.NeedWords; n <= kb.NeedVectors; n++ {
+		if id, ok := g.work.toRun.first(n); ok && all[n] > 0 && g.mayRunExtra(id) {
+			w[n] = all[n]
+		}
+	}
+	if some := w.sum() > 0; some || g.work.wantsExtra {
+		g.work.wantsExtra = some
+		g.deps.places.want(g.placeKey(), g.extraAsker(), extraRuns, w, func() { g.tell(&wakeMsg{}) })
+	}
+}
