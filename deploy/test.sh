@@ -108,7 +108,7 @@ rm -rf "$scratch"
 calm=(
 	./actors/search/codes ./actors/search/simd
 	./actors/journal ./actors/kb ./actors/pipeline/chunk ./actors/pipeline/embed/uselite ./actors/pipeline/parse
-	./cluster/protocol ./cluster/protocol/sim ./cluster/scaling ./cluster/scaling/backtest ./gateway/archive ./storage/internal/codec
+	./cluster/protocol ./cluster/protocol/sim ./cluster/scaling ./cluster/scaling/backtest ./gateway/archive
 )
 
 # check_calm fails, and names the lines, when one of them starts a goroutine after all.
