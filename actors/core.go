@@ -209,8 +209,13 @@ func (c *core) idle() bool {
 	return c.phase == phaseActive && c.broken == nil && c.reads == nil && len(c.keyed) == 0 && c.quiet()
 }
 
-// tell sends the grain a message from any goroutine.
-func (c *core) tell(msg any) { c.root.Send(c.self, msg) }
+// tell sends the grain a message from any goroutine. A timer may outlive the grain, and the node:
+// its message is dropped, since protoactor would start a goroutine for the dead letter.
+func (c *core) tell(msg any) {
+	if _, alive := c.root.ActorSystem().ProcessRegistry.GetLocal(c.self.GetId()); alive {
+		c.root.Send(c.self, msg)
+	}
+}
 
 func (c *core) log() *slog.Logger {
 	return c.deps.Logger.With("grain", c.id.String())
