@@ -132,10 +132,11 @@ linters:
         cli:
           files: ["**/cmd/internal/cli/*.go", "!$test"]
           # The stable reasons of errors are part of the API; an export of the audit is
-          # verified without a server; the tools of assistants are clients, too.
+          # verified without a server; the tools of assistants are clients, too; answers are judged
+          # by the same pure functions as in a server's test runs.
           list-mode: lax
           allow: [granary.dev/granary/actors/kb, granary.dev/granary/actors/journal/trail, granary.dev/granary/cluster/scaling/backtest,
-            granary.dev/granary/gateway/mcp/tools]
+            granary.dev/granary/gateway/mcp/tools, granary.dev/granary/actors/quality$]
           deny:
             - {pkg: granary.dev/granary/actors, desc: "the command line is a client of the public API"}
             - {pkg: granary.dev/granary/gateway, desc: "the command line is a client of the public API"}

@@ -56,16 +56,7 @@ func (s *Store) sealFrame(ctx context.Context, tenant string, b, plain, thing []
 	return append(b, body...), nil
 }
 
-// openFrame opens the ciphertext of a frame.
-func (s *Store) openFrame(ctx context.Context, tenant string, body, thing []byte, n int64, last bool) ([]byte, error) {
-	plain, err := s.tryFrame(ctx, tenant, body, thing, n, last)
-	if err != nil {
-		return nil, s.unreadable(tenant, whatOf(thing), err)
-	}
-	return plain, nil
-}
-
-// tryFrame is openFrame with the cause as it is.
+// tryFrame opens the ciphertext of a frame. The caller tells of a failure.
 func (s *Store) tryFrame(ctx context.Context, tenant string, body, thing []byte, n int64, last bool) ([]byte, error) {
 	at := framePlace(thing, n, last)
 	at[0] = formatOne

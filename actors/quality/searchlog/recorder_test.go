@@ -114,7 +114,7 @@ func TestALateSearchDoesNotBringAnErasedLogBack_C8(t *testing.T) {
 func BenchmarkSearched(b *testing.B) {
 	r := recorder(b, &shelf{})
 	for name, f := range map[string]func(){
-		"limit":      func() { time.Now() },
+		"limit":      func() { _ = time.Now() },
 		"answered":   func() { r.Searched("When is the office open?", time.Millisecond, true) },
 		"unanswered": func() { r.Searched("When is the office open?", time.Millisecond, false) },
 	} {
