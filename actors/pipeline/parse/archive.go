@@ -39,17 +39,16 @@ func (j *job) detectArchive() (kind, error) {
 		}
 	}
 	j.zip = a
+	if k := a.officeKind(); k != kindUnknown {
+		return k, nil
+	}
 	switch {
-	case a.has("word/document.xml"):
-		return kindDOCX, nil
-	case a.has("ppt/presentation.xml"):
-		return kindPPTX, nil
-	case a.has("xl/workbook.xml"):
-		return kindXLSX, nil
+	case a.has("content.xml") && (a.has("mimetype") || a.has("META-INF/manifest.xml")):
+		return kindODF, nil
 	case a.has("META-INF/container.xml"):
 		return kindEPUB, nil
 	}
-	return kindUnknown, failf(ReasonUnsupported, "archives are not supported; upload their files one by one")
+	return kindUnknown, a.refuse()
 }
 
 func (a *archive) has(name string) bool { return a.byName[name] != nil }

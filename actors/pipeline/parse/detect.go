@@ -12,43 +12,6 @@ import (
 	"unicode/utf8"
 )
 
-// kind is a type of source that has a parser.
-type kind uint8
-
-const (
-	kindUnknown kind = iota
-	kindText
-	kindMarkdown
-	kindHTML
-	kindPDF
-	kindDOCX
-	kindPPTX
-	kindXLSX
-	kindCSV
-	kindJSON
-	kindXML
-	kindEPUB
-	kindCode
-)
-
-// Media types as they are reported in Parsed.MediaType.
-const (
-	typePlain    = "text/plain"
-	typeMarkdown = "text/markdown"
-	typeHTML     = "text/html"
-	typePDF      = "application/pdf"
-	typeDOCX     = "application/vnd.openxmlformats-officedocument.wordprocessingml.document"
-	typePPTX     = "application/vnd.openxmlformats-officedocument.presentationml.presentation"
-	typeXLSX     = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet"
-	typeCSV      = "text/csv"
-	typeTSV      = "text/tab-separated-values"
-	typeJSON     = "application/json"
-	typeJSONL    = "application/x-ndjson"
-	typeXML      = "application/xml"
-	typeEPUB     = "application/epub+zip"
-	typeCode     = "text/x-source"
-)
-
 // sniffBytes is how much of the source is looked at to tell what it is.
 const sniffBytes = 64 << 10
 
@@ -65,24 +28,55 @@ func (j *job) detect() (kind, error) {
 	j.head = head
 
 	switch {
-	case bytes.Contains(head[:min(len(head), 1024)], []byte("%PDF-")):
+	case j.isPDF():
 		return kindPDF, nil
 	case bytes.HasPrefix(head, []byte("PK\x03\x04")), bytes.HasPrefix(head, []byte("PK\x05\x06")):
 		return j.detectArchive()
 	case bytes.HasPrefix(head, []byte("\xD0\xCF\x11\xE0\xA1\xB1\x1A\xE1")):
-		return kindUnknown, j.refuseCompoundFile()
-	case isBinary(head):
-		return kindUnknown, failf(ReasonUnsupported, "this kind of file is not supported")
+		return j.detectCompound()
+	case strings.HasPrefix(foldHead(head), `{\rtf`):
+		return kindRTF, nil
+	case pictureType(head) != "":
+		return kindPicture, nil
 	}
-	k := j.declaredKind()
-	text := foldHead(head)
+	if err := j.refuseBinary(); err != nil {
+		return kindUnknown, err
+	}
+	return j.detectText(), nil
+}
+
+// isPDF allows for what stands before the header of some PDFs, as viewers do. A text that only
+// speaks of the header has no objects behind it.
+func (j *job) isPDF() bool {
+	before, after, found := bytes.Cut(j.head, []byte("%PDF-"))
+	if !found || len(before) > 1024 {
+		return false
+	}
+	if foldHead(before) == "" {
+		return j.declaredKind().isBinary() || j.declaredKind() == kindUnknown || bytes.Contains(after, []byte(" obj"))
+	}
+	return (j.declaredKind() == kindPDF || isBinary(j.head) && !looksLikeMail(j.head)) && bytes.Contains(after, []byte("obj"))
+}
+
+// detectText tells the formats of text apart.
+func (j *job) detectText() kind {
+	k, text := j.declaredKind(), foldHead(j.head)
 	switch {
-	case k == kindPDF, k == kindDOCX, k == kindPPTX, k == kindXLSX, k == kindEPUB, k == kindUnknown:
-		k = sniffText(text)
-	case k == kindJSON && looksLikeHTML(text), k == kindCSV && looksLikeHTML(text):
-		k = kindHTML // typically an error page saved under the name of the data
+	case k != kindUnknown && !k.isBinary():
+		if (k == kindJSON || k == kindCSV) && looksLikeHTML(text) {
+			return kindHTML // typically an error page saved under the name of the data
+		}
+		return k
+	case looksLikeMail(j.head): // also saved pages, and what programs export as .doc or .xls
+		return kindMail
 	}
-	return k, nil
+	if sniffed := sniffText(text); sniffed != kindText || k != kindXLS {
+		return sniffed
+	}
+	if strings.Contains(text, "<table") {
+		return kindHTML
+	}
+	return kindCSV
 }
 
 // declaredKind is what the declared type and the name say.
@@ -117,71 +111,6 @@ func (j *job) charsetParam() string {
 		return ""
 	}
 	return params["charset"]
-}
-
-// kindOfMediaType maps specific media types; text/plain and octet-stream are
-// what servers say when they do not know, so the extension decides then.
-func kindOfMediaType(t string) kind {
-	switch t {
-	case typeMarkdown, "text/x-markdown":
-		return kindMarkdown
-	case typeHTML, "application/xhtml+xml":
-		return kindHTML
-	case typePDF, "application/x-pdf":
-		return kindPDF
-	case typeDOCX:
-		return kindDOCX
-	case typePPTX:
-		return kindPPTX
-	case typeXLSX:
-		return kindXLSX
-	case typeCSV, typeTSV, "application/csv":
-		return kindCSV
-	case typeJSON, typeJSONL, "application/jsonl", "application/x-jsonlines", "text/json":
-		return kindJSON
-	case typeXML, "text/xml":
-		return kindXML
-	case typeEPUB:
-		return kindEPUB
-	case "application/javascript", "text/javascript", "text/css", "application/sql", typeCode:
-		return kindCode
-	}
-	switch {
-	case strings.HasSuffix(t, "+json"):
-		return kindJSON
-	case strings.HasSuffix(t, "+xml"):
-		return kindXML
-	}
-	return kindUnknown
-}
-
-// kindOfExtension maps file extensions.
-func kindOfExtension(ext string) (kind, bool) {
-	switch ext {
-	case ".txt", ".text", ".log", ".rst", ".adoc", ".org", ".tex", ".srt", ".vtt":
-		return kindText, true
-	case ".md", ".markdown", ".mdown", ".mkd", ".mdx":
-		return kindMarkdown, true
-	case ".html", ".htm", ".xhtml":
-		return kindHTML, true
-	case ".pdf":
-		return kindPDF, true
-	case ".docx", ".docm":
-		return kindDOCX, true
-	case ".pptx", ".pptm":
-		return kindPPTX, true
-	case ".xlsx", ".xlsm":
-		return kindXLSX, true
-	case ".csv", ".tsv":
-		return kindCSV, true
-	case ".json", ".jsonl", ".ndjson", ".geojson":
-		return kindJSON, true
-	case ".xml", ".rss", ".atom", ".svg", ".xsd", ".xsl":
-		return kindXML, true
-	case ".epub":
-		return kindEPUB, true
-	}
-	return kindCode, languageOfExtension(ext) != ""
 }
 
 // sniffText tells text formats apart by how they start; only signs that plain
@@ -243,7 +172,7 @@ func isBinary(head []byte) bool {
 	if len(head) == 0 || wideCharset(head) != "" {
 		return false
 	}
-	for _, magic := range []string{"\x89PNG", "GIF8", "\xFF\xD8\xFF", "\x7FELF", "\x1F\x8B", "BZh", "7z\xBC\xAF", "Rar!\x1A", "\xFD7zXZ", "{\\rtf"} {
+	for _, magic := range []string{"\x89PNG", "GIF8", "\xFF\xD8\xFF", "\x7FELF", "\x1F\x8B", "BZh", "7z\xBC\xAF", "Rar!\x1A", "\xFD7zXZ"} {
 		if bytes.HasPrefix(head, []byte(magic)) {
 			return true
 		}
@@ -264,18 +193,3 @@ func isBinary(head []byte) bool {
 func isSpace(r rune) bool { return unicode.IsSpace(r) }
 
 func isSpaceByte(c byte) bool { return c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == ' ' }
-
-// refuseCompoundFile tells a password-protected office file, which is a
-// compound file around an encrypted package, from the office formats of before
-// 2007.
-func (j *job) refuseCompoundFile() error {
-	const name = "E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00a\x00g\x00e\x00"
-	raw, err := j.readFirst(min(j.in.Size, j.lim.WholeBytes))
-	if err != nil {
-		return err
-	}
-	if bytes.Contains(raw, []byte(name)) {
-		return failf(ReasonEncrypted, "the document is protected by a password")
-	}
-	return failf(ReasonUnsupported, "office files of before 2007 are not supported; save it in the current format")
-}

@@ -39,3 +39,7 @@ func textTooLarge(l Limits) error {
 func tooDeep(l Limits) error {
 	return failf(ReasonTooDeep, "the file is nested deeper than %d levels", l.Depth)
 }
+
+func passwordNeeded() error {
+	return failf(ReasonEncrypted, "the document is protected by a password; save a copy without one")
+}

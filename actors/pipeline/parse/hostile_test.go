@@ -38,7 +38,7 @@ func TestHostileFilesAreRefusedByName(t *testing.T) {
 		{"a.png", []byte("\x89PNG\r\n\x1a\n0000"), ReasonUnsupported},
 		{"a.txt", randomBytes(1, 5000), ReasonUnsupported},
 		{"a.zip", makeZip(t, entry{"x.txt", "x"}), ReasonUnsupported},
-		{"a.doc", ole, ReasonUnsupported},
+		{"a.doc", ole, ReasonMalformed},
 		{"a.docx", append(ole, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00a\x00g\x00e\x00")...), ReasonEncrypted},
 		{"a.docx", encryptedZip(t), ReasonEncrypted},
 		{"a.epub", makeEPUB(t, entry{"META-INF/encryption.xml", `<encryption><EncryptedData><CipherData><CipherReference URI="OEBPS/a.xhtml"/></CipherData></EncryptedData></encryption>`}), ReasonEncrypted},

@@ -89,7 +89,7 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 	if in.Size > in.Limits.SourceBytes {
 		return nil, failf(ReasonTooLarge, "the file has %d bytes, at most %d are read", in.Size, in.Limits.SourceBytes)
 	}
-	j := &job{ctx: ctx, in: in, lim: in.Limits, pdf: &p.pdf}
+	j := &job{ctx: ctx, in: in, lim: in.Limits, pdf: &p.pdf, inside: new(int64)}
 	if err := j.alive(); err != nil {
 		return nil, err
 	}
@@ -117,8 +117,12 @@ type job struct {
 	in   Input
 	lim  Limits
 	pdf  *pdfEngine
-	zip  *archive // set by detect for archives
-	head []byte   // first bytes of the source
+	zip  *archive  // set by detect for archives
+	ole  *compound // set by detect for compound files
+	head []byte    // first bytes of the source
+
+	depth  int    // 0 for the source, 1 for a file inside of it, and so on
+	inside *int64 // bytes of all files inside of the source that were parsed so far
 }
 
 // alive returns the error of a finished context.
@@ -153,19 +157,15 @@ func (j *job) readFirst(size int64) ([]byte, error) {
 
 // run dispatches to the parser of kind k.
 func (j *job) run(k kind) (*pipeline.Parsed, error) {
-	switch k {
-	case kindPDF:
-		return j.parsePDF()
-	case kindDOCX:
-		return j.parseDOCX()
-	case kindPPTX:
-		return j.parsePPTX()
-	case kindXLSX:
-		return j.parseXLSX()
-	case kindEPUB:
-		return j.parseEPUB()
+	ofBytes := map[kind]func() (*pipeline.Parsed, error){
+		kindPDF: j.parsePDF, kindDOCX: j.parseDOCX, kindPPTX: j.parsePPTX, kindXLSX: j.parseXLSX, kindXLSB: j.parseXLSB,
+		kindEPUB: j.parseEPUB, kindODF: j.parseODF, kindRTF: j.parseRTF, kindDOC: j.parseDOC, kindXLS: j.parseXLS,
+		kindPPT: j.parsePPT, kindMail: j.parseMail, kindMSG: j.parseMSG, kindPicture: j.parsePicture,
 	}
-	allText := k != kindHTML && k != kindXML
+	if parse := ofBytes[k]; parse != nil {
+		return parse()
+	}
+	allText := k != kindHTML && k != kindXML && k != kindNotebook
 	if allText && j.in.Size/utf8.UTFMax > int64(j.lim.TextBytes) { // in any encoding
 		return nil, textTooLarge(j.lim)
 	}
@@ -177,20 +177,9 @@ func (j *job) run(k kind) (*pipeline.Parsed, error) {
 	if allText && len(t.text) > j.lim.TextBytes {
 		return nil, textTooLarge(j.lim)
 	}
-	switch k {
-	case kindMarkdown:
-		return j.parseMarkdown(t)
-	case kindHTML:
-		return j.parseHTML(t)
-	case kindCSV:
-		return j.parseCSV(t)
-	case kindJSON:
-		return j.parseJSON(t)
-	case kindXML:
-		return j.parseXML(t)
-	case kindCode:
-		return j.parseCode(t)
-	default:
-		return j.parsePlain(t)
+	ofText := map[kind]func(decoded) (*pipeline.Parsed, error){
+		kindText: j.parsePlain, kindMarkdown: j.parseMarkdown, kindHTML: j.parseHTML, kindCSV: j.parseCSV, kindJSON: j.parseJSON,
+		kindXML: j.parseXML, kindCode: j.parseCode, kindNotebook: j.parseNotebook, kindSubtitles: j.parseSubtitles, kindMarkup: j.parseMarkup,
 	}
+	return ofText[k](t)
 }

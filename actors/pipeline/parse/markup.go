@@ -1,0 +1,5 @@
+package parse
+
+import "granary.dev/granary/actors/pipeline"
+
+func (j *job) parseMarkup(t decoded) (*pipeline.Parsed, error) { return j.parsePlain(t) }
