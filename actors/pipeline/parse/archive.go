@@ -15,8 +15,10 @@ import (
 type archive struct {
 	job    *job
 	byName map[string]*zip.File
+	folded map[string]*zip.File // by name in lower case
 	files  []*zip.File
-	total  int64 // bytes unpacked so far, over all entries
+	main   string // the main part of an Office Open XML file
+	total  int64  // bytes unpacked so far, over all entries
 }
 
 // detectArchive opens the zip file and tells which format it is.
@@ -28,7 +30,7 @@ func (j *job) detectArchive() (kind, error) {
 	if len(zr.File) > j.lim.ArchiveEntries {
 		return kindUnknown, failf(ReasonArchiveTooLarge, "the archive has %d entries, at most %d are read", len(zr.File), j.lim.ArchiveEntries)
 	}
-	a := &archive{job: j, byName: make(map[string]*zip.File, len(zr.File)), files: zr.File}
+	a := &archive{job: j, byName: make(map[string]*zip.File, len(zr.File)), folded: map[string]*zip.File{}, files: zr.File}
 	for _, f := range zr.File {
 		if f.Flags&1 != 0 {
 			return kindUnknown, failf(ReasonEncrypted, "the archive is protected by a password")
@@ -36,6 +38,7 @@ func (j *job) detectArchive() (kind, error) {
 		name := strings.TrimPrefix(strings.ReplaceAll(f.Name, `\`, "/"), "/")
 		if a.byName[name] == nil {
 			a.byName[name] = f
+			a.folded[strings.ToLower(name)] = f
 		}
 	}
 	j.zip = a
@@ -51,12 +54,19 @@ func (j *job) detectArchive() (kind, error) {
 	return kindUnknown, a.refuse()
 }
 
-func (a *archive) has(name string) bool { return a.byName[name] != nil }
+func (a *archive) has(name string) bool { return a.file(name) != nil }
 
-// open opens an entry for reading within the limits. Names are matched as
-// they stand in the archive; nothing is ever written to a file system.
+// file finds an entry. Office programs take names that differ in case for the same.
+func (a *archive) file(name string) *zip.File {
+	if f := a.byName[name]; f != nil {
+		return f
+	}
+	return a.folded[strings.ToLower(name)]
+}
+
+// open opens an entry for reading within the limits. Nothing is ever written to a file system.
 func (a *archive) open(name string) (io.ReadCloser, error) {
-	f := a.byName[name]
+	f := a.file(name)
 	if f == nil {
 		return nil, failf(ReasonMalformed, "the archive lacks %s", path.Base(name))
 	}

@@ -122,7 +122,7 @@ func (a *archive) relations(part string) (map[string]relation, error) {
 	}
 	err := a.eachToken(name, func(_ *xmlWalk, t xml.Token) error {
 		if e, ok := t.(xml.StartElement); ok && e.Name.Local == "Relationship" && attr(e, "TargetMode") != "External" {
-			rels[attr(e, "Id")] = relation{kind: attr(e, "Type"), target: resolve(part, attr(e, "Target"))}
+			rels[attr(e, "Id")] = relation{kind: attr(e, "Type"), target: a.partName(part, attr(e, "Target"))}
 		}
 		return nil
 	})
@@ -141,11 +141,13 @@ func splitPart(part string) (dir, file string) {
 // coreProperties reads what an office file says of itself.
 func (a *archive) coreProperties() (map[string]string, error) {
 	meta := map[string]string{}
-	if !a.has("docProps/core.xml") {
+	rels, _ := a.relations("") // if they are damaged, the usual name is tried
+	part := a.relatedOr(rels, "core-properties", "docProps/core.xml")
+	if part == "" {
 		return meta, nil
 	}
 	key := ""
-	err := a.eachToken("docProps/core.xml", func(_ *xmlWalk, t xml.Token) error {
+	err := a.eachToken(part, func(_ *xmlWalk, t xml.Token) error {
 		switch t := t.(type) {
 		case xml.StartElement:
 			key = coreKey(t.Name.Local)
