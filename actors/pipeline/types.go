@@ -61,7 +61,7 @@ type Chunk struct {
 	Text     string   // what a table's head repeats, and Parsed.Text[Start:End]
 	Start    int      // byte offset into Parsed.Text, inclusive
 	End      int      // byte offset into Parsed.Text, exclusive
-	Page     int      // page of the first byte, 0 when the format has none
+	Page     int      // the page that it lies on, 0 when the format has none
 	Headings []string // heading path from the outermost in
 	Language string   // ISO 639-1 code of this chunk, "" when unknown
 	Kind     BlockKind

@@ -13,6 +13,7 @@
 //   - Chunk.Text ends with Parsed.Text[Chunk.Start:Chunk.End], cut at rune
 //     boundaries; only rows of a table have anything before that, and all that is
 //     repeated so is at most four times as long as the document's text;
+//   - a chunk lies on one page, slide or sheet;
 //   - starts and ends rise strictly, ordinals count from 0;
 //   - every byte outside all chunks is white space, so no text is lost;
 //   - Words(Chunk.Text) ≤ Options.MaxBlockWords, and ≤ MaxWords for anything but

@@ -68,7 +68,7 @@ func (p *packer) fill(start, fresh int) (from, end int) {
 	end = fresh
 	for ; end < len(p.units); end++ {
 		u := p.units[end]
-		if end > fresh && (p.closes(u, size, room, body) || size+u.cost > p.limit(u, room, body)) {
+		if end > fresh && (p.turnsPage(end) || p.closes(u, size, room, body) || size+u.cost > p.limit(u, room, body)) {
 			break
 		}
 		size += u.cost
@@ -76,6 +76,9 @@ func (p *packer) fill(start, fresh int) (from, end int) {
 	}
 	return start, p.withoutTrailingHeadings(fresh, p.betweenStatements(fresh, end, size))
 }
+
+// turnsPage tells whether unit i begins a page. No chunk goes over two: it could cite only one.
+func (p *packer) turnsPage(i int) bool { return p.units[i].page != p.units[i-1].page }
 
 // limit is the size that a chunk may reach with u in it: a row, or a table or
 // code block kept whole, may be larger, but then only headings stand before it.
@@ -108,7 +111,7 @@ func (p *packer) closes(u unit, size, room int, body bool) bool {
 // withoutTrailingHeadings moves headings at the end of a chunk to the next one,
 // which holds what they announce.
 func (p *packer) withoutTrailingHeadings(fresh, end int) int {
-	if end == len(p.units) {
+	if end == len(p.units) || p.turnsPage(end) {
 		return end
 	}
 	cut := end
@@ -130,7 +133,7 @@ func (p *packer) repeat(start, end int) int {
 	from, size := end, 0
 	for n := 0; n < p.overlap && from-1 > start; n++ {
 		u := p.units[from-1]
-		if !u.prose || u.section != p.units[end].section || size+u.cost > p.target/2 {
+		if !u.prose || p.turnsPage(from) || u.section != p.units[end].section || size+u.cost > p.target/2 {
 			break
 		}
 		size += u.cost

@@ -29,6 +29,8 @@ func check(fail func(string, ...any), doc *pipeline.Parsed, opt chunk.Options) {
 			fail("chunk %d: text does not end with [%d:%d]", i, c.Start, c.End)
 		case len(c.Text) > c.End-c.Start && !insideTable(doc, c.Start):
 			fail("chunk %d repeats %q outside a table", i, c.Text[:len(c.Text)-(c.End-c.Start)])
+		case onAnotherPage(doc, c):
+			fail("chunk %d has text that is not on its page %d", i, c.Page)
 		case !utf8.ValidString(c.Text):
 			fail("chunk %d is cut inside a rune", i)
 		case c.Start <= lastStart || i > 0 && c.End <= chunks[i-1].End:
@@ -64,6 +66,13 @@ func insideTable(doc *pipeline.Parsed, at int) bool {
 	})
 }
 
+func onAnotherPage(doc *pipeline.Parsed, c pipeline.Chunk) bool {
+	return slices.ContainsFunc(doc.Blocks, func(b pipeline.Block) bool {
+		from, to := max(b.Start, c.Start), min(b.End, c.End)
+		return b.Page != c.Page && from < to && blank(doc.Text[from:to]) != ""
+	})
+}
+
 // blank returns s without white space.
 func blank(s string) string {
 	return strings.Map(func(r rune) rune {
@@ -95,6 +104,7 @@ func TestC4_InvariantsHoldForAnyDocument(t *testing.T) {
 			if rapid.IntRange(0, 3).Draw(t, "covered") > 0 {
 				doc.Blocks = append(doc.Blocks, pipeline.Block{
 					Header: header,
+					Page:   len(doc.Blocks) / 3,
 					Kind:   pipeline.BlockKind(rapid.IntRange(0, 5).Draw(t, "kind")),
 					Level:  rapid.IntRange(0, 7).Draw(t, "level"), Start: start, End: b.Len(),
 				})

@@ -183,7 +183,22 @@ func TestC4_AbbreviationsInitialsAndDecimalsDoNotEndASentence(t *testing.T) {
 	}
 }
 
-func TestC4_PageIsThatOfTheFirstByteAndLanguageIsDetectedPerChunk(t *testing.T) {
+func TestAChunkLiesOnThePageThatItCites_K4(t *testing.T) {
+	parts := []block{heading(1, "Parking"), para("Park behind the hall."), heading(1, "Canteen"), para("Lunch is at noon."), para("So is soup.")}
+	for i, page := range []int{1, 1, 2, 3, 4} {
+		parts[i].page = page
+	}
+	var got []string
+	for _, c := range split(t, build(parts...), chunk.DefaultOptions()) {
+		got = append(got, fmt.Sprint(c.Page, c.Headings, strings.Fields(c.Text)))
+	}
+	want := []string{"1 [Parking] [Parking Park behind the hall.]", "2 [Canteen] [Canteen]", "3 [Canteen] [Lunch is at noon.]", "4 [Canteen] [So is soup.]"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestC4_LanguageIsDetectedPerChunk(t *testing.T) {
 	a, b := para(prose(12)), para(prose(13))
 	a.page, b.page = 3, 4
 	opt := chunk.DefaultOptions()
