@@ -172,11 +172,6 @@ func isBinary(head []byte) bool {
 	if len(head) == 0 || wideCharset(head) != "" {
 		return false
 	}
-	for _, magic := range []string{"\x89PNG", "GIF8", "\xFF\xD8\xFF", "\x7FELF", "\x1F\x8B", "BZh", "7z\xBC\xAF", "Rar!\x1A", "\xFD7zXZ"} {
-		if bytes.HasPrefix(head, []byte(magic)) {
-			return true
-		}
-	}
 	control := 0
 	for _, c := range head {
 		if c < 0x20 && !isSpaceByte(c) && c != 0x08 && c != 0x1B {
