@@ -147,8 +147,8 @@ func ID(name string) string {
 	return slug + "-" + hex.EncodeToString(sum[:4])
 }
 
-// Unsupported reports whether files of this extension hold no text that
-// Granary can read. Anything else is left to the server, which looks inside.
+// Unsupported reports whether files of this extension are left out of a folder: they hold no text
+// that Granary can read or, as pictures, seldom do. Anything else is left to the server, which looks inside.
 func Unsupported(name string) bool {
 	switch strings.ToLower(filepath.Ext(name)) {
 	case ".png", ".jpg", ".jpeg", ".gif", ".bmp", ".ico", ".tif", ".tiff", ".webp", ".heic", ".avif", ".psd", ".ai", ".eps", ".raw",
@@ -158,7 +158,7 @@ func Unsupported(name string) bool {
 		".exe", ".dll", ".so", ".dylib", ".a", ".o", ".obj", ".lib", ".class", ".pyc", ".pyo", ".wasm", ".bin", ".dat",
 		".ttf", ".otf", ".woff", ".woff2", ".eot",
 		".db", ".sqlite", ".sqlite3", ".mdb", ".parquet", ".arrow", ".npy", ".npz", ".pkl", ".pt", ".onnx", ".safetensors", ".gguf",
-		".doc", ".xls", ".ppt", ".odt", ".ods", ".odp", ".pages", ".numbers", ".key", ".one", ".vsd",
+		".pages", ".numbers", ".key", ".one", ".vsd",
 		".p12", ".pfx", ".jks", ".der":
 		return true
 	}

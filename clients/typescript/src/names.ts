@@ -28,6 +28,6 @@ export const noText = new Set(
   .exe .dll .so .dylib .a .o .obj .lib .class .pyc .pyo .wasm .bin .dat
   .ttf .otf .woff .woff2 .eot
   .db .sqlite .sqlite3 .mdb .parquet .arrow .npy .npz .pkl .pt .onnx .safetensors .gguf
-  .doc .xls .ppt .odt .ods .odp .pages .numbers .key .one .vsd
+  .pages .numbers .key .one .vsd
   .p12 .pfx .jks .der`.split(/\s+/),
 );
