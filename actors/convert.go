@@ -268,7 +268,7 @@ func eventProto(kbID string, seq int64, at time.Time, principal, requestID strin
 		detail("chunks", itoa(int64(e.Chunks)), "model", e.Model)
 	case *kb.DocumentIndexed:
 		about(e.ID, e.Version, readyWith(e.Chunks))
-		detail("chunks", itoa(int64(e.Chunks)), "model", e.Model)
+		detail("chunks", itoa(int64(e.Chunks)), "model", e.Model, "warnings", strings.Join(e.Content.Warnings, "\n"))
 	case *kb.DocumentPaused:
 		about(e.ID, e.Version, kb.StateQueued)
 	case *kb.DocumentRetried:

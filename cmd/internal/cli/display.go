@@ -104,6 +104,9 @@ func (d *display) ended(name string, e ending) {
 	case !d.out.json && succeeded(e.state):
 		_ = d.out.printf("%s  %s\n", d.out.paint(colour, fmt.Sprintf("%-11s", word)), oneLine(name))
 	}
+	for _, warning := range e.warnings {
+		_, _ = fmt.Fprintf(d.out.err, "warning      %s: %s\n", oneLine(name), oneLine(strings.TrimSpace(warning)))
+	}
 	d.draw(true)
 }
 

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -53,16 +55,18 @@ type ending struct {
 	state     granaryv1.DocumentState
 	unchanged bool // its URL delivered what was there already
 	err       *granaryv1.DocumentError
+	warnings  []string // what was left out of it, or guessed
 	msg       *granaryv1.WatchEventsResponse // that says so; nil when the document does
 }
 
 func endingIn(msg *granaryv1.WatchEventsResponse) ending {
 	e := msg.GetEvent()
-	return ending{version: e.GetVersion(), state: e.GetState(), unchanged: e.GetType() == "document.unchanged", err: e.GetError(), msg: msg}
+	return ending{version: e.GetVersion(), state: e.GetState(), unchanged: e.GetType() == "document.unchanged", err: e.GetError(), msg: msg,
+		warnings: slices.Collect(strings.Lines(e.GetDetails()["warnings"]))}
 }
 
 func endingOf(d *granaryv1.Document) ending {
-	return ending{version: d.GetVersion(), state: d.GetState(), unchanged: d.GetUnchanged(), err: d.GetError()}
+	return ending{version: d.GetVersion(), state: d.GetState(), unchanged: d.GetUnchanged(), err: d.GetError(), warnings: d.GetWarnings()}
 }
 
 func newWaiter(s *session, kb string, show *display) *waiter {
