@@ -17,10 +17,30 @@ func headerEnd(src string, table pipeline.Block) int {
 		return 0
 	}
 	row := nextLine(src, end)
-	if more := end + 1 + len(row); more < table.End && (strings.Trim(names, " >\t\r|") == "" || isBoldRow(row)) {
-		end = more
+	more, blank := end+1+len(row), strings.Trim(names, " >\t\r|") == ""
+	switch {
+	case more < table.End && (isBoldRow(row) || blank && startsWithHeader(src[end+1:table.End])):
+		return more
+	case blank:
+		return 0
 	}
 	return end
+}
+
+// startsWithHeader tells whether the first of the lines of a Markdown table may name its columns.
+func startsWithHeader(body string) bool {
+	var rows [][]string
+	for line := range strings.Lines(body) {
+		line = strings.NewReplacer(`\|`, "", "*", "").Replace(strings.Trim(line, " >\t\r\n"))
+		if row := strings.SplitN(line, "|", headColumns); filled(row) > 0 {
+			rows = append(rows, row)
+		}
+		if len(rows) == headRows {
+			break
+		}
+	}
+	h := findHeader(rows)
+	return h.from == 0 && h.to > 0 && !h.doubtful
 }
 
 // isBoldRow tells whether every cell that has text is bold.

@@ -19,7 +19,7 @@ func TestC4_TheHeaderOfATableIsFoundWhereItIs(t *testing.T) {
 		"merged cells":    {"Region,2024,,2025,\n,Q1,Q2,Q1,Q2\nNorth,1,2,3,4\n", "Region: North; 2024 Q1: 1; 2024 Q2: 2; 2025 Q1: 3; 2025 Q2: 4"},
 		"none: numbers":   {"17,Anna,3.5\n18,Bob,4.5\n", "17 | Anna | 3.5⏎18 | Bob | 4.5"},
 		"none: years":     {"Paris,1998\nRome,2001\n", "Paris | 1998⏎Rome | 2001"},
-		"unnamed column":  {"Name,,City\nAnna,x,Rome\nBob,y,Oslo\n", "Name | City⏎Anna | x | Rome⏎Bob | y | Oslo"},
+		"unnamed column":  {"Name,,City\nAnna,x,Rome\nBob,y,Oslo\n", "Name: Anna; x; City: Rome⏎Name: Bob; y; City: Oslo"},
 		"header alone":    {"Name,City\n", "Name | City"},
 		"after few lines": {"Name,City\nAnna,Rome\n", "Name: Anna; City: Rome"},
 	} {
@@ -36,7 +36,7 @@ func TestC4_MergedCellsOfHTMLStandInTheirColumnsAndRows(t *testing.T) {
 <table><tr><th colspan=2>Prices</th></tr><tr><td>Grain</td><td>Euro</td></tr><tr><td>Rye</td><td>9</td></tr></table></body>`))
 	wantOutline(t, p, `
 p Sales
-table Region: North; 2024 Q1: 1; 2024 Q2: 2; Note: a⏎Region: North; 2024 Q1: closed; Note: b
+table Region: North; 2024 Q1: 1; 2024 Q2: 2; Note: a⏎Region: North; 2024 Q1: closed; 2024 Q2: closed; Note: b
 table Prices⏎Grain: Rye; Euro: 9`)
 }
 
@@ -53,7 +53,7 @@ func TestC4_MergedCellsAndMarkedHeadersOfDOCX(t *testing.T) {
 		row(head, cell(on, ""), cell("", "Q1"), cell("", "Q2"))+
 		row("", cell(down, "North"), cell("", "mild"), cell("", "dry"))+
 		row("", cell(on, ""), cell(across, "closed"))+`</w:tbl>`))
-	wantOutline(t, p, "table Region: North; 2024 Q1: mild; 2024 Q2: dry⏎Region: North; 2024 Q1: closed\np See the appendix.")
+	wantOutline(t, p, "table Region: North; 2024 Q1: mild; 2024 Q2: dry⏎Region: North; 2024 Q1: closed; 2024 Q2: closed\np See the appendix.")
 }
 
 func TestC4_AHeaderOfTwoRowsInXLSX(t *testing.T) {

@@ -1,67 +1,237 @@
 package parse
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
-// headRows is how many rows are looked at to tell what names the columns:
-// titles, two rows of a header, and rows that show what a value looks like.
-const headRows = 6
+// So much of a table is looked at to tell what names its columns: titles, two rows of
+// a header, and rows that show what a value looks like.
+const (
+	headRows    = 24
+	titleRows   = 16
+	headColumns = 128
+)
 
-// findHeader tells which of the first rows of a table name its columns, as
-// [from, to); from == to when none seem to. Rows before them are titles.
-func findHeader(rows [][]string) (from, to int) {
-	for from+2 < len(rows) && filled(rows[from]) == 1 {
-		from++
-	}
-	switch rest := rows[from:]; {
-	case len(rest) >= 3 && isDoubleHeader(rest[0], rest[1], rest[2]):
-		return from, from + 2
-	case len(rest) >= 2 && isHeader(rest[0], rest[1]):
-		return from, from + 1
-	}
-	return 0, 0
+// sureScore is the [headScore] from which a row is a header whatever the format.
+const sureScore = 2
+
+// tableHead is what the first rows of a table say of it.
+type tableHead struct {
+	from, to int  // the rows that name the columns, if any; those before them are titles
+	width    int  // most cells with text in a row
+	doubtful bool // nothing speaks against that header, and little for it
+	anew     bool // so much speaks for it that it ends a table above
+	keyed    bool // no header: each row is a key and its value
 }
 
-// isHeader tells whether row looks like the names of columns, with next below
-// it: at least two, short, different, and numbers only if they are years over
-// something else. The corner may be empty, and so may columns without values.
-func isHeader(row, next []string) bool {
-	seen := make(map[string]bool, len(row))
-	for i, cell := range row {
-		cell = collapse(cell)
-		switch {
-		case cell == "" && (i == 0 || cellAt(next, i) == ""):
+// findHeader looks at rows, none of which is empty.
+func findHeader(all [][]string) tableHead {
+	rows := headCells(all)
+	var h tableHead
+	for _, row := range all {
+		h.width = max(h.width, filled(row))
+	}
+	titles := 0
+	for titles < len(rows) && filled(rows[titles]) <= 1 {
+		titles++
+	}
+	h.from, h.to = titles, titles
+	if h.keyed = isKeyed(rows[titles:]); h.keyed {
+		return h
+	}
+	best := -1
+	for i := 0; i+1 < len(rows) && i < titleRows; i++ {
+		if i+2 < len(rows) && isDoubleHeader(rows[i], rows[i+1], rows[i+2]) {
+			return tableHead{from: i, to: i + 2, width: h.width, anew: true}
+		}
+		if filled(rows[i]) <= 1 {
 			continue
-		case cell == "" || seen[cell] || !isName(cell, cellAt(next, i)):
-			return false
 		}
-		seen[cell] = true
+		// Below rows that may be values themselves it takes good reasons.
+		if score, plain := headScore(rows[i], rows[i+1:]); score > best && (i == titles || score >= sureScore) {
+			best = score
+			h.from, h.to, h.doubtful, h.anew = i, i+1, score < sureScore, plain
+		}
+		if filled(rows[i]) >= min(h.width, headColumns) || best >= sureScore && filled(rows[i])*3 > h.width*2 {
+			break
+		}
 	}
-	return len(seen) > 1
+	return h
 }
 
-// isDoubleHeader tells a header of two rows, whose first one has merged cells:
-// the second fills the gaps of the first, and only below it do numbers begin.
-func isDoubleHeader(upper, lower, below []string) bool {
-	gaps, numbers := 0, 0
-	for i := range max(len(upper), len(lower)) {
-		over, under, value := cellAt(upper, i), cellAt(lower, i), cellAt(below, i)
-		if over != "" && !isName(over, value) || under != "" && !isName(under, value) || over == "" && under == "" && i > 0 {
+// headCells are the rows in their first columns that have text, with each cell on one line.
+func headCells(rows [][]string) [][]string {
+	var columns []int
+	for i, used := range usedColumns(rows) {
+		if used && len(columns) < headColumns {
+			columns = append(columns, i)
+		}
+	}
+	out := make([][]string, len(rows))
+	for r, row := range rows {
+		out[r] = make([]string, len(columns))
+		for c, i := range columns {
+			if out[r][c] = cellAt(row, i); i < len(row) && row[i] == spanned {
+				out[r][c] = spanned
+			}
+		}
+	}
+	return out
+}
+
+// columnOf lists the texts of a column.
+func columnOf(rows [][]string, i int) []string {
+	var values []string
+	for _, row := range rows {
+		if hasText(row[i]) {
+			values = append(values, row[i])
+		}
+	}
+	return values
+}
+
+// headScore weighs what speaks for and against a row as the header of those below.
+// It is plain if nothing speaks against it and most columns speak for it.
+func headScore(row []string, below [][]string) (score int, plain bool) {
+	below = slices.DeleteFunc(slices.Clone(below), func(r []string) bool { return slices.Equal(r, row) })
+	periods, against := countOf(row, isPeriod), len(below) == 0
+	for i, head := range row {
+		values := columnOf(below, i)
+		s := 0
+		switch {
+		case head == spanned:
+		case head == "" && i == 0:
+			s = 1
+		case head == "":
+			s = -2 * min(len(values)*2/max(len(below), 1), 1)
+		case isPeriod(head):
+			s = periodScore(row, i, periods, values)
+		case i == 0 && len(row) == 2:
+			s = min(nameScore(head, values), 1+countOf(values, isNumeric)) // as likely a key
+		default:
+			s = nameScore(head, values)
+		}
+		score += s
+		against = against || s < 0
+	}
+	if len(below) == 0 {
+		return -1, false
+	}
+	return score, !against && score >= filled(row)+len(row)/4
+}
+
+// periodScore weighs a year or a date as the name of a column. It takes several of them,
+// over other things or in steps of one year.
+func periodScore(row []string, i, periods int, values []string) int {
+	alike := countOf(values, func(v string) bool { return isPeriod(v) && isYear(v) == isYear(row[i]) })
+	switch {
+	case i == 0:
+		if periods == len(row) && alike == 0 {
+			return 2
+		}
+	case periods > 1 && alike*2 <= len(values), periods > 2 && yearsInSteps(row):
+		return 2
+	case alike == 0:
+		return -1
+	}
+	return -6
+}
+
+func yearsInSteps(row []string) bool {
+	years := slices.DeleteFunc(slices.Clone(row), func(s string) bool { return !isYear(s) })
+	for i := 1; i < len(years); i++ {
+		if step := wholeNumber(years[i]) - wholeNumber(years[i-1]); step != 1 && step != -1 {
 			return false
 		}
-		if over == "" && under != "" && i > 0 {
+	}
+	return len(years) > 2
+}
+
+// nameScore weighs a text as the name of a column of values.
+func nameScore(head string, values []string) int {
+	shape := shapeOf(head)
+	most := func(f func(string) bool) bool { return len(values) > 0 && countOf(values, f)*3 >= len(values)*2 }
+	switch {
+	case shape == shapeNumber, shape == shapeAddress, len(head) > 400:
+		return -6
+	case slices.Contains(values, head):
+		return -2
+	case shape == shapeCode && most(func(v string) bool { return patternOf(v) == patternOf(head) }):
+		return -3
+	case shape != shapeWords && most(func(v string) bool { return shapeOf(v) == shape }):
+		return -1
+	case isLabel(head), most(func(v string) bool { return shapeOf(v) > shape && shapeOf(v) != shapeSentence }):
+		return 2
+	case shape == shapeSentence:
+		return -1
+	case most(func(v string) bool { return len(v) > 3*len(head) && len(v) > 20 }):
+		return 1
+	case len(values) > 3 && len(slices.Compact(slices.Sorted(slices.Values(values))))*2 <= len(values):
+		return 1 // few values that come again, and it is none of them
+	}
+	return 0
+}
+
+// isKeyed tells rows of a key and a value from two columns under a header: by the colons
+// or the words of the keys, or by values of all sorts under what is no name of a column.
+func isKeyed(rows [][]string) bool {
+	if len(rows) == 0 || len(rows[0]) != 2 {
+		return false
+	}
+	keys, values := columnOf(rows, 0), columnOf(rows[1:], 1)
+	if len(keys) < len(rows) || countOf(keys, isNumeric) > 0 || countOf(keys, func(k string) bool { return len(k) > 100 }) > 0 {
+		return false
+	}
+	colon := func(s string) bool { return strings.HasSuffix(s, ":") || strings.HasSuffix(s, "：") }
+	switch first := rows[0][1]; {
+	case colon(keys[0]) && !colon(first):
+		return true
+	case len(rows) < 2 || isLabel(first) || len(slices.Compact(slices.Sorted(slices.Values(keys)))) < len(keys):
+		return false
+	}
+	words, numbers := countOf(values, func(v string) bool { return shapeOf(v) == shapeWords }), countOf(values, isNumeric)
+	return countOf(keys[1:], isLabel)*2 >= len(keys)-1 || numbers > 0 && words*3 >= len(values)
+}
+
+// isDoubleHeader tells a header of two rows, whose first one has merged cells: the second
+// has names below those, and leaves the other columns to the first or repeats itself.
+func isDoubleHeader(upper, lower, below []string) bool {
+	gaps, merges, alone, numbers, names := 0, 0, 0, 0, 0
+	for i, over := range upper {
+		under := lower[i]
+		if !isName(over, below[i]) || !isName(under, below[i]) {
+			return false
+		}
+		switch {
+		case !hasText(under) || under == over:
+			if hasText(over) || i == 0 {
+				alone++
+			}
+			continue
+		case over == spanned:
+			merges++
+		case over == "" && i > firstFilled(upper):
 			gaps++
 		}
-		if startsLikeNumber(value) && under != "" {
+		if names++; isNumeric(below[i]) {
 			numbers++
 		}
 	}
-	return gaps > 0 && numbers > 0 && allDifferent(joinHeader([][]string{upper, lower}))
+	groups := filled(upper) > 1 || firstFilled(upper) > 0
+	switch {
+	case !groups || gaps+merges == 0 || !allDifferent(joinHeader([][]string{upper, lower})):
+		return false
+	case merges > 0:
+		return alone > 0 && names <= 2*merges || numbers*2 > names
+	}
+	return numbers*2 >= names && (alone > 0 || !allDifferent(lower) || upper[0] == "" && filled(upper) > 1)
 }
 
 func allDifferent(names []string) bool {
 	seen := make(map[string]bool, len(names))
 	for _, name := range names {
-		if seen[name] {
+		if seen[name] && hasText(name) {
 			return false
 		}
 		seen[name] = true
@@ -71,21 +241,11 @@ func allDifferent(names []string) bool {
 
 // isName tells whether cell may name a column that has value in it.
 func isName(cell, value string) bool {
-	return len(cell) <= 100 && (!startsLikeNumber(cell) || isYear(cell) && !isYear(value))
+	return len(cell) <= 200 && (!isNumeric(cell) || isPeriod(cell) && !isPeriod(value))
 }
 
-func isYear(cell string) bool {
-	return len(cell) == 4 && (cell[:2] == "19" || cell[:2] == "20") && strings.Trim(cell[2:], "0123456789") == ""
-}
-
-func startsLikeNumber(s string) bool {
-	s = strings.TrimLeft(s, "+-$€£.,( ")
-	return s != "" && s[0] >= '0' && s[0] <= '9'
-}
-
-// joinHeader makes one name for each column of the rows of a header. A merged
-// cell stands in the first of its columns and counts for those that the next
-// rows name.
+// joinHeader makes one name for each column of the rows of a header. Where merged cells
+// are not marked, as in CSV, a name counts for the columns to its right that the next row names.
 func joinHeader(rows [][]string) []string {
 	width := 0
 	for _, row := range rows {
@@ -93,41 +253,25 @@ func joinHeader(rows [][]string) []string {
 	}
 	header := make([]string, width)
 	for r, row := range rows {
-		merged := ""
+		left, marked := "", slices.Contains(row, spanned)
 		for i := range header {
 			cell := cellAt(row, i)
-			if cell != "" {
-				merged = cell
-			} else if r+1 < len(rows) && cellAt(rows[r+1], i) != "" {
-				cell = merged
+			if i < len(row) && row[i] == spanned || cell == "" && !marked && r+1 < len(rows) && cellAt(rows[r+1], i) != "" {
+				cell = left
 			}
+			left = cell
 			switch {
 			case cell == "" || cell == header[i] || strings.HasSuffix(header[i], " "+cell):
 			case header[i] == "":
+				header[i] = cell
+			case len(header[i])+len(cell) > 400 && (i >= len(row) || !hasText(row[i])):
+				// A long merged cell is not copied for each of its columns.
+			case len(header[i]) > 400 && i > 0 && strings.HasPrefix(header[i-1], header[i][:400]):
 				header[i] = cell
 			default:
 				header[i] += " " + cell
 			}
 		}
 	}
-	return header
-}
-
-// cellAt is the text of a cell on one line, "" beyond the end of its row.
-func cellAt(row []string, i int) string {
-	if i >= len(row) {
-		return ""
-	}
-	return collapse(row[i])
-}
-
-// filled counts the cells with text.
-func filled(row []string) int {
-	n := 0
-	for _, cell := range row {
-		if strings.TrimSpace(cell) != "" {
-			n++
-		}
-	}
-	return n
+	return header[:len(usedColumns([][]string{header}))]
 }
