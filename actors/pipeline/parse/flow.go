@@ -1,0 +1,275 @@
+package parse
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+
+	"granary.dev/granary/actors/pipeline"
+)
+
+// flow makes blocks of the paragraphs of RTF and of Word's binary format. In these a table is no
+// element: paragraphs say how deep in tables they lie, and marks end cells and rows.
+type flow struct {
+	b       *builder
+	boxes   *builder // text boxes that wait for the end of the paragraph or table that holds them
+	tables  []*flowTable
+	aside   bool // not the body: its headings open no sections
+	title   string
+	heading string
+}
+
+type flowPara struct {
+	text  string
+	label string // number or bullet
+	style string // name, in lower case
+	level int    // of a heading
+	depth int    // in tables
+}
+
+type flowTable struct {
+	rows  []flowRow
+	cells []string // of the open row
+	text  []string // of the open cell
+}
+
+// flowRow is a row with the edges of its cells, which alone tell which are wider than one column.
+type flowRow struct {
+	left  int
+	cells []flowCell
+	head  bool
+}
+
+type flowCell struct {
+	text   string
+	right  int
+	beside bool // goes on with the cell to its left
+	under  bool // goes on with the cell above it
+}
+
+func (f *flow) paragraph(p flowPara) error {
+	if err := f.reach(p.depth); err != nil {
+		return err
+	}
+	text := strings.TrimSpace(p.text)
+	if label := collapse(p.label); text != "" || p.depth > 0 {
+		if strings.ContainsFunc(label, isWordRune) {
+			text = label + " " + text
+		}
+	}
+	if p.depth > 0 {
+		if t := f.tables[p.depth-1]; text != "" {
+			t.text = append(t.text, collapse(text))
+		}
+		return nil
+	}
+	if err := f.block(p, text); err != nil {
+		return err
+	}
+	return f.takeBoxes()
+}
+
+func isWordRune(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) }
+
+func (f *flow) block(p flowPara, text string) error {
+	switch {
+	case p.level > 0 && !f.aside:
+		if p.style == "title" {
+			f.title = firstOf(f.title, collapse(text))
+		} else if p.level == 1 {
+			f.heading = firstOf(f.heading, collapse(p.text))
+		}
+		return f.b.heading(p.level, text)
+	case p.label != "":
+		return f.b.add(pipeline.BlockListItem, 0, text)
+	case strings.Contains(p.style, "quot"):
+		return f.b.add(pipeline.BlockQuote, 0, text)
+	case strings.Contains(p.style, "code") || strings.Contains(p.style, "preformatted"):
+		return f.b.codeLine(p.text)
+	}
+	return f.b.paragraph(text)
+}
+
+// box returns the flow of a text box that is anchored here.
+func (f *flow) box() *flow {
+	if f.aside {
+		return &flow{b: f.b, aside: true}
+	}
+	if f.boxes == nil {
+		f.boxes = f.b.job.newBuilder()
+	}
+	return &flow{b: f.boxes, aside: true}
+}
+
+func (f *flow) takeBoxes() error {
+	boxes := f.boxes
+	if f.boxes = nil; boxes == nil {
+		return nil
+	}
+	return f.b.include(&pipeline.Parsed{Text: boxes.text.String(), Blocks: boxes.blocks}, 0)
+}
+
+// end writes what is still open.
+func (f *flow) end() error { return f.paragraph(flowPara{}) }
+
+// reach opens or closes tables until so many are open.
+func (f *flow) reach(depth int) error {
+	if depth > f.b.job.lim.Depth {
+		return tooDeep(f.b.job.lim)
+	}
+	for len(f.tables) < depth {
+		f.tables = append(f.tables, &flowTable{})
+	}
+	for len(f.tables) > max(depth, 0) {
+		if err := f.closeTable(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endCell ends a cell with its last paragraph.
+func (f *flow) endCell(p flowPara) error {
+	p.depth = max(p.depth, 1)
+	if err := f.paragraph(p); err != nil {
+		return err
+	}
+	f.tables[p.depth-1].endCell()
+	return nil
+}
+
+func (t *flowTable) endCell() { t.cells, t.text = append(t.cells, strings.Join(t.text, " ")), nil }
+
+func (f *flow) endRow(depth int, layout flowRow) error {
+	if err := f.reach(max(depth, 1)); err != nil {
+		return err
+	}
+	f.tables[len(f.tables)-1].endRow(layout)
+	return nil
+}
+
+func (t *flowTable) endRow(layout flowRow) {
+	if len(t.text) > 0 {
+		t.endCell()
+	}
+	row, right := flowRow{left: layout.left, head: layout.head}, layout.left
+	for i, text := range t.cells {
+		c := flowCell{right: right + 1}
+		if i < len(layout.cells) {
+			c = layout.cells[i]
+		}
+		c.text, right = text, c.right
+		if n := len(row.cells); c.beside && n > 0 && text == "" {
+			row.cells[n-1].right = c.right
+			continue
+		}
+		row.cells = append(row.cells, c)
+	}
+	if t.cells = nil; len(row.cells) > 0 {
+		t.rows = append(t.rows, row)
+	}
+}
+
+// closeTable makes a block of the innermost table; a table inside a cell is its text.
+func (f *flow) closeTable() error {
+	t := f.tables[len(f.tables)-1]
+	f.tables = f.tables[:len(f.tables)-1]
+	t.endRow(flowRow{})
+	if len(f.tables) > 0 {
+		outer := f.tables[len(f.tables)-1]
+		for _, row := range t.rows {
+			for _, c := range row.cells {
+				if c.text != "" {
+					outer.text = append(outer.text, c.text)
+				}
+			}
+		}
+		return nil
+	}
+	heads := 0
+	for heads < len(t.rows) && t.rows[heads].head {
+		heads++
+	}
+	if heads == len(t.rows) {
+		heads = 0 // a mark that all rows took over from the first
+	}
+	return f.b.table(t.layOut().rows, heads)
+}
+
+// layOut takes the columns from the row with most cells, and gives each cell of another row those
+// that lie between its edges. Edges that people dragged differ a little from row to row.
+func (t *flowTable) layOut() *grid {
+	var widest flowRow
+	for _, row := range t.rows {
+		if len(row.cells) > len(widest.cells) {
+			widest = row
+		}
+	}
+	g := &grid{}
+	for y, row := range t.rows {
+		spare, at := min(len(widest.cells)-len(row.cells), maxAcross), 0
+		// covers tells whether an edge lies beyond the middle of the next column.
+		covers := func(edge int) bool {
+			left := widest.left
+			if at > 0 {
+				left = widest.cells[at-1].right
+			}
+			return spare > 0 && g.blanks < maxBlanks && 2*edge > left+widest.cells[at].right
+		}
+		for ; covers(row.left); at, spare = at+1, spare-1 {
+			g.cell("", 1, 1)
+			g.blanks++
+		}
+		for _, c := range row.cells {
+			from := at
+			for at++; covers(c.right); at++ {
+				spare--
+			}
+			if c.under && c.text == "" && y > 0 && from < len(g.rows[y-1]) && g.rows[y-1][from] != spanned {
+				c.text = g.rows[y-1][from]
+			}
+			g.cell(c.text, at-from, 1)
+		}
+		g.endRow()
+	}
+	return g
+}
+
+// addMargins adds what headers and footers say, each text once, and no bare page numbers.
+func (f *flow) addMargins(margins *builder) error {
+	seen, text := map[string]bool{}, margins.text.String()
+	for _, block := range margins.blocks {
+		s := text[block.Start:block.End]
+		if seen[s] || len(s) < 8 && !strings.ContainsFunc(s, unicode.IsLetter) {
+			continue
+		}
+		seen[s] = true
+		if err := f.b.add(block.Kind, 0, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// passedOver counts what a reader of an old office format does not make text of.
+type passedOver struct {
+	objects, pictures int
+	hidden, cut       bool
+}
+
+func (p passedOver) warnings(anyText bool) []string {
+	var out []string
+	if p.cut {
+		out = append(out, "the file is damaged or cut short; some of its text may be missing")
+	}
+	if p.objects > 0 {
+		out = append(out, fmt.Sprintf("embedded objects (sheets, charts, formulas, files) were not read: %d; add them as files of their own", p.objects))
+	}
+	if p.hidden {
+		out = append(out, "text that is marked as hidden was left out")
+	}
+	if p.pictures > 0 && !anyText {
+		out = append(out, "the file holds pictures and no text; save it as PDF to have the pictures read")
+	}
+	return out
+}
