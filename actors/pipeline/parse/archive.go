@@ -17,8 +17,9 @@ type archive struct {
 	byName map[string]*zip.File
 	folded map[string]*zip.File // by name in lower case
 	files  []*zip.File
-	main   string // the main part of an Office Open XML file
-	total  int64  // bytes unpacked so far, over all entries
+	main   string            // the main part of an Office Open XML file
+	types  map[string]string // its media types, by "/part" and ".extension"
+	total  int64             // bytes unpacked so far, over all entries
 }
 
 // detectArchive opens the zip file and tells which format it is.

@@ -3,308 +3,239 @@ package parse
 import (
 	"encoding/xml"
 	"strconv"
-	"strings"
 
 	"granary.dev/granary/actors/pipeline"
 )
 
-// parseDOCX extracts the body of a Word document, then its foot- and endnotes.
+// docxReader reads a Word document.
+type docxReader struct {
+	*officeReader
+	styles    docxStyles
+	numbering docxNumbering
+	title     officeTitle
+	rels      map[string]relation // of the part that is being read
+
+	marks   map[string]string // of the notes that the text refers to, by kind and id
+	counts  map[string]int    // of these, by kind
+	margins []docxMargin
+	section map[string]docxMargin // those that the next section inherits
+
+	fields    []docxField
+	carried   string // text whose paragraph goes on in the next one
+	stress    officeStress
+	cellProps *xmlNode // of the open cell
+	inside    int      // how many boxes, notes and margins are open
+}
+
+// docxMargin is a header or footer of a section.
+type docxMargin struct{ part, pages string }
+
+// parseDOCX extracts the body of a Word document, then its notes, comments, headers and footers.
 func (j *job) parseDOCX() (*pipeline.Parsed, error) {
-	styles, err := j.zip.docxStyles()
-	if err != nil {
-		return nil, err
+	d := &docxReader{
+		officeReader: j.newOfficeReader(), styles: docxStyles{},
+		marks: map[string]string{}, counts: map[string]int{}, section: map[string]docxMargin{},
 	}
-	d := &docxWalk{b: j.newBuilder(), styles: styles}
-	for _, part := range []string{"word/document.xml", "word/footnotes.xml", "word/endnotes.xml"} {
-		if !j.zip.has(part) {
-			continue
-		}
-		d.paras, d.tables = nil, nil
-		if err := j.zip.eachToken(part, d.token); err != nil {
-			return nil, err
-		}
+	d.numbering = docxNumbering{styles: d.styles, definitions: map[string]*docxListDefinition{}, lists: map[string]*docxList{}}
+	b := j.newBuilder()
+	if err := d.document(b); err != nil {
+		return nil, err
 	}
 	meta, err := j.zip.coreProperties()
-	if err != nil {
+	if err := d.excuse("what the file says of itself", err); err != nil {
 		return nil, err
 	}
-	out := d.b.done(typeDOCX)
-	out.Metadata = meta
-	out.Title = firstOf(meta["title"], d.title, d.heading)
+	out := b.done(typeDOCX)
+	out.Metadata, out.Warnings = meta, d.warnings
+	out.Title = firstOf(meta["title"], d.title.styled, d.title.heading)
 	return out, nil
 }
 
-// docxStyle is what matters of a paragraph style.
-type docxStyle struct {
-	name    string
-	basedOn string
-	level   int // heading level, 0 when none
-	list    bool
+func (d *docxReader) document(b *builder) error {
+	a := d.job.zip
+	rels, err := a.relations(a.main)
+	if err != nil {
+		return err
+	}
+	side := func(kind, what string, root func(*xmlWalk, xml.StartElement) error) error {
+		return d.excuse(what, d.part(a.relatedOr(rels, kind, resolve(a.main, kind+".xml")), root))
+	}
+	if err := side("styles", "what the styles say of headings and lists", d.styles.read); err != nil {
+		return err
+	}
+	if err := side("numbering", "the numbering of lists", d.numbering.read); err != nil {
+		return err
+	}
+	if err := d.part(a.main, func(w *xmlWalk, _ xml.StartElement) error { return d.story(w, b) }); err != nil {
+		return err
+	}
+	d.inside++
+	for _, kind := range []string{"footnotes", "endnotes", "comments"} {
+		if err := side(kind, "the text of the "+kind, func(w *xmlWalk, _ xml.StartElement) error { return d.notes(w, b) }); err != nil {
+			return err
+		}
+	}
+	settings, err := a.partTree(a.relatedOr(rels, "settings", ""))
+	if err := d.excuse("the header of even pages, if there is one,", err); err != nil {
+		return err
+	}
+	return d.addMargins(b, settings.at("evenAndOddHeaders").on())
 }
 
-// docxStyles reads the paragraph styles by id.
-func (a *archive) docxStyles() (map[string]docxStyle, error) {
-	styles := map[string]docxStyle{}
-	if !a.has("word/styles.xml") {
-		return styles, nil
-	}
-	var id string
-	var s docxStyle
-	err := a.eachToken("word/styles.xml", func(_ *xmlWalk, t xml.Token) error {
-		switch t := t.(type) {
-		case xml.StartElement:
-			switch t.Name.Local {
-			case "style":
-				id, s = attr(t, "styleId"), docxStyle{}
-			case "name":
-				s.name = strings.ToLower(attr(t, "val"))
-			case "basedOn":
-				s.basedOn = attr(t, "val")
-			case "outlineLvl":
-				s.level = outlineLevel(attr(t, "val"))
-			case "numPr":
-				s.list = true
-			}
-		case xml.EndElement:
-			if t.Name.Local == "style" {
-				if l := headingName(s.name); l > 0 {
-					s.level = l
-				}
-				styles[id] = s
-			}
-		}
+// part reads a part, if there is one, with its relations at hand.
+func (d *docxReader) part(name string, root func(*xmlWalk, xml.StartElement) error) (err error) {
+	if name == "" {
 		return nil
+	}
+	if d.rels, err = d.job.zip.relations(name); err != nil {
+		return err
+	}
+	return d.job.zip.walkPart(name, root)
+}
+
+// story reads a body, cell, text box, note or margin: a text that no paragraph runs out of.
+func (d *docxReader) story(w *xmlWalk, b *builder) error {
+	if err := d.blocks(w, b); err != nil {
+		return err
+	}
+	rest := d.carried
+	d.carried = ""
+	return b.paragraph(rest)
+}
+
+// aside reads a story that has fields of its own.
+func (d *docxReader) aside(w *xmlWalk, b *builder) error {
+	fields, carried := d.fields, d.carried
+	d.fields, d.carried = nil, ""
+	d.inside++
+	err := d.story(w, b)
+	d.inside--
+	d.fields, d.carried = fields, carried
+	return err
+}
+
+func (d *docxReader) blocks(w *xmlWalk, b *builder) error {
+	return w.children(func(e xml.StartElement) error {
+		switch e.Name.Local {
+		case "p":
+			return d.paragraph(w, b)
+		case "tbl":
+			return d.table(w, b)
+		case "altChunk":
+			return d.chunk(b, attr(e, "id"))
+		case "AlternateContent":
+			return d.alternatives(w, func() error { return d.blocks(w, b) })
+		case "tcPr":
+			n, err := w.tree(e)
+			d.cellProps = n
+			return err
+		case "sectPr":
+			n, err := w.tree(e)
+			if err == nil {
+				d.endSection(n)
+			}
+			return err
+		case "del", "moveFrom":
+			d.warn(warnOfficeChanges)
+			return nil
+		case "r", "oMath", "oMathPara": // outside of a paragraph, as some programs write them
+			p := &docxParagraph{after: d.job.newBuilder()}
+			if err := d.inline(w, e, p); err != nil {
+				return err
+			}
+			return d.endParagraph(p, b)
+		}
+		return d.blocks(w, b)
 	})
-	return styles, err
 }
 
-// outlineLevel maps Word's 0..8 to heading levels; 9 is body text.
-func outlineLevel(v string) int {
-	n, err := strconv.Atoi(v)
-	if err != nil || n < 0 || n > 8 {
-		return 0
+// alternatives reads the first form of something that gives text.
+func (d *docxReader) alternatives(w *xmlWalk, read func() error) error {
+	before := d.spent
+	return w.children(func(xml.StartElement) error {
+		if d.spent > before {
+			return nil
+		}
+		return read()
+	})
+}
+
+// chunk adds a body in another format, which Word converts when it opens the document.
+func (d *docxReader) chunk(b *builder, id string) error {
+	part := d.rels[id].target
+	mediaType, err := d.job.zip.contentType(part)
+	if err := d.excuse("the type of an embedded body", err); err != nil {
+		return err
 	}
-	return min(n+1, 6)
-}
-
-// headingName reads the level of a built-in style name; these names are the
-// same in the files of every language version.
-func headingName(name string) int {
-	if name == "title" {
-		return 1
+	p, err := d.inner("an embedded body", part, mediaType)
+	if p == nil || err != nil {
+		return err
 	}
-	rest, ok := strings.CutPrefix(name, "heading ")
-	if !ok {
-		return 0
+	return b.include(p, 0)
+}
+
+// mark numbers a foot- or endnote where the text refers to it.
+func (d *docxReader) mark(kind, id string) string {
+	key := kind + id
+	if d.marks[key] == "" {
+		d.counts[kind]++
+		number := strconv.Itoa(d.counts[kind])
+		if kind == "endnote" {
+			number = listNumeral(d.counts[kind], "lowerRoman")
+		}
+		d.marks[key] = "[" + number + "]"
 	}
-	n, err := strconv.Atoi(rest)
-	if err != nil || n < 1 || n > 9 {
-		return 0
-	}
-	return min(n, 6)
+	return d.marks[key]
 }
 
-// docxWalk is the state of a walk over a body. Paragraphs nest (a text box is
-// anchored in a paragraph) and so do tables.
-type docxWalk struct {
-	b       *builder
-	styles  map[string]docxStyle
-	paras   []*docxPara
-	tables  []*docxTable
-	inText  bool
-	title   string
-	heading string
+// notes adds the footnotes, endnotes or comments of a part.
+func (d *docxReader) notes(w *xmlWalk, b *builder) error {
+	return w.children(func(e xml.StartElement) error {
+		if kind := attr(e, "type"); kind != "" && kind != "normal" {
+			return nil // the line above the notes
+		}
+		body := d.job.newBuilder()
+		if err := d.aside(w, body); err != nil {
+			return err
+		}
+		if e.Name.Local == "comment" {
+			return b.note(officeCommentLabel("Comment", attr(e, "author")), body)
+		}
+		return b.note(d.marks[e.Name.Local+attr(e, "id")], body)
+	})
 }
 
-type docxPara struct {
-	text  strings.Builder
-	style string
-	level int
-	list  bool
-}
-
-type docxTable struct {
-	grid
-	text   []string // paragraphs of the open cell
-	across int      // columns of the open cell
-	under  bool     // the open cell goes on with the one above it
-	head   bool     // the open row is marked as a header
-	heads  int      // leading rows that are
-}
-
-func (d *docxWalk) token(w *xmlWalk, tok xml.Token) error {
-	switch t := tok.(type) {
-	case xml.StartElement:
-		return d.start(w, t)
-	case xml.EndElement:
-		return d.end(t.Name.Local)
-	case xml.CharData:
-		if p := d.para(); p != nil && d.inText {
-			p.text.Write(t)
-			if p.text.Len() > d.b.job.lim.TextBytes {
-				return textTooLarge(d.b.job.lim)
+// endSection notes the headers and footers that a section shows. Word keeps others, too.
+func (d *docxReader) endSection(section *xmlNode) {
+	for _, kind := range []string{"headerReference", "footerReference"} {
+		for _, ref := range section.children() {
+			if pages := firstOf(ref.attr("type"), "default"); ref.name() == kind {
+				d.section[kind+pages] = docxMargin{d.rels[ref.attr("id")].target, pages}
+			}
+		}
+		for _, pages := range []string{"first", "default", "odd", "even"} {
+			m := d.section[kind+pages]
+			if d.job.zip.has(m.part) && (pages != "first" || section.at("titlePg").on()) && d.first(pages+" "+m.part) {
+				d.margins = append(d.margins, m)
 			}
 		}
 	}
-	return nil
 }
 
-func (d *docxWalk) para() *docxPara {
-	if len(d.paras) == 0 {
-		return nil
-	}
-	return d.paras[len(d.paras)-1]
-}
-
-func (d *docxWalk) start(w *xmlWalk, e xml.StartElement) error {
-	switch e.Name.Local {
-	case "Fallback", "del", "moveFrom", "pPrChange", "rPr", "sectPr":
-		return w.skip() // duplicates, deleted text and formatting
-	case "p":
-		d.paras = append(d.paras, &docxPara{level: -1})
-		return nil
-	case "tbl":
-		d.tables = append(d.tables, &docxTable{})
-		return nil
-	}
-	if len(d.tables) > 0 {
-		d.tables[len(d.tables)-1].property(e)
-	}
-	p := d.para()
-	if p == nil {
-		return nil
-	}
-	switch e.Name.Local {
-	case "pStyle":
-		p.style = attr(e, "val")
-	case "outlineLvl":
-		p.level = outlineLevel(attr(e, "val"))
-	case "numId":
-		p.list = attr(e, "val") != "0"
-	case "t":
-		d.inText = true
-	case "tab":
-		if !strings.HasSuffix(p.text.String(), "\t") && p.text.Len() > 0 {
-			p.text.WriteByte('\t')
+// addMargins adds each text of a header or footer once.
+func (d *docxReader) addMargins(b *builder, even bool) error {
+	for _, m := range d.margins {
+		if m.pages == "even" && !even {
+			continue
 		}
-	case "br", "cr":
-		p.text.WriteByte('\n')
-	case "noBreakHyphen":
-		p.text.WriteByte('-')
+		body := d.job.newBuilder()
+		err := d.part(m.part, func(w *xmlWalk, _ xml.StartElement) error { return d.aside(w, body) })
+		if err := d.excuse("a header or footer", err); err != nil {
+			return err
+		}
+		if err := d.margin(b, body); err != nil {
+			return err
+		}
 	}
 	return nil
-}
-
-func (d *docxWalk) end(local string) error {
-	switch local {
-	case "t":
-		d.inText = false
-	case "p":
-		if p := d.para(); p != nil {
-			d.paras = d.paras[:len(d.paras)-1]
-			return d.emit(p)
-		}
-	}
-	if len(d.tables) == 0 {
-		return nil
-	}
-	t := d.tables[len(d.tables)-1]
-	switch local {
-	case "tc":
-		t.endCell()
-	case "tr":
-		if t.head && t.heads == len(t.rows) {
-			t.heads++
-		}
-		t.endRow()
-		t.head = false
-	case "tbl":
-		d.tables = d.tables[:len(d.tables)-1]
-		return d.emitTable(t)
-	}
-	return nil
-}
-
-// property reads what is said of a row or cell before its text.
-func (t *docxTable) property(e xml.StartElement) {
-	value := attr(e, "val")
-	switch e.Name.Local {
-	case "gridSpan":
-		t.across, _ = strconv.Atoi(value) // nonsense counts as one column
-	case "vMerge":
-		t.under = value != "restart"
-	case "tblHeader":
-		t.head = value != "0" && value != "false"
-	}
-}
-
-// endCell adds the open cell. One that goes on with the cell above it is empty in
-// the file and has that one's text here.
-func (t *docxTable) endCell() {
-	text := strings.Join(t.text, " ")
-	if n := len(t.rows); t.under && text == "" && n > 0 && len(t.row) < len(t.rows[n-1]) {
-		text = t.rows[n-1][len(t.row)]
-	}
-	t.cell(text, max(1, t.across), 1)
-	t.text, t.across, t.under = nil, 1, false
-}
-
-// emit makes a block of a paragraph, or a part of the cell it stands in.
-func (d *docxWalk) emit(p *docxPara) error {
-	text := p.text.String()
-	if len(d.tables) > 0 {
-		t := d.tables[len(d.tables)-1]
-		if text = collapse(text); text != "" {
-			t.text = append(t.text, text)
-		}
-		return nil
-	}
-	level, list, name := d.resolveStyle(p.style)
-	if p.level >= 0 {
-		level = p.level
-	}
-	switch {
-	case level > 0:
-		if name == "title" {
-			d.title = firstOf(d.title, collapse(text))
-		} else if level == 1 {
-			d.heading = firstOf(d.heading, collapse(text))
-		}
-		return d.b.heading(level, text)
-	case p.list || list:
-		return d.b.add(pipeline.BlockListItem, 0, text)
-	case strings.Contains(name, "quote"):
-		return d.b.add(pipeline.BlockQuote, 0, text)
-	case strings.Contains(name, "code") || strings.Contains(name, "preformatted"):
-		return d.b.codeLine(text)
-	}
-	return d.b.paragraph(text)
-}
-
-// resolveStyle follows basedOn; chains are short, and rings end.
-func (d *docxWalk) resolveStyle(id string) (level int, list bool, name string) {
-	for hop := 0; id != "" && hop < 16; hop++ {
-		s := d.styles[id]
-		name = firstOf(name, s.name)
-		list = list || s.list
-		if s.level > 0 {
-			return s.level, list, name
-		}
-		id = s.basedOn
-	}
-	return 0, list, name
-}
-
-// emitTable makes a block of a table; a table inside a cell is its text.
-func (d *docxWalk) emitTable(t *docxTable) error {
-	if len(d.tables) > 0 {
-		outer := d.tables[len(d.tables)-1]
-		for _, row := range t.rows {
-			if text := collapse(strings.Join(row, " ")); text != "" {
-				outer.text = append(outer.text, text)
-			}
-		}
-		return nil
-	}
-	return d.b.table(t.rows, t.heads)
 }

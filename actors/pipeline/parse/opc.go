@@ -94,3 +94,20 @@ func (a *archive) partName(base, target string) string {
 	}
 	return name
 }
+
+// contentType is the media type that the package gives a part, "" if none.
+func (a *archive) contentType(part string) (string, error) {
+	const list = "[Content_Types].xml"
+	if a.types == nil && a.has(list) {
+		a.types = map[string]string{}
+		root, err := a.partTree(list)
+		if err != nil {
+			return "", err
+		}
+		for _, n := range root.children() {
+			a.types[strings.ToLower(firstOf(n.attr("PartName"), "."+n.attr("Extension")))] = n.attr("ContentType")
+		}
+	}
+	part = strings.ToLower(part)
+	return firstOf(a.types["/"+part], a.types[path.Ext(part)]), nil
+}

@@ -2,66 +2,97 @@ package parse
 
 import (
 	"encoding/xml"
+	"fmt"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/actors/pipeline"
 )
 
+// pptxReader reads a presentation.
+type pptxReader struct {
+	*officeReader
+	b       *builder
+	title   string
+	authors map[string]string     // of comments, by id
+	layouts map[string]pptxLayout // by part
+
+	rels   map[string]relation // of the open slide
+	layout pptxLayout
+	notes  bool // the page of notes is being read
+}
+
 // parsePPTX extracts the slides in the order of the show, each followed by its
-// notes. A slide is a page.
+// notes and comments. A slide is a page.
 func (j *job) parsePPTX() (*pipeline.Parsed, error) {
-	slides, err := j.zip.slides()
-	if err != nil {
+	p := &pptxReader{officeReader: j.newOfficeReader(), b: j.newBuilder(), authors: map[string]string{}, layouts: map[string]pptxLayout{}}
+	if err := p.show(); err != nil {
 		return nil, err
-	}
-	b := j.newBuilder()
-	title := ""
-	for _, part := range slides {
-		if err := b.nextPage(); err != nil {
-			return nil, err
-		}
-		s := &slideWalk{b: b}
-		if err := j.zip.eachToken(part, s.token); err != nil {
-			return nil, err
-		}
-		title = firstOf(title, s.title)
-		if err := j.notes(b, part); err != nil {
-			return nil, err
-		}
 	}
 	meta, err := j.zip.coreProperties()
-	if err != nil {
+	if err := p.excuse("what the file says of itself", err); err != nil {
 		return nil, err
 	}
-	out := b.done(typePPTX)
-	out.Metadata = meta
+	out := p.b.done(typePPTX)
+	out.Metadata, out.Warnings, out.Title = meta, p.warnings, p.title
 	// "PowerPoint Presentation" is what the program writes when nobody did.
-	if t := meta["title"]; t != "" && !strings.HasPrefix(t, "PowerPoint") {
-		title = t
+	if t := meta["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" {
+		out.Title = t
 	}
-	out.Title = title
 	return out, nil
 }
 
-// slides lists the slide parts in order.
-func (a *archive) slides() ([]string, error) {
-	const show = "ppt/presentation.xml"
-	rels, err := a.relations(show)
+func (p *pptxReader) show() error {
+	a := p.job.zip
+	rels, err := a.relations(a.main)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	slides, err := a.slides(rels)
+	if err != nil {
+		return err
+	}
+	for _, kind := range []string{"commentAuthors", "authors"} {
+		list, err := a.partTree(a.relatedOr(rels, kind, ""))
+		if err := p.excuse("who wrote the comments", err); err != nil {
+			return err
+		}
+		for _, author := range list.children() {
+			p.authors[author.attr("id")] = author.attr("name")
+		}
+	}
+	var failed error
+	for i, part := range slides {
+		if err := p.b.nextPage(); err != nil {
+			return err
+		}
+		err := p.slide(part)
+		if err := p.excuse(fmt.Sprintf("slide %d, or a part of it,", i+1), err); err != nil {
+			return err
+		}
+		failed = orDefault(failed, err)
+	}
+	if len(p.b.blocks) == 0 {
+		return failed
+	}
+	return nil
+}
+
+// slides lists the slide parts in order; one that is missing has no name.
+func (a *archive) slides(rels map[string]relation) ([]string, error) {
 	var parts []string
-	err = a.eachToken(show, func(_ *xmlWalk, t xml.Token) error {
+	err := a.eachToken(a.main, func(w *xmlWalk, t xml.Token) error {
 		e, ok := t.(xml.StartElement)
-		if !ok || e.Name.Local != "sldId" {
+		if !ok || e.Name.Local != "sldId" || w.depth != 3 { // sections list them again
 			return nil
 		}
+		part := ""
 		for _, at := range e.Attr { // r:id, not the plain id beside it
-			if r, ok := rels[at.Value]; ok && at.Name.Local == "id" && a.has(r.target) {
-				parts = append(parts, r.target)
+			if at.Name.Local == "id" && at.Name.Space != "" && a.has(rels[at.Value].target) {
+				part = rels[at.Value].target
 			}
 		}
-		if len(parts) > a.job.lim.Pages {
+		if parts = append(parts, part); len(parts) > a.job.lim.Pages {
 			return tooManyPages(a.job.lim)
 		}
 		return nil
@@ -69,124 +100,146 @@ func (a *archive) slides() ([]string, error) {
 	return parts, err
 }
 
-// notes adds the speaker's notes of a slide.
-func (j *job) notes(b *builder, slide string) error {
-	rels, err := j.zip.relations(slide)
+func (p *pptxReader) slide(part string) error {
+	if part == "" {
+		return failf(ReasonMalformed, "a slide is not in the file")
+	}
+	p.notes = false
+	if err := p.page(part); err != nil {
+		return err
+	}
+	a, rels := p.job.zip, p.rels
+	if notes := a.relatedOr(rels, "notesSlide", ""); notes != "" {
+		p.notes = true
+		if err := p.page(notes); err != nil {
+			return err
+		}
+	}
+	for _, part := range a.related(rels, "comments") {
+		list, err := a.partTree(part)
+		if err != nil {
+			return err
+		}
+		if err := p.comments(list); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// page adds a slide or its notes. The title comes first, wherever it lies among the shapes.
+func (p *pptxReader) page(part string) (err error) {
+	if p.rels, err = p.job.zip.relations(part); err != nil {
+		return err
+	}
+	if p.layout, err = p.layoutOf(p.rels); err != nil {
+		return err
+	}
+	root, err := p.job.zip.partTree(part)
 	if err != nil {
 		return err
 	}
-	for _, r := range rels {
-		if strings.HasSuffix(r.kind, "/notesSlide") && j.zip.has(r.target) {
-			s := &slideWalk{b: b, notes: true}
-			return j.zip.eachToken(r.target, s.token)
+	for _, shape := range root.all("sp") {
+		if holder := pptxHolder(shape); !p.notes && (holder == "title" || holder == "ctrTitle") {
+			if text := drawingText(shape.at("txBody")); text != "" {
+				shape.kids, p.title = nil, firstOf(p.title, stripControl(text))
+				if err := p.b.heading(1, text); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return p.shapes(root)
+}
+
+// pptxHolder is the type of the placeholder that a shape fills, "" if it fills none.
+func pptxHolder(shape *xmlNode) string {
+	if ph := shape.at("nvSpPr", "nvPr", "ph"); ph != nil {
+		return firstOf(ph.attr("type"), "obj")
+	}
+	return ""
+}
+
+func (p *pptxReader) shapes(parent *xmlNode) error {
+	for _, n := range parent.children() {
+		var err error
+		switch n.name() {
+		case "sp":
+			err = p.shape(n)
+		case "pic":
+			err = p.b.paragraph(officeAltText(n.at("nvPicPr", "cNvPr").attr("descr")))
+		case "tbl":
+			err = p.table(n)
+		case "chart", "relIds", "oleObj":
+			err = p.graphic(p.b, p.rels, n.StartElement)
+		case "AlternateContent":
+			err = p.shapes(orDefault(n.at("Choice"), n.at("Fallback")))
+		default:
+			err = p.shapes(n)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// slideWalk is the state of a walk over one slide.
-type slideWalk struct {
-	b      *builder
-	notes  bool
-	title  string
-	holder string // type of the placeholder, "-" when the shape is none
-	para   strings.Builder
-	inText bool
-	rows   [][]string
-	row    []string
-	cell   []string
-	table  bool
+func (p *pptxReader) shape(shape *xmlNode) error {
+	body, kind := shape.at("txBody"), pipeline.BlockListItem
+	switch holder := pptxHolder(shape); {
+	case holder == "sldNum" || holder == "dt" || holder == "sldImg":
+		return nil
+	case holder == "ftr" || holder == "hdr": // the same on every slide
+		if text := drawingText(body); p.first("margin " + text) {
+			return p.b.paragraph(text)
+		}
+		return nil
+	case holder == "" || p.notes:
+		kind = pipeline.BlockParagraph
+	case holder == "subTitle":
+		return p.b.heading(2, drawingText(body))
+	}
+	return pptxParagraphs(p.b, body, kind, p.layout.numbersOf(shape))
 }
 
-func (s *slideWalk) token(w *xmlWalk, tok xml.Token) error {
-	switch t := tok.(type) {
-	case xml.StartElement:
-		return s.start(w, t)
-	case xml.EndElement:
-		return s.end(t.Name.Local)
-	case xml.CharData:
-		if s.inText {
-			s.para.Write(t)
-			if s.para.Len() > s.b.job.lim.TextBytes {
-				return textTooLarge(s.b.job.lim)
+func (p *pptxReader) table(table *xmlNode) error {
+	var t officeTable
+	for i, row := range table.all("tr") {
+		for column, cell := range row.all("tc") {
+			if xmlTrue(cell.attr("hMerge")) || xmlTrue(cell.attr("vMerge")) {
+				continue
+			}
+			c := officeCell{body: p.job.newBuilder(), column: column, across: xmlInt(cell.attr("gridSpan"), 1), down: xmlInt(cell.attr("rowSpan"), 1)}
+			for _, run := range cell.all("r") {
+				c.stress.count(run.at("t").content(), xmlTrue(run.at("rPr").attr("b")))
+			}
+			if err := pptxParagraphs(c.body, cell.at("txBody"), pipeline.BlockParagraph, pptxNumbers{}); err != nil {
+				return err
+			}
+			t.add(c)
+		}
+		t.finishRow(i == 0 && xmlTrue(table.at("tblPr").attr("firstRow")))
+	}
+	// The mark is for one row only, and is set for every new table: where that row has merged
+	// cells, or the type shows keys and values, it does not tell enough.
+	if marked := t.heads; marked > 0 {
+		if t.heads = 0; t.header() != rowHeads && !slices.Contains(t.rows[0], spanned) {
+			t.heads = marked
+		}
+	}
+	return t.addTo(p.b)
+}
+
+// comments adds those of either generation, with their replies.
+func (p *pptxReader) comments(list *xmlNode) error {
+	for _, comment := range list.all("cm") {
+		for _, c := range append([]*xmlNode{comment}, comment.all("reply")...) {
+			if text := firstOf(c.at("text").content(), drawingText(c.at("txBody"))); text != "" {
+				if err := p.b.paragraph(officeCommentLabel("Comment", p.authors[c.attr("authorId")]) + " " + text); err != nil {
+					return err
+				}
 			}
 		}
 	}
 	return nil
-}
-
-func (s *slideWalk) start(w *xmlWalk, e xml.StartElement) error {
-	switch e.Name.Local {
-	case "Fallback":
-		return w.skip()
-	case "sp":
-		s.holder = "-"
-	case "ph":
-		s.holder = attr(e, "type")
-	case "txBody":
-		if s.skipShape() {
-			return w.skip()
-		}
-	case "tbl":
-		s.table, s.rows = true, nil
-	case "p":
-		s.para.Reset()
-	case "t":
-		s.inText = true
-	case "br":
-		s.para.WriteByte('\n')
-	}
-	return nil
-}
-
-// skipShape leaves out what repeats on every slide, and of a notes page all
-// but the notes.
-func (s *slideWalk) skipShape() bool {
-	switch s.holder {
-	case "sldNum", "dt", "ftr", "hdr", "sldImg":
-		return true
-	}
-	return s.notes && s.holder != "body" && !s.table
-}
-
-func (s *slideWalk) end(local string) error {
-	switch local {
-	case "t":
-		s.inText = false
-	case "p":
-		text := s.para.String()
-		s.para.Reset()
-		if s.table {
-			if text = collapse(text); text != "" {
-				s.cell = append(s.cell, text)
-			}
-			return nil
-		}
-		return s.emit(text)
-	case "sp":
-		s.holder = "-"
-	case "tc":
-		s.row, s.cell = append(s.row, strings.Join(s.cell, " ")), nil
-	case "tr":
-		s.rows, s.row = append(s.rows, s.row), nil
-	case "tbl":
-		s.table = false
-		return s.b.table(s.rows, 0)
-	}
-	return nil
-}
-
-func (s *slideWalk) emit(text string) error {
-	switch {
-	case s.notes:
-		return s.b.paragraph(text)
-	case s.holder == "title", s.holder == "ctrTitle":
-		s.title = firstOf(s.title, collapse(text))
-		return s.b.heading(1, text)
-	case s.holder == "subTitle":
-		return s.b.heading(2, text)
-	case s.holder != "-":
-		return s.b.add(pipeline.BlockListItem, 0, text)
-	}
-	return s.b.paragraph(text)
 }

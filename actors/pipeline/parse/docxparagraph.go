@@ -1,0 +1,236 @@
+package parse
+
+import (
+	"encoding/xml"
+	"strconv"
+	"strings"
+)
+
+// docxParagraph is a paragraph while it is read.
+type docxParagraph struct {
+	text   strings.Builder
+	props  *xmlNode
+	format docxFormat
+	run    docxFormat // of the open run
+	font   string     // of the open run
+	after  *builder   // boxes, charts and objects that are anchored in it
+}
+
+// docxField is an open field. Its instruction comes first and is no text; its result is.
+type docxField struct {
+	result bool // it is being read
+	mute   bool // the field lies in the instruction of another
+}
+
+func (d *docxReader) muted() bool {
+	n := len(d.fields)
+	return n > 0 && (d.fields[n-1].mute || !d.fields[n-1].result)
+}
+
+func (d *docxReader) paragraph(w *xmlWalk, b *builder) error {
+	p := &docxParagraph{after: d.job.newBuilder()}
+	p.text.WriteString(d.carried)
+	d.carried = ""
+	if err := d.inlines(w, p); err != nil {
+		return err
+	}
+	return d.endParagraph(p, b)
+}
+
+func (d *docxReader) endParagraph(p *docxParagraph, b *builder) error {
+	if section := p.props.at("sectPr"); section != nil {
+		d.endSection(section)
+	}
+	const longest = 16 << 10 // a longer text is not copied from paragraph to paragraph
+	if p.runsOn() && p.text.Len() < longest {
+		d.carried = p.text.String()
+		return b.include(p.after.gathered(), 0)
+	}
+	out := officeParagraph{
+		text: p.text.String(), label: d.numbering.next(p.format, p.props.at("pStyle").val()),
+		style: p.format.name, level: p.format.headingLevel(), list: p.format.list != "" && p.format.list != "0",
+	}
+	if d.inside == 0 {
+		d.title.offer(out)
+	}
+	if err := out.addTo(b); err != nil {
+		return err
+	}
+	return b.include(p.after.gathered(), 0)
+}
+
+// runsOn tells a paragraph whose end is deleted, and the large first letter of the next one.
+func (p *docxParagraph) runsOn() bool {
+	mark, drop := p.props.at("rPr"), p.props.at("framePr").attr("dropCap")
+	hidden := p.text.Len() == 0 && mark.at("vanish").on()
+	return mark.at("del") != nil || mark.at("moveFrom") != nil || hidden || drop == "drop" || drop == "margin"
+}
+
+func (d *docxReader) write(p *docxParagraph, text string) error {
+	switch {
+	case d.muted():
+		return nil
+	case p.run.hidden == "true":
+		if strings.TrimSpace(text) != "" {
+			d.warn(warnOfficeHidden)
+		}
+		return nil
+	}
+	d.stress.count(text, p.run.bold == "true")
+	p.text.WriteString(text)
+	return d.spend(len(text))
+}
+
+func (d *docxReader) inlines(w *xmlWalk, p *docxParagraph) error {
+	return w.children(func(e xml.StartElement) error { return d.inline(w, e, p) })
+}
+
+func (d *docxReader) inline(w *xmlWalk, e xml.StartElement, p *docxParagraph) error {
+	switch e.Name.Local {
+	case "r":
+		p.run, p.font = docxFormat{bold: p.format.bold, hidden: p.format.hidden}, ""
+		err := d.inlines(w, p)
+		p.run = docxFormat{}
+		return err
+	case "t":
+		text, err := w.innerText()
+		if err != nil {
+			return err
+		}
+		return d.write(p, officeSymbolsIn(text, p.font))
+	case "pPr", "rPr", "fldChar", "oMath":
+		n, err := w.tree(e)
+		if err != nil {
+			return err
+		}
+		return d.detail(n, p)
+	case "del", "moveFrom":
+		d.warn(warnOfficeChanges)
+		return nil
+	case "sdtPr", "sdtEndPr", "rt": // rt tells how a word is spoken, and would cut it in two
+		return nil
+	case "AlternateContent":
+		return d.alternatives(w, func() error { return d.inlines(w, p) })
+	case "drawing", "pict", "object":
+		return d.drawing(w, p)
+	case "p":
+		return d.paragraph(w, p.after)
+	case "tbl":
+		return d.table(w, p.after)
+	case "altChunk":
+		return d.chunk(p.after, attr(e, "id"))
+	case "subDoc":
+		d.warn("a subdocument was left out: it is not in the file")
+	}
+	if text := d.sign(e, p); text != "" {
+		return d.write(p, text)
+	}
+	return d.inlines(w, p)
+}
+
+// sign is the text of an element that stands for one.
+func (d *docxReader) sign(e xml.StartElement, p *docxParagraph) string {
+	switch e.Name.Local {
+	case "tab", "ptab":
+		if code := strings.Contains(p.format.name, "code"); code || p.text.Len() > 0 && !strings.HasSuffix(p.text.String(), "\t") {
+			return "\t"
+		}
+	case "br", "cr":
+		return "\n"
+	case "noBreakHyphen":
+		return "-"
+	case "sym":
+		if code, err := strconv.ParseUint(attr(e, "char"), 16, 16); err == nil {
+			return officeSymbol(attr(e, "font"), rune(code))
+		}
+	case "footnoteReference", "endnoteReference":
+		if !xmlTrue(attr(e, "customMarkFollows")) {
+			return d.mark(strings.TrimSuffix(e.Name.Local, "Reference"), attr(e, "id"))
+		}
+	}
+	return ""
+}
+
+// detail reads what is needed as a whole.
+func (d *docxReader) detail(n *xmlNode, p *docxParagraph) error {
+	switch n.name() {
+	case "pPr":
+		p.props, p.format = n, d.styles.resolve(docxFormatOf(n, nil), n.at("pStyle").val())
+	case "rPr":
+		own := d.styles.resolve(docxFormatOf(nil, n), n.at("rStyle").val())
+		p.run.bold, p.run.hidden = firstOf(own.bold, p.run.bold), firstOf(own.hidden, p.run.hidden)
+		p.font = n.at("rFonts").attr("ascii")
+	case "oMath":
+		return d.write(p, ommlText(n))
+	case "fldChar":
+		return d.field(n, p)
+	}
+	return nil
+}
+
+func (d *docxReader) field(n *xmlNode, p *docxParagraph) error {
+	switch kind, open := n.attr("fldCharType"), len(d.fields); {
+	case kind == "begin":
+		if open >= d.job.lim.Depth*100 {
+			return tooDeep(d.job.lim)
+		}
+		err := d.write(p, docxFormValue(n.at("ffData")))
+		d.fields = append(d.fields, docxField{mute: d.muted()})
+		return err
+	case kind == "separate" && open > 0:
+		d.fields[open-1].result = true
+	case kind == "end" && open > 0:
+		d.fields = d.fields[:open-1]
+	}
+	return nil
+}
+
+// docxFormValue is what a check box or a list to choose from shows: these fields have no result.
+func docxFormValue(form *xmlNode) string {
+	if box := form.at("checkBox"); box != nil {
+		if orDefault(box.at("checked"), box.at("default")).on() {
+			return "☒"
+		}
+		return "☐"
+	}
+	list := form.at("ddList")
+	entries, chosen := list.all("listEntry"), xmlInt(orDefault(list.at("result"), list.at("default")).val(), 0)
+	if chosen >= 0 && chosen < len(entries) {
+		return entries[chosen].val()
+	}
+	return ""
+}
+
+// drawing looks for text in shapes of either generation, and in what they refer to.
+func (d *docxReader) drawing(w *xmlWalk, p *docxParagraph) error {
+	return w.children(func(e xml.StartElement) error {
+		text := ""
+		switch e.Name.Local {
+		case "txbxContent":
+			return d.aside(w, p.after)
+		case "AlternateContent":
+			return d.alternatives(w, func() error { return d.drawing(w, p) })
+		case "chart", "relIds", "OLEObject", "objectEmbed":
+			before := d.spent
+			err := d.graphic(p.after, d.rels, e)
+			d.spent = max(d.spent, before+1) // read, even if it is empty: its other form is a notice
+			return err
+		case "docPr":
+			return p.after.paragraph(officeAltText(attr(e, "descr")))
+		case "textpath": // WordArt and watermarks
+			text = attr(e, "string")
+		case "txBody":
+			n, err := w.tree(e)
+			if err != nil {
+				return err
+			}
+			text = drawingText(n)
+		default:
+			return d.drawing(w, p)
+		}
+		if err := d.spend(len(text)); err != nil {
+			return err
+		}
+		return p.after.paragraph(text)
+	})
+}

@@ -1,0 +1,143 @@
+package parse
+
+import (
+	"encoding/xml"
+	"strconv"
+	"strings"
+)
+
+// odfStyle is what matters of a style. What it leaves open is empty, and comes from its parent.
+type odfStyle struct {
+	name    string // in lower case; automatic styles take that of their parent
+	parent  string
+	outline string
+	list    string // name of the list style; odfNoList takes an inherited one away
+	weight  string
+	display string
+}
+
+const odfNoList = " "
+
+// odfStyles are the styles of a document, by family and name, and those of its lists.
+type odfStyles struct {
+	byName  map[string]odfStyle
+	lists   map[string]*odfListStyle
+	outline *odfListStyle // numbers the headings
+}
+
+type odfListStyle [listLevels]odfListLevel
+
+type odfListLevel struct {
+	format         string // as [listNumeral] takes it
+	prefix, suffix string
+	pattern        string // such as "%1%.%2%)"; if it is there, it stands for the rest
+	shown          int    // how many levels the number has
+	start          int
+}
+
+func (s *odfStyles) read(w *xmlWalk) error {
+	const mostLists = 50_000
+	return w.children(func(e xml.StartElement) error {
+		n, err := w.tree(e)
+		switch {
+		case err != nil:
+			return err
+		case len(s.byName) > w.job.lim.Blocks || len(s.lists) > mostLists:
+			return failf(ReasonTooLarge, "the file has too many styles; paste its text into a new one")
+		case n.name() == "style":
+			s.byName[n.attr("family")+" "+n.attr("name")] = odfStyleOf(n)
+		case n.name() == "list-style":
+			s.lists[n.attr("name")] = odfListStyleOf(n)
+		case n.name() == "outline-style":
+			s.outline = odfListStyleOf(n)
+		}
+		return nil
+	})
+}
+
+func odfStyleOf(n *xmlNode) odfStyle {
+	s := odfStyle{
+		parent: n.attr("parent-style-name"), outline: n.attr("default-outline-level"), weight: n.at("text-properties").attr("font-weight"),
+		display: firstOf(n.at("text-properties").attr("display"), n.at("table-properties").attr("display")),
+	}
+	name := firstOf(n.attr("display-name"), strings.ReplaceAll(n.attr("name"), "_20_", " "))
+	if automatic := strings.TrimRight(name, "0123456789"); automatic != "P" && automatic != "MP" && len(name) < 256 {
+		s.name = strings.ToLower(name)
+	}
+	for _, a := range n.Attr {
+		if a.Name.Local == "list-style-name" {
+			s.list = firstOf(a.Value, odfNoList)
+		}
+	}
+	return s
+}
+
+func odfListStyleOf(n *xmlNode) *odfListStyle {
+	var style odfListStyle
+	for _, l := range n.children() {
+		level := odfListLevel{
+			format: "none", prefix: l.attr("num-prefix"), suffix: l.attr("num-suffix"), pattern: l.attr("num-list-format"),
+			shown: xmlInt(l.attr("display-levels"), 1), start: xmlInt(l.attr("start-value"), 1),
+		}
+		switch format := l.attr("num-format"); {
+		case l.name() != "list-level-style-number" && l.name() != "outline-level-style", len(level.prefix)+len(level.suffix)+len(level.pattern) > 255:
+			level = odfListLevel{format: "bullet", start: 1}
+		case format != "":
+			level.format = odfNumberFormat(format)
+		}
+		style[odfLevelIndex(l.attr("level"))] = level
+	}
+	return &style
+}
+
+func odfNumberFormat(sample string) string {
+	first, _, _ := strings.Cut(sample, ",")
+	return firstOf(map[string]string{
+		"a": "lowerLetter", "A": "upperLetter", "i": "lowerRoman", "I": "upperRoman", "01": "decimalZero",
+		"а": "russianLower", "А": "russianUpper", "一": "chineseCounting", "甲": "ideographTraditional", "가": "ganada",
+	}[first], "decimal")
+}
+
+// odfLevelIndex reads a level that counts from 1.
+func odfLevelIndex(value string) int { return min(max(xmlInt(value, 1), 1), listLevels) - 1 }
+
+// resolve follows the parents of a style; chains are short, and rings end.
+func (s *odfStyles) resolve(family, name string) (out odfStyle) {
+	for hop := 0; name != "" && hop < 16; hop++ {
+		base := s.byName[family+" "+name]
+		if out.name == "" || officeBlockKind(base.name) != officeBlockKind("") && out.name != "title" {
+			out.name = base.name
+		}
+		out.outline, out.list = firstOf(out.outline, base.outline), firstOf(out.list, base.list)
+		out.weight, out.display = firstOf(out.weight, base.weight), firstOf(out.display, base.display)
+		name = base.parent
+	}
+	return out
+}
+
+// next counts an item and gives its number, "" for a bullet. It may be told what to count on from.
+func (s *odfListStyle) next(c *listCounter, at int, from string) string {
+	if s == nil {
+		return ""
+	}
+	c.step(at, func(l int) int { return s[l].start })
+	c.value[at] = xmlInt(from, c.value[at])
+	c.restartBelow(at)
+	level := s[at]
+	if level.format == "" || level.format == "bullet" {
+		return ""
+	}
+	var numbers []string
+	pattern := level.pattern
+	for l := range at + 1 {
+		number := listNumeral(c.value[l], firstOf(s[l].format, "none"))
+		pattern = strings.ReplaceAll(pattern, "%"+strconv.Itoa(l+1)+"%", number)
+		if number != "" && at-l < max(level.shown, 1) {
+			numbers = append(numbers, number)
+		}
+	}
+	if level.pattern != "" && level.format != "none" && !strings.Contains(pattern, "%") {
+		return collapse(pattern)
+	}
+	return collapse(level.prefix + strings.Join(numbers, ".") + level.suffix)
+}

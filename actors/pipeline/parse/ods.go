@@ -1,0 +1,5 @@
+package parse
+
+func (r *odfReader) sheets(*xmlWalk) error {
+	return failf(ReasonUnsupported, "this kind of file is not supported")
+}
