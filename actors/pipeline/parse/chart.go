@@ -159,5 +159,5 @@ func chartValue(value, format string, from1904 bool) string {
 	if err != nil || format == "" {
 		return value
 	}
-	return strconv.FormatFloat(number, 'f', -1, 64)
+	return parseNumberFormat(format).show(number, plainNumber(number), from1904)
 }
