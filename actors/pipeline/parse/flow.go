@@ -1,23 +1,23 @@
 package parse
 
 import (
-	"fmt"
 	"strings"
 	"unicode"
-
-	"granary.dev/granary/actors/pipeline"
 )
 
 // flow makes blocks of the paragraphs of RTF and of Word's binary format. In these a table is no
 // element: paragraphs say how deep in tables they lie, and marks end cells and rows.
 type flow struct {
-	b       *builder
-	boxes   *builder // text boxes that wait for the end of the paragraph or table that holds them
-	tables  []*flowTable
-	aside   bool // not the body: its headings open no sections
-	title   string
-	heading string
+	b      *builder
+	boxes  *builder // text boxes that wait for the end of the paragraph or table that holds them
+	tables []*flowTable
+	aside  bool   // not the body: its headings open no sections
+	intro  string // stands before the first text
+	title  officeTitle
 }
+
+// flowCellCost is what a cell, or an entry of a table of styles or fonts, counts against the limit of text.
+const flowCellCost = 8
 
 type flowPara struct {
 	text  string
@@ -51,44 +51,30 @@ func (f *flow) paragraph(p flowPara) error {
 	if err := f.reach(p.depth); err != nil {
 		return err
 	}
-	text := strings.TrimSpace(p.text)
-	if label := collapse(p.label); text != "" || p.depth > 0 {
-		if strings.ContainsFunc(label, isWordRune) {
-			text = label + " " + text
-		}
+	out := officeParagraph{text: p.text, style: p.style, level: p.level, list: p.label != ""}
+	if strings.ContainsFunc(p.label, isWordRune) { // no bullet
+		out.label = collapse(p.label)
 	}
 	if p.depth > 0 {
-		if t := f.tables[p.depth-1]; text != "" {
-			t.text = append(t.text, collapse(text))
+		if t, text := f.tables[p.depth-1], collapse(out.label+" "+out.text); text != "" {
+			t.text = append(t.text, text)
 		}
 		return nil
 	}
-	if err := f.block(p, text); err != nil {
+	if f.intro != "" && hasText(out.text) {
+		out.label, f.intro = collapse(f.intro+" "+out.label), ""
+	}
+	if f.aside {
+		out.level = 0
+	}
+	f.title.offer(out)
+	if err := out.addTo(f.b); err != nil {
 		return err
 	}
 	return f.takeBoxes()
 }
 
 func isWordRune(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) }
-
-func (f *flow) block(p flowPara, text string) error {
-	switch {
-	case p.level > 0 && !f.aside:
-		if p.style == "title" {
-			f.title = firstOf(f.title, collapse(text))
-		} else if p.level == 1 {
-			f.heading = firstOf(f.heading, collapse(p.text))
-		}
-		return f.b.heading(p.level, text)
-	case p.label != "":
-		return f.b.add(pipeline.BlockListItem, 0, text)
-	case strings.Contains(p.style, "quot"):
-		return f.b.add(pipeline.BlockQuote, 0, text)
-	case strings.Contains(p.style, "code") || strings.Contains(p.style, "preformatted"):
-		return f.b.codeLine(p.text)
-	}
-	return f.b.paragraph(text)
-}
 
 // box returns the flow of a text box that is anchored here.
 func (f *flow) box() *flow {
@@ -106,7 +92,7 @@ func (f *flow) takeBoxes() error {
 	if f.boxes = nil; boxes == nil {
 		return nil
 	}
-	return f.b.include(&pipeline.Parsed{Text: boxes.text.String(), Blocks: boxes.blocks}, 0)
+	return f.b.include(boxes.gathered(), 0)
 }
 
 // end writes what is still open.
@@ -235,26 +221,9 @@ func (t *flowTable) layOut() *grid {
 	return g
 }
 
-// addMargins adds what headers and footers say, each text once, and no bare page numbers.
-func (f *flow) addMargins(margins *builder) error {
-	seen, text := map[string]bool{}, margins.text.String()
-	for _, block := range margins.blocks {
-		s := text[block.Start:block.End]
-		if seen[s] || len(s) < 8 && !strings.ContainsFunc(s, unicode.IsLetter) {
-			continue
-		}
-		seen[s] = true
-		if err := f.b.add(block.Kind, 0, s); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// passedOver counts what a reader of an old office format does not make text of.
+// passedOver is what a reader of an old office format met and made no text of.
 type passedOver struct {
-	objects, pictures int
-	hidden, cut       bool
+	pictures, hidden, deleted, cut bool
 }
 
 func (p passedOver) warnings(anyText bool) []string {
@@ -262,13 +231,13 @@ func (p passedOver) warnings(anyText bool) []string {
 	if p.cut {
 		out = append(out, "the file is damaged or cut short; some of its text may be missing")
 	}
-	if p.objects > 0 {
-		out = append(out, fmt.Sprintf("embedded objects (sheets, charts, formulas, files) were not read: %d; add them as files of their own", p.objects))
-	}
 	if p.hidden {
-		out = append(out, "text that is marked as hidden was left out")
+		out = append(out, warnOfficeHidden)
 	}
-	if p.pictures > 0 && !anyText {
+	if p.deleted {
+		out = append(out, warnOfficeChanges)
+	}
+	if p.pictures && !anyText {
 		out = append(out, "the file holds pictures and no text; save it as PDF to have the pictures read")
 	}
 	return out

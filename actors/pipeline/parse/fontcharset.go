@@ -57,6 +57,13 @@ func pageOfFont(charset int) int {
 	}[charset]
 }
 
+// pageOfFontName knows the names that told the script before fonts had character sets, and the
+// font of bullets that OpenOffice calls Japanese.
+func pageOfFontName(name string) int {
+	last := strings.ToLower(name[strings.LastIndexByte(name, ' ')+1:])
+	return map[string]int{"ce": 1250, "cyr": 1251, "greek": 1253, "tur": 1254, "baltic": 1257, "opensymbol": pageWestern}[last]
+}
+
 // pageOfLanguage is the code page in which Windows writes a language.
 func pageOfLanguage(id int) int {
 	switch id {
@@ -130,6 +137,7 @@ const (
 	glyphsLetters glyphs = iota
 	glyphsSymbol
 	glyphsWingdings
+	glyphsWingdings2
 	glyphsPictures
 )
 
@@ -139,6 +147,8 @@ func glyphsOfFont(name string) glyphs {
 		return glyphsSymbol
 	case name == "wingdings":
 		return glyphsWingdings
+	case name == "wingdings 2":
+		return glyphsWingdings2
 	case strings.Contains(name, "dings"), strings.Contains(name, "dingbats"), name == "monotype sorts":
 		return glyphsPictures
 	}
@@ -148,36 +158,13 @@ func glyphsOfFont(name string) glyphs {
 // isGlyphCode tells the private characters by which Windows names the 256 glyphs of such a font.
 func isGlyphCode(r rune) bool { return r >= 0xF020 && r <= 0xF0FF }
 
-// show gives the character that the font shows for r. A small picture that has none is a bullet.
+// show gives the character that the font shows for r; an ornament gives a space.
 func (g glyphs) show(r rune) rune {
 	if isGlyphCode(r) {
-		r -= 0xF000
 		g = orDefault(g, glyphsSymbol)
-	}
-	switch {
-	case g == glyphsLetters || r <= ' ' || r > 0xFF:
+	} else if g == glyphsLetters || r <= ' ' || r > 0xFF {
 		return r
-	case g == glyphsSymbol:
-		return symbolGlyph(r)
-	case g == glyphsWingdings:
-		const codes, shown = "\x28\x2A\x4A\x4B\x4C\x6F\x70\x71\x72\x78\xA8\xDF\xE0\xE1\xE2\xE7\xE8\xEF\xF0\xF3\xFB\xFC\xFD\xFE", "☎✉☺😐☹☐☐☐☐☒☐←→↑↓←→⇦⇨⇔✗✓☒☑"
-		if i := strings.IndexByte(codes, byte(r)); i >= 0 {
-			return []rune(shown)[i]
-		}
 	}
-	return '•'
-}
-
-func symbolGlyph(code rune) rune {
-	const shown = " !∀#∃%&∋()∗+,−./0123456789:;<=>?≅ΑΒΧΔΕΦΓΗΙϑΚΛΜΝΟΠΘΡΣΤΥςΩΞΨΖ[∴]⊥_‾αβχδεφγηιϕκλμνοπθρστυϖωξψζ{|}∼" +
-		"                                 " +
-		"€ϒ′≤⁄∞ƒ♣♦♥♠↔←↑→↓°±″≥×∝∂•÷≠≡≈…⏐⎯↵ℵℑℜ℘⊗⊕∅∩∪⊃⊇⊄⊂⊆∈∉∠∇®©™∏√⋅¬∧∨⇔⇐⇑⇒⇓◊⟨®©™∑⎛⎜⎝⎡⎢⎣⎧⎨⎩⎪ ⟩∫⌠⎮⌡⎞⎟⎠⎤⎥⎦⎫⎬⎭"
-	at := ' '
-	for _, r := range shown {
-		if at == code {
-			return r
-		}
-		at++
-	}
-	return ' '
+	r, _ = utf8.DecodeRuneInString(officeSymbol([...]string{"", "Symbol", "Wingdings", "Wingdings 2", "Webdings"}[g], r))
+	return r
 }

@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -10,6 +11,7 @@ import (
 
 // rtfReader is the state of a walk over an RTF document.
 type rtfReader struct {
+	*officeReader
 	rtfScanner
 	rtfState
 	rtfTables
@@ -19,13 +21,13 @@ type rtfReader struct {
 	notes, margins *builder
 	noted          int              // foot- and endnotes so far
 	wrapped        *strings.Builder // the HTML or plain text of a mail that Outlook wrapped
+	commenter      string
 	wrapsHTML      bool
 
 	raw       []byte // text in the code page of the font
 	fallback  int    // characters still to come that stand in for a \u
 	surrogate rune
 	optional  bool // the next word follows \*
-	size      int  // bytes of text, and of what else is kept
 	guessed   bool
 	pages     pageDecoder
 	passed    passedOver
@@ -64,11 +66,12 @@ type rtfStory struct {
 // parseRTF extracts the body of an RTF document, then its notes and comments, then headers and footers.
 func (j *job) parseRTF() (*pipeline.Parsed, error) {
 	r := &rtfReader{
-		rtfScanner: rtfScanner{job: j, window: make([]byte, 64<<10)},
-		rtfTables:  newRTFTables(),
-		body:       &rtfStory{flow: &flow{b: j.newBuilder()}},
-		notes:      j.newBuilder(),
-		margins:    j.newBuilder(),
+		officeReader: j.newOfficeReader(),
+		rtfScanner:   rtfScanner{source: j, window: make([]byte, 64<<10)},
+		rtfTables:    newRTFTables(),
+		body:         &rtfStory{flow: &flow{b: j.newBuilder()}},
+		notes:        j.newBuilder(),
+		margins:      j.newBuilder(),
 	}
 	r.rtfState = rtfState{story: r.body, font: -1, wideFont: -1, standIns: 1}
 	if err := r.walk(); err != nil {
@@ -79,8 +82,8 @@ func (j *job) parseRTF() (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	out.MediaType, out.Charset, out.Metadata = typeRTF, "", r.meta
-	out.Title = firstOf(r.meta["title"], r.body.title, r.body.heading)
-	out.Warnings = append(append(out.Warnings, r.pages.warnings()...), r.passed.warnings(out.Text != "")...)
+	out.Title = firstOf(r.meta["title"], r.body.title.styled, r.body.title.heading)
+	out.Warnings = slices.Concat(out.Warnings, r.warnings, r.pages.warnings(), r.passed.warnings(out.Text != ""))
 	if r.guessed {
 		out.Warnings = append(out.Warnings, "the file names no code page, so its letters may be wrong; save it again with a word processor")
 	}
@@ -94,10 +97,10 @@ func (r *rtfReader) result() (*pipeline.Parsed, error) {
 	if err := r.endStory(); err != nil {
 		return nil, err
 	}
-	if err := r.body.b.include(r.notes.done(""), 0); err != nil {
+	if err := r.body.b.include(r.notes.gathered(), 0); err != nil {
 		return nil, err
 	}
-	if err := r.body.addMargins(r.margins); err != nil {
+	if err := r.margin(r.body.b, r.margins); err != nil {
 		return nil, err
 	}
 	return r.body.b.done(typeRTF), nil
@@ -129,7 +132,7 @@ func (r *rtfReader) walk() error {
 		if err := r.token(c); err != nil {
 			return err
 		}
-		if r.size > r.job.lim.TextBytes {
+		if r.spent > r.job.lim.TextBytes {
 			return textTooLarge(r.job.lim)
 		}
 		if len(r.outer) == 0 {
@@ -192,7 +195,7 @@ func (r *rtfReader) addByte(c byte) {
 		return
 	}
 	r.raw = append(r.raw, c)
-	r.size++
+	r.spent++
 }
 
 // flush decodes the bytes that were met since the font could last change.
@@ -201,7 +204,7 @@ func (r *rtfReader) flush() {
 		return
 	}
 	raw, font := r.raw, r.currentFont()
-	r.raw, r.size = r.raw[:0], r.size-len(raw)
+	r.raw, r.spent = r.raw[:0], r.spent-len(raw)
 	if font.glyphs == glyphsLetters || r.table != rtfNoTable || r.wrapped != nil || r.inFieldCode() {
 		r.write(r.pages.decode(r.pageOf(font, raw), raw))
 		return
@@ -273,6 +276,7 @@ func (r *rtfReader) write(text string) {
 	case r.wrapped != nil:
 		to = r.wrapped
 	case r.deleted:
+		r.passed.deleted = true
 	case r.hidden:
 		r.passed.hidden = r.passed.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
@@ -283,7 +287,7 @@ func (r *rtfReader) write(text string) {
 	}
 	if to != nil {
 		to.WriteString(text)
-		r.size += len(text)
+		r.spent += len(text)
 	}
 }
 
@@ -300,7 +304,7 @@ func (r *rtfReader) takeParagraph() flowPara {
 	}
 	if counted := r.uses[own.list].next(own.listLevel); !s.labelled {
 		p.label = counted
-		r.size += len(counted)
+		r.spent += len(counted)
 	} else if strings.TrimSpace(p.label) == "o" && !strings.ContainsFunc(counted, isWordRune) {
 		p.label = "•" // Word's hollow bullet is a letter
 	}

@@ -75,7 +75,7 @@ func (r *rtfReader) header(w rtfWord) bool {
 	case "deflang":
 		r.defaultLanguage = w.n
 	case "fromhtml", "fromtext":
-		if len(r.outer) == 1 && r.size == 0 && w.on() {
+		if len(r.outer) == 1 && r.spent == 0 && w.on() {
 			r.wrapped, r.wrapsHTML = &strings.Builder{}, w.name == "fromhtml"
 		}
 	case "fonttbl":
@@ -111,7 +111,7 @@ func (r *rtfReader) fontWord(w rtfWord) bool {
 	switch w.name {
 	case "f":
 		r.entry, r.entryName, font = w.n, "", rtfFont{}
-		r.size += rtfCellCost
+		r.spent += flowCellCost
 	case "fcharset":
 		font.page = pageOfFont(w.n)
 	case "cpg":
@@ -123,7 +123,7 @@ func (r *rtfReader) fontWord(w rtfWord) bool {
 	return true
 }
 
-// fontName takes a piece of a font's name. Before fonts had character sets, the name told the script.
+// fontName takes a piece of a font's name.
 func (r *rtfReader) fontName(text string) {
 	if len(r.entryName) > 64 {
 		return
@@ -132,8 +132,7 @@ func (r *rtfReader) fontName(text string) {
 	name, _, _ := strings.Cut(r.entryName, ";")
 	font := r.fonts[r.entry]
 	font.glyphs = glyphsOfFont(name)
-	script := name[strings.LastIndexByte(name, ' ')+1:]
-	font.page = orDefault(font.page, map[string]int{"CE": 1250, "Cyr": 1251, "Greek": 1253, "Tur": 1254, "Baltic": 1257}[script])
+	font.page = orDefault(pageOfFontName(name), font.page)
 	r.fonts[r.entry] = font
 }
 
@@ -145,7 +144,7 @@ func (r *rtfReader) styleWord(w rtfWord) bool {
 			name, _, _ = strings.Cut(strings.ToLower(name), ";")
 			name, _, _ = strings.Cut(strings.TrimSpace(name), ",") // other names of it follow
 			r.styles[w.n] = rtfStyle{name: name, level: orDefault(headingName(name), r.para.level), basedOn: r.basedOn}
-			r.size += rtfCellCost
+			r.spent += flowCellCost
 		})
 	case "sbasedon":
 		r.basedOn = w.n
@@ -161,7 +160,7 @@ func (r *rtfReader) listWord(w rtfWord) bool {
 	switch w.name {
 	case "list", "listoverride":
 		r.list, r.entry = &wordList{}, -1
-		r.size += 64 * rtfCellCost
+		r.spent += 64 * flowCellCost
 	case "listlevel":
 		r.entry++
 	case "levelnfc":
@@ -177,12 +176,12 @@ func (r *rtfReader) listWord(w rtfWord) bool {
 	case "listid":
 		if r.lists[w.n] == nil {
 			r.lists[w.n] = r.list
-			r.size += rtfCellCost
+			r.spent += flowCellCost
 		}
 		r.basedOn = w.n
 	case "ls":
 		r.uses[w.n] = &wordListUse{list: r.lists[r.basedOn]}
-		r.size += rtfCellCost
+		r.spent += flowCellCost
 	default:
 		return false
 	}

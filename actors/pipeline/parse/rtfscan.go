@@ -10,7 +10,7 @@ import (
 
 // rtfScanner reads RTF through a window, so that pictures of any size cost no memory.
 type rtfScanner struct {
-	job    *job
+	source *job
 	buf    []byte // what is unread of the window
 	window []byte
 	next   int64 // where the source goes on behind buf
@@ -29,11 +29,11 @@ func (w rtfWord) on() bool { return !w.numbered || w.n != 0 }
 
 // more makes sure that buf holds the next n bytes, or all that are left, and tells whether there are any.
 func (s *rtfScanner) more(n int) bool {
-	if len(s.buf) < n && s.next < s.job.in.Size && s.err == nil {
+	if len(s.buf) < n && s.next < s.source.in.Size && s.err == nil {
 		kept := copy(s.window, s.buf)
-		want := int(min(int64(len(s.window)-kept), s.job.in.Size-s.next))
-		got, err := s.job.in.Data.ReadAt(s.window[kept:kept+want], s.next)
-		s.buf, s.next, s.err = s.window[:kept+got], s.next+int64(want), s.job.alive()
+		want := int(min(int64(len(s.window)-kept), s.source.in.Size-s.next))
+		got, err := s.source.in.Data.ReadAt(s.window[kept:kept+want], s.next)
+		s.buf, s.next, s.err = s.window[:kept+got], s.next+int64(want), s.source.alive()
 		if err != nil && !errors.Is(err, io.EOF) {
 			s.err = fmt.Errorf("parse: read source: %w", err)
 		}

@@ -5,9 +5,6 @@ import (
 	"strings"
 )
 
-// rtfCellCost is what a cell or an entry of a table of the header counts against the limit of text.
-const rtfCellCost = 8
-
 type rtfField struct {
 	code  strings.Builder
 	form  formField
@@ -36,6 +33,8 @@ func (r *rtfReader) control(w rtfWord) error {
 		return nil
 	}
 	switch {
+	case w.name == "objdata":
+		return r.object()
 	case r.optional, r.table != rtfNoTable && r.tableWord(w), r.header(w), r.destination(w.name), r.fieldWord(w):
 	case optional && w.name != "cs":
 		r.skipGroup()
@@ -82,10 +81,7 @@ func rtfCharacter(name string) string {
 func (r *rtfReader) destination(name string) bool {
 	switch name {
 	case "pict":
-		r.passed.pictures++
-		r.skipGroup()
-	case "objdata":
-		r.passed.objects++
+		r.passed.pictures = true
 		r.skipGroup()
 	case "colortbl", "nonshppict", "nonesttables", "shprslt", "mmathPict", "xe", "tc", "txe", "rxe", "pn", "template", "revtbl", "filetbl",
 		"ftnsep", "ftnsepc", "ftncn", "aftnsep", "aftnsepc", "aftncn", "objclass", "objname", "bkmkstart", "bkmkend", "private", "generator":
@@ -107,7 +103,11 @@ func (r *rtfReader) destination(name string) bool {
 			r.skipGroup()
 		}
 	case "footnote", "annotation":
-		r.openStory(&flow{b: r.notes, aside: true})
+		if r.openStory(&flow{b: r.notes, aside: true}); name == "annotation" && r.story.b == r.notes {
+			r.story.intro = officeCommentLabel("Comment", r.commenter)
+		}
+	case "atnauthor":
+		r.collect(func(s string) { r.commenter = s[:min(len(s), 128)] })
 	case "header", "headerl", "headerr", "headerf", "footer", "footerl", "footerr", "footerf":
 		r.openStory(&flow{b: r.margins, aside: true})
 	case "shptxt", "dptxbxtext":
@@ -140,7 +140,7 @@ func (r *rtfReader) openStory(f *flow) {
 // collect gives the text of the open group to use.
 func (r *rtfReader) collect(use func(string)) {
 	text := &strings.Builder{}
-	r.sink, r.size = text, r.size+1
+	r.sink, r.spent = text, r.spent+1
 	r.atEnd = func() error {
 		use(text.String())
 		return nil
@@ -285,7 +285,7 @@ func (r *rtfReader) mark(name string) error {
 		if p.depth = max(p.depth, 2); name == "cell" {
 			p.depth = 1
 		}
-		r.size += rtfCellCost
+		r.spent += flowCellCost
 		return s.endCell(p)
 	case "row":
 		return s.endRow(1, s.rows[0])

@@ -1,8 +1,6 @@
 package parse
 
 import (
-	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -11,7 +9,7 @@ const wordListLevels = 9
 // Numbers of formats, which RTF and the binary format share.
 const (
 	nfcUpperRoman, nfcLowerRoman, nfcUpperLetter, nfcLowerLetter = 1, 2, 3, 4
-	nfcOrdinal, nfcCircled, nfcZero, nfcBullet, nfcNone          = 5, 18, 22, 23, 255
+	nfcZero, nfcBullet, nfcNone                                  = 22, 23, 255
 )
 
 // wordLevel is how one level of a list is numbered.
@@ -85,33 +83,15 @@ func (u *wordListUse) count(level int) {
 	}
 }
 
-// wordNumber writes n in a format; in digits where the format is that of another script.
+// wordNumber writes n in the format of that number.
 func wordNumber(n, format int) string {
-	switch {
-	case format == nfcNone || format == nfcBullet:
-		return ""
-	case format == nfcZero:
-		return fmt.Sprintf("%02d", n)
-	case n < 1 || n > 3999:
-	case format == nfcUpperRoman:
-		return strings.ToUpper(wordNumber(n, nfcLowerRoman))
-	case format == nfcUpperLetter:
-		return strings.ToUpper(wordNumber(n, nfcLowerLetter))
-	case format == nfcLowerLetter && n <= 26*10:
-		return strings.Repeat(string(rune('a'+(n-1)%26)), (n-1)/26+1)
-	case format == nfcCircled && n <= 20:
-		return string(rune('①' + n - 1))
-	case format == nfcOrdinal:
-		if n%10 > 3 || n%100/10 == 1 {
-			return strconv.Itoa(n) + "th"
-		}
-		return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
-	case format == nfcLowerRoman:
-		out, signs := "", strings.Fields("m cm d cd c xc l xl x ix v iv i")
-		for i, value := range []int{1000, 900, 500, 400, 100, 90, 50, 40, 10, 9, 5, 4, 1} {
-			out, n = out+strings.Repeat(signs[i], n/value), n%value
-		}
-		return out
+	if format == 0 {
+		return listNumeral(n, "decimal")
 	}
-	return strconv.Itoa(n)
+	return listNumeral(n, map[int]string{
+		nfcUpperRoman: "upperRoman", nfcLowerRoman: "lowerRoman", nfcUpperLetter: "upperLetter", nfcLowerLetter: "lowerLetter",
+		nfcZero: "decimalZero", nfcBullet: "bullet", nfcNone: "none", 5: "ordinal", 11: "japaneseCounting", 24: "ganada",
+		30: "ideographTraditional", 33: "taiwaneseCounting", 35: "taiwaneseCounting", 37: "chineseCounting", 39: "chineseCounting",
+		47: "hebrew2", 58: "russianLower", 59: "russianUpper",
+	}[format])
 }

@@ -1,0 +1,51 @@
+package parse
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+)
+
+// hexData reads up to so many bytes of the data in the open group, which has two digits for each.
+func (s *rtfScanner) hexData(limit int) (data octets) {
+	for high := -1; len(data) < limit && s.more(1) && !strings.ContainsRune(`\{}`, rune(s.buf[0])); {
+		c := s.take()
+		switch digit := strings.IndexByte("0123456789abcdef", c|0x20); {
+		case digit < 0 || c < '0':
+		case high < 0:
+			high = digit
+		default:
+			data, high = append(data, byte(high<<4|digit)), -1
+		}
+	}
+	return data
+}
+
+// object reads an embedded object: its class, two more names, and the data of its program.
+func (r *rtfReader) object() error {
+	const longestHead = 1024
+	defer r.skipGroup()
+	if r.deleted || r.wrapped != nil {
+		return nil
+	}
+	head := r.hexData(longestHead)
+	class, o := untilZero(string(head.part(12, head.i32(8)))), head.from(8)
+	for range 3 {
+		o = o.from(4 + o.i32(0))
+	}
+	size, data, b := o.i32(0), o.from(4), r.story.box().b
+	compound := bytes.HasPrefix(data, []byte(oleSign))
+	switch {
+	case !compound && !strings.EqualFold(class, "Package"):
+		return r.addObject(b, nil, unknownObject())
+	case int64(size) > r.job.lim.WholeBytes:
+		return r.addObject(b, nil, failf(ReasonTooLarge, "it has more than %d bytes", r.job.lim.WholeBytes))
+	}
+	data = slices.Concat(data, r.hexData(size-len(data)))
+	if compound {
+		p, err := r.job.parseObjectFile(data)
+		return r.addObject(b, p, err)
+	}
+	p, err := r.job.parsePackaged(data)
+	return r.addObject(b, p, err)
+}
