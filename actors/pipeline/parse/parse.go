@@ -38,6 +38,7 @@ type Input struct {
 	Data      io.ReaderAt // the bytes
 	Size      int64       // number of bytes in Data
 	Limits    Limits      // zero fields take the values of [DefaultLimits]
+	OCR       Recognizer  // reads pictures and scanned pages; nil: they say that they need it
 }
 
 // FromBytes makes an Input of bytes in memory with the default limits.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/klippa-app/go-pdfium"
+	"github.com/klippa-app/go-pdfium/enums"
 	pdfiumerrors "github.com/klippa-app/go-pdfium/errors"
 	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
@@ -18,6 +18,9 @@ import (
 // a module that has trapped fails on every page.
 const maxBadPages = 10
 
+// maxPDFParts bounds the lines and cells of a document, which take more memory than their text.
+const maxPDFParts = 2_000_000
+
 // parsePDF extracts the text of every page. Lines are put together to
 // paragraphs, and told from headings, by their place and size.
 func (j *job) parsePDF() (*pipeline.Parsed, error) {
@@ -28,13 +31,15 @@ func (j *job) parsePDF() (*pipeline.Parsed, error) {
 	// Close reports what a trapped module has left open, which is all thrown
 	// away with it.
 	defer func() { _ = inst.Close() }()
-	d := &pdfDoc{job: j, inst: inst, source: &pieces{SectionReader: io.NewSectionReader(j.in.Data, 0, j.in.Size)}}
+	d := &pdfDoc{job: j, inst: inst, scans: scans{job: j}, source: &pieces{SectionReader: io.NewSectionReader(j.in.Data, 0, j.in.Size)}}
 	if err := d.open(); err != nil {
 		return nil, err
 	}
+	defer d.closeForm()
 	if err := d.readPages(); err != nil {
 		return nil, err
 	}
+	d.markBookmarks()
 	b := j.newBuilder()
 	if err := layoutPages(b, d.pages); err != nil {
 		return nil, err
@@ -43,10 +48,8 @@ func (j *job) parsePDF() (*pipeline.Parsed, error) {
 	out := b.done(typePDF)
 	out.Metadata = d.metadata()
 	out.Title = out.Metadata["title"]
-	out.Warnings = d.warnings
-	if len(out.Blocks) == 0 {
-		out.Warnings = append(out.Warnings, "no text layer: the pages hold pictures only, and character recognition is not built in")
-	}
+	out.Warnings = append(d.pageWarnings(len(out.Blocks) == 0), d.leftOut()...)
+	d.scans.tell(out)
 	return out, nil
 }
 
@@ -73,22 +76,17 @@ func (p *pieces) Read(b []byte) (int, error) {
 
 // pdfDoc is an open document.
 type pdfDoc struct {
-	job      *job
-	inst     pdfium.Pdfium
-	source   *pieces
-	ref      references.FPDF_DOCUMENT
-	pages    [][]pdfLine
-	warnings []string
-}
+	job    *job
+	inst   pdfium.Pdfium
+	source *pieces
+	ref    references.FPDF_DOCUMENT
+	form   references.FPDF_FORMHANDLE // "" without a form
+	pages  [][]pdfLine
+	scans  scans
 
-// pdfLine is one line of text of a page.
-type pdfLine struct {
-	text        string
-	left        float32
-	top, bottom float32 // PDF space: upwards; both 0 when unknown
+	// Numbers of the pages whose text is missing, by the cause.
+	damaged, pictures, mostlyPictures, drawings, garbled, crowded []int
 }
-
-func (l pdfLine) size() float32 { return l.top - l.bottom }
 
 // open opens the document. pdfium copies a source that it is given as bytes, and is faster with it.
 func (d *pdfDoc) open() error {
@@ -105,6 +103,7 @@ func (d *pdfDoc) open() error {
 		return pdfOpenError(err)
 	}
 	d.ref, d.source.read = doc.Document, 0
+	d.openForm()
 	return nil
 }
 
@@ -114,6 +113,7 @@ func (d *pdfDoc) forget() error {
 	if d.source.read <= d.job.lim.WholeBytes {
 		return nil
 	}
+	d.closeForm()
 	if _, err := d.inst.FPDF_CloseDocument(&requests.FPDF_CloseDocument{Document: d.ref}); err != nil {
 		return pdfOpenError(err)
 	}
@@ -129,7 +129,7 @@ func (d *pdfDoc) readPages() error {
 	if count.PageCount > d.job.lim.Pages {
 		return tooManyPages(d.job.lim)
 	}
-	total, bad, row := 0, 0, 0
+	total, parts, row := 0, 0, 0
 	for i := range count.PageCount {
 		if err := d.job.alive(); err != nil {
 			return err
@@ -139,7 +139,7 @@ func (d *pdfDoc) readPages() error {
 			return err
 		}
 		if err != nil {
-			bad++
+			d.damaged = append(d.damaged, i+1)
 			row++
 			if row == maxBadPages {
 				break
@@ -152,78 +152,20 @@ func (d *pdfDoc) readPages() error {
 			}
 		}
 		for _, l := range lines {
-			total += len(l.text)
+			total, parts = total+len(l.text), parts+1+len(l.cells)
 		}
-		if total > d.job.lim.TextBytes {
+		if total > d.job.lim.TextBytes || parts > maxPDFParts {
 			return textTooLarge(d.job.lim)
 		}
 		d.pages = append(d.pages, lines)
 	}
-	if bad > 0 && total == 0 {
+	if len(d.damaged) > 0 && total == 0 {
 		return failf(ReasonMalformed, "none of the pages could be read")
 	}
 	if row == maxBadPages {
 		return failf(ReasonMalformed, "the PDF is damaged from page %d on", len(d.pages)+1-(maxBadPages-1))
 	}
-	if bad > 0 {
-		d.warnings = append(d.warnings, fmt.Sprintf("%d pages could not be read", bad))
-	}
 	return nil
-}
-
-// page reads the lines of page i, counted from 0.
-func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
-	p, err := d.inst.FPDF_LoadPage(&requests.FPDF_LoadPage{Document: d.ref, Index: i})
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		_, cerr := d.inst.FPDF_ClosePage(&requests.FPDF_ClosePage{Page: p.Page})
-		err = errors.Join(err, cerr)
-	}()
-	t, err := d.inst.FPDFText_LoadPage(&requests.FPDFText_LoadPage{Page: requests.Page{ByReference: &p.Page}})
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		_, cerr := d.inst.FPDFText_ClosePage(&requests.FPDFText_ClosePage{TextPage: t.TextPage})
-		err = errors.Join(err, cerr)
-	}()
-	n, err := d.inst.FPDFText_CountChars(&requests.FPDFText_CountChars{TextPage: t.TextPage})
-	if err != nil || n.Count <= 0 {
-		return nil, err
-	}
-	if n.Count > d.job.lim.TextBytes {
-		return nil, textTooLarge(d.job.lim)
-	}
-	text, err := d.inst.FPDFText_GetText(&requests.FPDFText_GetText{TextPage: t.TextPage, Count: n.Count})
-	if err != nil {
-		return nil, err
-	}
-	return d.lines(t.TextPage, text.Text), nil
-}
-
-// lines splits the text of a page and asks where the first character of every
-// line stands. The loose box of a character depends on its font alone, so its
-// height compares sizes, also where they come from a matrix.
-func (d *pdfDoc) lines(page references.FPDF_TEXTPAGE, text string) []pdfLine {
-	var out []pdfLine
-	index := 0 // of characters
-	for line := range strings.SplitAfterSeq(text, "\n") {
-		trimmed := strings.TrimLeft(line, " \t\r\n\x00")
-		first := index + runeCount(line[:len(line)-len(trimmed)])
-		index += runeCount(line)
-		trimmed = strings.TrimRight(trimmed, " \t\r\n\x00")
-		if trimmed == "" {
-			continue
-		}
-		l := pdfLine{text: trimmed}
-		if box, err := d.inst.FPDFText_GetLooseCharBox(&requests.FPDFText_GetLooseCharBox{TextPage: page, Index: first}); err == nil {
-			l.left, l.top, l.bottom = box.Rect.Left, box.Rect.Top, box.Rect.Bottom
-		}
-		out = append(out, l)
-	}
-	return out
 }
 
 // metadata reads the information dictionary. pdfium reports a missing entry as
@@ -243,4 +185,39 @@ func (d *pdfDoc) metadata() map[string]string {
 		}
 	}
 	return meta
+}
+
+// pageWarnings tells of the pages whose text is missing.
+func (d *pdfDoc) pageWarnings(noText bool) []string {
+	var out []string
+	say := func(pages []int, format, more string) {
+		if len(pages) > 0 {
+			out = append(out, fmt.Sprintf(format, pageNumbers(pages))+more)
+		}
+	}
+	advice := ""
+	if d.job.in.OCR == nil {
+		advice = "; " + needsOCR
+	}
+	say(d.damaged, "%s could not be read", "")
+	say(d.pictures, "no text layer: pictures only on %s", advice)
+	say(d.mostlyPictures, "a picture fills %s, and text in it is not read", advice)
+	say(d.garbled, "the fonts on %s do not tell which letters they show, so text is missing or wrong there", advice)
+	say(d.crowded, "not all notes and fields on %s are read: there are too many", "")
+	if noText || d.job.in.OCR == nil {
+		say(d.drawings, "no text layer: drawings only on %s, which may be letters", advice)
+	}
+	return out
+}
+
+// leftOut tells of what a document has beside its pages.
+func (d *pdfDoc) leftOut() []string {
+	var out []string
+	if t, err := d.inst.FPDF_GetFormType(&requests.FPDF_GetFormType{Document: d.ref}); err == nil && t.FormType == enums.FPDF_FORMTYPE_XFA_FULL {
+		out = append(out, "the content of this XFA form is not read; print it to a new PDF")
+	}
+	if n, err := d.inst.FPDFDoc_GetAttachmentCount(&requests.FPDFDoc_GetAttachmentCount{Document: d.ref}); err == nil && n.AttachmentCount > 0 {
+		out = append(out, fmt.Sprintf("files that are attached to the PDF are not read (%d); add them by themselves", n.AttachmentCount))
+	}
+	return out
 }

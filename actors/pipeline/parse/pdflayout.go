@@ -1,7 +1,6 @@
 package parse
 
 import (
-	"math"
 	"slices"
 	"strings"
 	"unicode"
@@ -12,93 +11,78 @@ import (
 
 func runeCount(s string) int { return utf8.RuneCountInString(s) }
 
-// What the layout of a PDF is judged by. The factors are those of common
-// typography: body lines are set 1.1–1.3 apart, headings at least 1.15 larger.
-const (
-	headingFactor = 1.15
-	gapFactor     = 1.4
-	maxHeading    = 200 // bytes; longer large text is a poster, not a heading
-)
+// gapFactor is by how much paragraphs stand further apart than their lines, at least.
+const gapFactor = 1.4
+
+// pdfLayout makes blocks of lines.
+type pdfLayout struct {
+	b     *builder
+	sizes pdfSizes
+	words pdfWords
+	pitch float32 // of the page's lines
+}
 
 // layoutPages makes blocks of the lines of all pages.
 func layoutPages(b *builder, pages [][]pdfLine) error {
-	sizes := sizeClasses(pages)
+	y := &pdfLayout{b: b, sizes: sizeClasses(pages), words: countDividedWords(pages)}
 	for i, lines := range pages {
 		b.page = i + 1
-		if err := layoutPage(b, lines, sizes); err != nil {
+		if i+1 < len(pages) {
+			y.words.joinOverPages(lines, pages[i+1])
+		}
+		if err := y.page(slices.DeleteFunc(lines, func(l pdfLine) bool { return l.text == "" })); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// pdfSizes are the sizes of text of a document.
-type pdfSizes struct {
-	body     float32
-	headings []float32 // descending, larger than body
+// page parts the tables of a page from its running text.
+func (y *pdfLayout) page(lines []pdfLine) error {
+	y.pitch = typicalPitch(lines)
+	rows, done := gatherRows(lines), 0
+	for i := 0; i < len(rows); i++ {
+		n := tableLength(rows[i:])
+		if n == 0 || lines[rows[i].from].level > 0 {
+			continue
+		}
+		if err := y.running(lines[done:rows[i].from]); err != nil {
+			return err
+		}
+		if err := y.table(rows[i : i+n]); err != nil {
+			return err
+		}
+		i += n - 1
+		done = rows[i].to
+	}
+	return y.running(lines[done:])
 }
 
-// sizeClasses takes the size of most characters as that of the body, and ranks
-// the larger ones.
-func sizeClasses(pages [][]pdfLine) pdfSizes {
-	weight := map[float32]int{}
-	for _, lines := range pages {
-		for _, l := range lines {
-			weight[roundSize(l.size())] += len(l.text)
+// running makes paragraphs, headings and items of lists.
+func (y *pdfLayout) running(lines []pdfLine) error {
+	for len(lines) > 0 {
+		texts := []string{lines[0].text}
+		for n := 1; n < len(lines) && y.joins(lines[n-1], lines[n], n == 1); n++ {
+			texts = append(texts, lines[n].text)
 		}
-	}
-	var s pdfSizes
-	for size, w := range weight {
-		if w > weight[s.body] || w == weight[s.body] && size < s.body {
-			s.body = size
+		between := " "
+		if lines[0].size <= 0 {
+			between = "\n" // without places, rows cannot be told from running text
 		}
-	}
-	for size := range weight {
-		if s.body > 0 && size >= s.body*headingFactor {
-			s.headings = append(s.headings, size)
-		}
-	}
-	slices.Sort(s.headings)
-	slices.Reverse(s.headings)
-	return s
-}
-
-func roundSize(v float32) float32 { return float32(math.Round(float64(v)*2) / 2) }
-
-// level is the heading level of a line, 0 for the body.
-func (s pdfSizes) level(l pdfLine) int {
-	if len(l.text) > maxHeading {
-		return 0
-	}
-	if i := slices.Index(s.headings, roundSize(l.size())); i >= 0 {
-		return min(i+1, 6)
-	}
-	return 0
-}
-
-// layoutPage puts the lines of one page together.
-func layoutPage(b *builder, lines []pdfLine, sizes pdfSizes) error {
-	pitch := typicalPitch(lines)
-	for i := 0; i < len(lines); {
-		end := i + 1
-		level := sizes.level(lines[i])
-		for end < len(lines) && joins(lines[end-1], lines[end], level, sizes, pitch) {
-			end++
-		}
-		text := joinLines(lines[i:end])
+		text := y.words.join(texts, between)
 		var err error
-		switch {
-		case level > 0 && hasLetter(text):
-			err = b.heading(level, text)
+		switch level := y.sizes.levelOf(lines[:len(texts)], text); {
+		case level > 0:
+			err = y.b.heading(level, text)
 		case isBullet(text):
-			err = b.add(pipeline.BlockListItem, 0, text)
+			err = y.b.add(pipeline.BlockListItem, 0, text)
 		default:
-			err = b.paragraph(text)
+			err = y.b.paragraph(text)
 		}
 		if err != nil {
 			return err
 		}
-		i = end
+		lines = lines[len(texts):]
 	}
 	return nil
 }
@@ -107,7 +91,7 @@ func layoutPage(b *builder, lines []pdfLine, sizes pdfSizes) error {
 func typicalPitch(lines []pdfLine) float32 {
 	var d []float32
 	for i := 1; i < len(lines); i++ {
-		if p := lines[i-1].top - lines[i].top; p > 0.1 {
+		if p := lines[i-1].low - lines[i].base; p > 0.1 {
 			d = append(d, p)
 		}
 	}
@@ -118,44 +102,44 @@ func typicalPitch(lines []pdfLine) float32 {
 	return d[len(d)/2]
 }
 
-// joins tells whether line b goes on with the paragraph of line a.
-func joins(a, b pdfLine, level int, sizes pdfSizes, pitch float32) bool {
-	if sizes.level(b) != level || isBullet(b.text) {
-		return false
-	}
-	gap := a.top - b.top
+// joins tells whether line b goes on with the paragraph of line a, which may be its first.
+func (y *pdfLayout) joins(a, b pdfLine, first bool) bool {
+	level, gap := y.sizes.level(a), a.low-b.base
+	_, divided := cutDivided(a.text)
 	switch {
-	case a.size() <= 0 || b.size() <= 0:
-		return !endsSentence(a.text)
+	case divided && startsLower(b.text):
+		return true
+	case b.apart || y.sizes.level(b) != level || isBullet(b.text):
+		return false
+	case a.size <= 0 || b.size <= 0:
+		return a.size == b.size
 	case level > 0:
-		return gap > 0 && gap <= gapFactor*b.size()
+		return gap > -b.size/2 && gap <= 1.6*b.size && sectionDepth(b.text) < 2
+	case !startsLower(b.text) && (partsHeading(a, b, first) || endsEarly(a, b)):
+		return false
 	case gap <= 0: // the next column, or a line set beside
 		return !endsSentence(a.text)
-	case gap > gapFactor*max(pitch, b.size()*0.9) || gap > 2.5*b.size():
+	case gap > gapFactor*max(y.pitch, b.size) || gap > 2.8*b.size:
 		return false
 	}
 	// An indented first line opens a paragraph if the one before could end.
-	return !(endsSentence(a.text) && b.left > a.left+b.size()*0.8)
+	indent := b.left - a.left
+	if b.rtl {
+		indent = a.right - b.right
+	}
+	return !endsSentence(a.text) || indent <= b.size*0.8
 }
 
-// joinLines joins the lines of a paragraph, putting divided words together.
-// pdfium marks a hyphen at a line's end that it takes for a division.
-func joinLines(lines []pdfLine) string {
-	var b strings.Builder
-	for i, l := range lines {
-		text := l.text
-		divided := false
-		for _, mark := range []string{"\x02", "\uFFFE", "\u00AD"} {
-			if cut, ok := strings.CutSuffix(text, mark); ok {
-				text, divided = cut, true
-			}
-		}
-		b.WriteString(text)
-		if !divided && i < len(lines)-1 {
-			b.WriteByte(' ')
-		}
-	}
-	return collapse(strings.NewReplacer("\x02", "-", "\uFFFE", "-", "\u00AD", "").Replace(b.String()))
+// endsEarly tells lines that no wrapping has made: a short one above a long one, or the row of a form.
+func endsEarly(a, b pdfLine) bool {
+	return a.low > b.base && (a.right-a.left < 0.5*(b.right-b.left) || len(a.cells) > 2 || len(b.cells) > 2 || a.cells != nil && b.cells != nil)
+}
+
+// partsHeading tells the borders of a heading that has no more space around it than other lines.
+func partsHeading(a, b pdfLine, first bool) bool {
+	short := a.right-a.left < 0.8*(b.right-b.left)
+	return a.bold && !b.bold || first && short && sectionDepth(a.text) > 1 ||
+		endsSentence(a.text) && (b.bold && !a.bold || sectionDepth(b.text) > 1)
 }
 
 func endsSentence(s string) bool {
@@ -169,7 +153,7 @@ func hasLetter(s string) bool { return strings.ContainsFunc(s, unicode.IsLetter)
 func isBullet(s string) bool {
 	r, n := utf8.DecodeRuneInString(s)
 	switch r {
-	case '•', '▪', '●', '◦', '‣', '–', '-', '*', '·', '\uF0B7':
+	case '•', '▪', '●', '◦', '‣', '–', '-', '*', '·', '\uF0B7', '\uF0A7', '○', '■', '➢':
 		return n < len(s) && s[n] == ' '
 	}
 	num := strings.TrimLeft(s, "0123456789")
