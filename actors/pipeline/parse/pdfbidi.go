@@ -59,7 +59,9 @@ func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 		g := pdfGlyph{[]rune{r}, box.left, box.right}
 		switch n := len(out); {
 		case isSpace(r):
-			out = append(out, pdfGlyph{g.text, g.left, g.left}) // letters may be set into its width
+			if g.right-g.left > 0.1 { // pdfium gives some no width, and a wrong place
+				out = append(out, g)
+			}
 		case unicode.Is(unicode.Mn, r):
 			marks = append(marks, g)
 		case n > 0 && out[n-1].left == g.left && out[n-1].right == g.right && !isSpace(out[n-1].text[0]):
@@ -117,7 +119,7 @@ func cellsOfGlyphs(glyphs []pdfGlyph, size float32, rtl bool) []pdfCell {
 			switch gap := g.left - cell[n-1].right; {
 			case gap > size*cellGap:
 				cells, cell = append(cells, asOneCell(readingOrder(cell, rtl))), nil
-			case space || gap > size*0.15:
+			case space || gap > size*0.12:
 				cell = append(cell, pdfGlyph{text: []rune{' '}})
 			}
 		}

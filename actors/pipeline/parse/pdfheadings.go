@@ -8,6 +8,7 @@ import (
 
 	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
+	"github.com/klippa-app/go-pdfium/responses"
 )
 
 const (
@@ -182,8 +183,15 @@ func (p *pdfPage) taggedLevel(i int) int8 {
 
 // markBookmarks makes headings of the lines that bookmarks name.
 func (d *pdfDoc) markBookmarks() {
-	titles, left := map[int]map[string]int8{}, maxBookmarks
-	d.readBookmarks(nil, 1, titles, &left)
+	if left := maxBookmarks; !d.bookmarksEnd(nil, 0, &left) {
+		return
+	}
+	all, err := d.inst.GetBookmarks(&requests.GetBookmarks{Document: d.ref})
+	if err != nil {
+		return
+	}
+	titles := map[int]map[string]int8{}
+	noteBookmarks(all.Bookmarks, 1, titles)
 	for page, levels := range titles {
 		if page >= 0 && page < len(d.pages) {
 			markTitles(d.pages[page], levels)
@@ -191,43 +199,41 @@ func (d *pdfDoc) markBookmarks() {
 	}
 }
 
-// readBookmarks notes the levels of the bookmarks below parent, by page and title.
-func (d *pdfDoc) readBookmarks(parent *references.FPDF_BOOKMARK, level int8, titles map[int]map[string]int8, left *int) {
+// bookmarksEnd tells whether the bookmarks below parent can be asked for at once: the library
+// would follow a circle for ever, and its call for the page of a single one does not work.
+func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left *int) bool {
 	first, err := d.inst.FPDFBookmark_GetFirstChild(&requests.FPDFBookmark_GetFirstChild{Document: d.ref, Bookmark: parent})
-	if err != nil || level > 6 {
-		return
+	if err != nil || depth > d.job.lim.Depth {
+		return false
 	}
-	for b := first.Bookmark; b != nil && *left > 0; {
-		*left--
-		if page, title := d.bookmark(*b); title != "" {
-			if titles[page] == nil {
-				titles[page] = map[string]int8{}
-			}
-			titles[page][title] = orDefault(titles[page][title], level)
+	for b := first.Bookmark; b != nil; {
+		if *left--; *left < 0 || !d.bookmarksEnd(b, depth+1, left) {
+			return false
 		}
-		d.readBookmarks(b, level+1, titles, left)
 		next, err := d.inst.FPDFBookmark_GetNextSibling(&requests.FPDFBookmark_GetNextSibling{Document: d.ref, Bookmark: *b})
 		if err != nil {
-			return
+			return false
 		}
 		b = next.Bookmark
 	}
+	return true
 }
 
-func (d *pdfDoc) bookmark(b references.FPDF_BOOKMARK) (page int, title string) {
-	dest, err := d.inst.FPDFBookmark_GetDest(&requests.FPDFBookmark_GetDest{Document: d.ref, Bookmark: b})
-	if err != nil || dest.Dest == nil {
-		return 0, ""
+// noteBookmarks notes the levels of bookmarks by page and title.
+func noteBookmarks(marks []responses.GetBookmarksBookmark, level int8, titles map[int]map[string]int8) {
+	for _, b := range marks {
+		dest := b.DestInfo
+		if dest == nil && b.ActionInfo != nil {
+			dest = b.ActionInfo.DestInfo
+		}
+		if title := onlyLetters(b.Title); dest != nil && title != "" {
+			if titles[dest.PageIndex] == nil {
+				titles[dest.PageIndex] = map[string]int8{}
+			}
+			titles[dest.PageIndex][title] = orDefault(titles[dest.PageIndex][title], level)
+		}
+		noteBookmarks(b.Children, min(level+1, 6), titles)
 	}
-	at, err := d.inst.FPDFDest_GetDestPageIndex(&requests.FPDFDest_GetDestPageIndex{Document: d.ref, Dest: *dest.Dest})
-	if err != nil {
-		return 0, ""
-	}
-	t, err := d.inst.FPDFBookmark_GetTitle(&requests.FPDFBookmark_GetTitle{Bookmark: b})
-	if err != nil || runeCount(t.Title) > maxHeading {
-		return 0, ""
-	}
-	return at.Index, onlyLetters(t.Title)
 }
 
 // markTitles looks for each title in up to three lines in a row. Of several places, the one in

@@ -192,7 +192,7 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 	for i, w := range spans {
 		first, last := p.box(w[0], turn), p.box(w[1]-1, turn)
 		words[i] = pdfCell{strings.ReplaceAll(string(p.chars[w[0]:w[1]]), "\x00", ""), min(first.left, last.left), max(first.right, last.right)}
-		p.countMapped(w[0], words[i].text)
+		p.countMapped((w[0]+w[1])/2, words[i].text)
 	}
 	right, left := countDirections(p.chars[from:to])
 	if l.rtl = right > left || p.rtl && (right > 0 || left == 0); right > 0 {

@@ -167,6 +167,9 @@ func TestPDFHeadingsInTheSizeOfTheBody_K4(t *testing.T) {
 		"<< /Title (Stones) /Dest [7 0 R /Fit] /First 22 0 R >>",
 		"<< /Title (Dressing) /Dest [7 0 R /Fit] >>",
 	}}, "h1@1 Stones\np@1 "+body+"\nh2@1 Dressing\np@1 "+body)
+	wantPDF(t, pdfSample{catalog: "/Outlines 20 0 R", pages: []string{pdfLines(350, body)}, objects: []string{
+		"<< /First 21 0 R >>", "<< /Title (A circle) /Next 22 0 R >>", "<< /Title (of two) /Next 21 0 R >>",
+	}}, "p@1 "+body)
 	wantPDF(t, pdfSample{catalog: "/MarkInfo << /Marked true >> /StructTreeRoot 20 0 R", page: "/StructParents 0",
 		pages: []string{"/H3 << /MCID 0 >> BDC " + pdfLines(350, "Stones") + "EMC " + pdfLines(338, body)}, objects: []string{
 			"<< /Type /StructTreeRoot /K [21 0 R] /ParentTree << /Nums [0 [21 0 R]] >> >>",
