@@ -1,0 +1,110 @@
+package parse
+
+import (
+	"strings"
+	"testing"
+)
+
+func inCharset(t testing.TB, charset, text string) []byte {
+	t.Helper()
+	raw, err := encodingOf(charset).NewEncoder().Bytes([]byte(text))
+	if err != nil {
+		t.Fatalf("%s: %v", charset, err)
+	}
+	return raw
+}
+
+func TestCharsetsOfShortTextsAreToldApart_K4(t *testing.T) {
+	for _, c := range [][2]string{
+		{"windows-1250", "Młyn stoi nad rzeką, mąka jest świeża."},
+		{"windows-1250", "Mlynář veze žito přes řeku."},
+		{"iso-8859-2", "Młyn stoi nad rzeką, mąka jest świeża."},
+		{"windows-1251", "Мельник везёт муку в город."},
+		{"windows-1251", "Мірошник їде до міста з борошном."},
+		{"koi8-r", "Мельник везёт муку в город."},
+		{"ibm866", "Мельник везёт муку в город."},
+		{"windows-1252", "Le meunier achète du blé à la ferme."},
+		{"windows-1252", "The miller’s flour costs £5 – “cheap”."},
+		{"windows-1253", "Ο μυλωνάς αλέθει το σιτάρι."},
+		{"windows-1254", "Değirmenci buğdayı öğütüp satıyor."},
+		{"windows-1255", "הטוחן מוכר קמח בשוק של העיר."},
+		{"windows-1256", "يبيع الطحان الدقيق في السوق."},
+		{"windows-1257", "Malūnininkas veža grūdus į miestą."},
+		{"windows-874", "โรงสีอยู่ริมแม่น้ำ"},
+		{"iso-2022-jp", "水車で小麦をひきます。"},
+		{"shift_jis", "水車で小麦をひきます。"},
+		{"euc-jp", "水車で小麦をひきます。"},
+		{"euc-kr", "방앗간에서 밀가루를 만듭니다."},
+		{"gbk", "磨坊每天早上八点开门。"},
+		{"big5", "磨坊每天早上八點開門。"},
+		{"ibm437", "Der Müller trägt schöne Säcke über die Straße."},
+		{"ibm850", "O moleiro não põe o pão na estação."},
+		{"macintosh", "Der Müller trägt schöne Säcke über die Straße."},
+		{"utf-16le", "Мельник везёт муку в город."},
+		{"utf-32be", "The miller"},
+	} {
+		if p := mustParse(t, "a.txt", "", inCharset(t, c[0], c[1])); p.Text != c[1] {
+			t.Errorf("%s was read as %s: %q", c[0], p.Charset, p.Text)
+		}
+	}
+}
+
+func TestUnsureCharsetSaysHowToNameAnother_K4(t *testing.T) {
+	raw := inCharset(t, "windows-1257", "name,town\nBo,Cēsis\n")
+	p := mustParse(t, "a.csv", "", raw)
+	if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "guessed to be "+p.Charset) || !strings.Contains(p.Warnings[0], `--type "text/plain; charset=`) {
+		t.Errorf("warnings %q", p.Warnings)
+	}
+	p = mustParse(t, "a.csv", "text/plain; charset=windows-1257", raw)
+	if !strings.Contains(p.Text, "Cēsis") || p.MediaType != typeCSV || len(p.Warnings) > 0 {
+		t.Errorf("%+v", p)
+	}
+	if p := mustParse(t, "a.txt", "", inCharset(t, "windows-1251", "Мельник везёт муку в город.")); len(p.Warnings) > 0 {
+		t.Errorf("a sure guess warns: %q", p.Warnings)
+	}
+	if p := mustParse(t, "a.txt", "text/plain; charset=cp9999", raw); !strings.Contains(strings.Join(p.Warnings, ""), `"cp9999" is not known`) {
+		t.Errorf("warnings %q", p.Warnings)
+	}
+}
+
+func TestCharsetsGoByTheirCommonNames_K4(t *testing.T) {
+	for label, want := range map[string]string{
+		"CP850": "ibm850", "437": "ibm437", "cp932": "shift_jis", "Latin-1": "windows-1252", "MacRoman": "macintosh", "win1250": "windows-1250",
+		"cp874": "windows-874", "euc_kr": "euc-kr", "ms950": "big5", "klingon": "", "cp": "",
+	} {
+		if got := canonicalCharset(label); got != want {
+			t.Errorf("%s: got %q, want %q", label, got, want)
+		}
+	}
+}
+
+func TestCharsetIsToldByLettersFarIntoTheFile_K4(t *testing.T) {
+	for _, before := range []string{strings.Repeat("only ASCII here\n", 70_000), strings.Repeat("Kraków Łódka\n", 20_000)} {
+		want := before + "Mąka jest świeża, a młyn śpi."
+		if d := decodeText(inCharset(t, "iso-8859-2", want), ""); d.text != want {
+			t.Errorf("read as %s", d.charset)
+		}
+	}
+}
+
+func TestOldMacLineEndsEndLinesAndKeepOffsets_K4(t *testing.T) {
+	src := "# Mill\r\rOne\rtwo\r\r- rye\r"
+	p := mustParse(t, "a.md", "", []byte(src))
+	wantOutline(t, p, "h1 # Mill\np One⏎two\nli - rye")
+	if len(p.Text) != len(src) || strings.Index(p.Text, "rye") != strings.Index(src, "rye") {
+		t.Errorf("offsets moved: %q", p.Text)
+	}
+	wantOutline(t, mustParse(t, "a.txt", "", []byte("a\r\rb\r\r\nc\x1A")), "p a\np b\r\r⏎c")
+	wantOutline(t, mustParse(t, "a.csv", "", []byte("name,tons\rrye,9\roats,3\r")), "table name: rye; tons: 9⏎name: oats; tons: 3")
+	wantOutline(t, mustParse(t, "a.srt", "", []byte("1\r00:00:01,000 --> 00:00:02,000\rHello\r")), "p Hello")
+}
+
+func FuzzCharset(f *testing.F) {
+	f.Add([]byte("M\xB3yn \x90\x85\x8E\xD4 \x81\x30"), "")
+	f.Add([]byte("\x1B$B?e\x1B(B\r"), "hz-gb-2312")
+	f.Fuzz(func(t *testing.T, raw []byte, label string) {
+		if d := decodeText(raw, label); d.text != stripControl(strings.ToValidUTF8(d.text, "")) || d.charset == "" {
+			t.Errorf("%+v", d)
+		}
+	})
+}

@@ -1,0 +1,167 @@
+// Package charsetguess tells which of the charsets before Unicode a text is in.
+//
+// Authority: none. The words that hold bytes beyond ASCII are read in every charset, and priced in bits
+// by how letters follow one another in each language that was written in it. The cheapest reading wins.
+// Since all readings price the same bytes, the distance to the next one says how sure that is.
+//
+// Invariants: a guess is a pure function of the bytes, and takes one pass over them besides a bounded
+// amount of work.
+package charsetguess
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/encoding/korean"
+	"golang.org/x/text/encoding/simplifiedchinese"
+	"golang.org/x/text/encoding/traditionalchinese"
+)
+
+// Result is a guess. Names are WHATWG's, and IANA's for the code pages of DOS.
+type Result struct {
+	Charset string
+	Next    string // the likeliest charset that gives another text
+	Sure    bool   // Next is far behind, and the text reads like a language
+}
+
+// bits is the unit of costs, which are counted in quarters of a bit.
+const bits = 4
+
+const (
+	sureLead    = 14 * bits     // the next reading is 16,000 times less likely
+	sureFit     = 13 * bits / 2 // a byte; prose costs four to five
+	hopeless    = 100 * bits    // behind the best, a reading is priced no further
+	foreignWord = 8 * bits      // a name or a quotation from another language of the same charset
+	maxContext  = 16 * bits     // what words in ASCII can say against a language
+)
+
+// candidate is a charset with the languages that were written in it.
+type candidate struct {
+	name      string
+	encoding  encoding.Encoding
+	rarity    int // in bits, next to windows-1252
+	languages string
+}
+
+func candidates() []candidate {
+	const (
+		western  = "en ca da de es fi fr is it nb nl pt sq sv"
+		central  = "cs de hr hu pl ro sk sl"
+		cyrillic = "be bg mk ru sr uk"
+	)
+	return []candidate{
+		{"windows-1252", charmap.Windows1252, 0, western + " et"},
+		{"windows-1250", charmap.Windows1250, 3, central},
+		{"windows-1251", charmap.Windows1251, 2, cyrillic},
+		{"windows-1253", charmap.Windows1253, 5, "el"},
+		{"windows-1254", charmap.Windows1254, 4, "tr"},
+		{"windows-1255", charmap.Windows1255, 5, "he"},
+		{"windows-1256", charmap.Windows1256, 5, "ar fa fr"},
+		{"windows-1257", charmap.Windows1257, 6, "et lt lv"},
+		{"windows-874", charmap.Windows874, 5, "th"},
+		{"iso-8859-2", charmap.ISO8859_2, 5, central},
+		{"iso-8859-5", charmap.ISO8859_5, 8, cyrillic},
+		{"iso-8859-6", charmap.ISO8859_6, 9, "ar"},
+		{"iso-8859-7", charmap.ISO8859_7, 6, "el"},
+		{"iso-8859-13", charmap.ISO8859_13, 10, "et lt lv"},
+		{"iso-8859-15", charmap.ISO8859_15, 6, western + " et"},
+		{"koi8-r", charmap.KOI8R, 5, "bg ru"},
+		{"koi8-u", charmap.KOI8U, 8, "uk"},
+		{"ibm437", charmap.CodePage437, 7, western},
+		{"ibm850", charmap.CodePage850, 6, western},
+		{"ibm852", charmap.CodePage852, 8, central},
+		{"ibm855", charmap.CodePage855, 12, cyrillic},
+		{"ibm866", charmap.CodePage866, 6, "be bg ru uk"},
+		{"macintosh", charmap.Macintosh, 6, western},
+		{"x-mac-cyrillic", charmap.MacintoshCyrillic, 10, cyrillic},
+		{"shift_jis", japanese.ShiftJIS, 3, "ja"},
+		{"euc-jp", japanese.EUCJP, 5, "ja"},
+		{"euc-kr", korean.EUCKR, 4, "ko"},
+		{"gb18030", simplifiedchinese.GB18030, 2, "zh tw"},
+		{"big5", traditionalchinese.Big5, 4, "tw"},
+	}
+}
+
+// reading is the sample as one charset has it.
+type reading struct {
+	charset string
+	words   [][]rune
+	cost    int
+	fits    bool
+}
+
+// Guess tells the charset of raw, which is not UTF-8 or another form of Unicode.
+func Guess(raw []byte) Result {
+	s, m := sampleOf(raw), loadModel()
+	context := m.contextCosts(s.plain)
+	var readings []reading
+	limit := math.MaxInt
+	for _, c := range candidates() {
+		r := reading{charset: c.name, words: s.decode(c.encoding)}
+		m.price(&r, s, strings.Fields(c.languages), context, limit)
+		r.cost += c.rarity * bits
+		limit = min(limit, r.cost+hopeless)
+		readings = append(readings, r)
+	}
+	slices.SortStableFunc(readings, func(a, b reading) int { return cmp.Compare(a.cost, b.cost) })
+	best := readings[0]
+	for _, r := range readings[1:] {
+		if !slices.EqualFunc(r.words, best.words, slices.Equal) {
+			return Result{Charset: best.charset, Next: r.charset, Sure: best.fits && r.cost-best.cost >= sureLead}
+		}
+	}
+	return Result{Charset: best.charset, Sure: true}
+}
+
+// contextCosts tells how much the words in ASCII speak against each language. English words, which
+// stand in markup and in texts of any language, speak against none.
+func (m model) contextCosts(words [][]rune) map[string]int {
+	english := make([]int, len(words))
+	for i, w := range words {
+		english[i] = m.english.wordCost(w, m.english)
+	}
+	costs, least := map[string]int{}, 0
+	for name, l := range m.languages {
+		sum := 0
+		if l.latin {
+			for i, w := range words {
+				sum += min(0, l.wordCost(w, m.english)+bits-english[i])
+			}
+		}
+		costs[name], least = sum, min(least, sum)
+	}
+	for name, sum := range costs {
+		costs[name] = min((sum-least)/2, maxContext)
+	}
+	return costs
+}
+
+// price gives r the cost that it has in the best of the languages, or one above limit.
+func (m model) price(r *reading, s sample, languages []string, context map[string]int, limit int) {
+	totals, costs := make([]int, len(languages)), make([]int, len(languages))
+	spent, size := 0, 0
+	for i, w := range r.words {
+		for k, name := range languages {
+			costs[k] = m.languages[name].wordCost(w, m.english)
+		}
+		least := slices.Min(costs)
+		for k, cost := range costs {
+			totals[k] += min(cost, least+foreignWord)
+		}
+		if n := len(s.words[i]); n > 3 { // a dash or a pound sign is dear, and right all the same
+			spent, size = spent+least, size+n
+		}
+		if slices.Min(totals) > limit {
+			break
+		}
+	}
+	for k, name := range languages {
+		totals[k] += context[name]
+	}
+	r.cost, r.fits = slices.Min(totals), spent <= size*sureFit
+}

@@ -1,0 +1,215 @@
+package charsetguess
+
+import (
+	_ "embed" // the frequencies of letters
+	"sort"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// letters is made by tools/charsets/count.py, which describes it.
+//
+//go:embed letters.bin
+var letters string
+
+// Costs that are estimated, not counted.
+const (
+	costInvalid      = 40 * bits // no character of the charset
+	costRareSign     = 21 * bits // Chinese, Japanese or Korean, and not in common use
+	costOtherLetter  = 5 * bits  // which of the letters that the language lacks
+	costOtherScript  = 12 * bits // a word goes on in another script
+	costBesideSign   = 4 * bits  // a Latin letter next to a sign of a script without spaces
+	costInsideOfWord = 9 * bits  // a symbol between letters
+	costASCIISymbol  = 8 * bits
+)
+
+type model struct {
+	languages map[string]*language
+	english   *language
+}
+
+// language is a view of its part of letters.
+type language struct {
+	characters string // two bytes each
+	costs      string
+	n          int
+	signs      bool // single characters are counted, not pairs
+	latin      bool
+}
+
+func loadModel() model {
+	m := model{languages: map[string]*language{}}
+	for rest := letters; rest != ""; {
+		l := &language{signs: rest[2] == 'S', n: int(rest[3])<<8 | int(rest[4])}
+		m.languages[rest[:2]] = l
+		size := (l.n + 2) * (l.n + 2)
+		if l.signs {
+			size = l.n
+		}
+		l.characters, rest = rest[5:5+2*l.n], rest[5+2*l.n:]
+		l.costs, rest = rest[:size], rest[size:]
+		l.latin = l.character(0) == 'a'
+	}
+	m.english = m.languages["en"]
+	return m
+}
+
+func (l *language) character(i int) rune {
+	return rune(l.characters[2*i])<<8 | rune(l.characters[2*i+1])
+}
+
+// class is the place of r among the characters, n if it is none of them.
+func (l *language) class(r rune) int {
+	if l.latin && r >= 'a' && r <= 'z' {
+		return int(r - 'a')
+	}
+	i := sort.Search(l.n, func(i int) bool { return l.character(i) >= r })
+	if i < l.n && l.character(i) == r {
+		return i
+	}
+	return l.n
+}
+
+// wordCost prices a word run by run. Languages of other scripts leave Latin letters to English.
+func (l *language) wordCost(word []rune, english *language) int {
+	cost := 0
+	for i := 0; i < len(word); {
+		r, reader := word[i], l
+		switch {
+		case l.signs && r >= utf8.RuneSelf:
+			cost += l.signCost(word, i)
+			i++
+			continue
+		case !isLetter(r):
+			cost += symbolCost(word, i)
+			i++
+			continue
+		case !l.latin && r < utf8.RuneSelf:
+			reader = english
+		}
+		end := i + 1
+		for end < len(word) && isLetter(word[end]) && (l.latin || (word[end] < utf8.RuneSelf) == (r < utf8.RuneSelf)) {
+			end++
+		}
+		cost += reader.lettersCost(word[i:end])
+		if !l.signs && end < len(word) && isLetter(word[end]) {
+			cost += costOtherScript
+		}
+		i = end
+	}
+	return cost
+}
+
+// lettersCost prices a run of letters, with their case and its end.
+func (l *language) lettersCost(run []rune) int {
+	cost, side, before := 0, l.n+2, l.n+1
+	capitals := 0 // in a row
+	for i, r := range run {
+		lower := unicode.ToLower(r)
+		class := l.class(lower)
+		cost += int(l.costs[before*side+class])
+		if before = class; class == l.n {
+			cost += costOtherLetter
+		}
+		switch upper := lower != r; {
+		case upper && i == 0:
+			cost += 2 * bits
+		case upper && capitals == 0:
+			cost += 11 * bits
+		case upper && capitals == 1:
+			cost += 3 * bits
+		case !upper && capitals > 1 && r != 'ß':
+			cost += 9 * bits
+		}
+		if capitals++; lower == r {
+			capitals = 0
+		}
+	}
+	return cost + int(l.costs[before*side+l.n+1])
+}
+
+// signCost prices a character of Chinese, Japanese or Korean.
+func (l *language) signCost(word []rune, i int) int {
+	before, after := neighbours(word, i)
+	cost := costRareSign
+	switch r, class := word[i], l.class(word[i]); {
+	case r == utf8.RuneError || r < 0xA0:
+		return costInvalid
+	case isNarrowKana(r) && isNarrowKana(before):
+		cost = 6 * bits
+	case isNarrowKana(r):
+		cost = 16 * bits
+	case r == before:
+		cost = 6 * bits
+	case class < l.n:
+		cost = int(l.costs[class])
+	}
+	if isASCIILetter(before) {
+		cost += costBesideSign
+	}
+	if isASCIILetter(after) {
+		cost += costBesideSign
+	}
+	return cost
+}
+
+// symbolCost prices what is no letter, by how common it is and where it stands.
+func symbolCost(word []rune, i int) int {
+	r := word[i]
+	before, after := neighbours(word, i)
+	cost := 19 * bits
+	switch {
+	case r >= '0' && r <= '9':
+		return 4 * bits
+	case r < utf8.RuneSelf:
+		cost = costASCIISymbol
+	case r == utf8.RuneError || r < 0xA0:
+		return costInvalid
+	case r == before, isFrame(r) && isFrame(before) && (isRule(r) || isRule(before)):
+		return 3 * bits
+	case strings.ContainsRune("’\u00a0–—", r):
+		return 8 * bits
+	case strings.ContainsRune("´·\u00ad…", r):
+		return 13 * bits
+	case strings.ContainsRune("“”„‘«»€£°§©®•¿¡،؛؟", r):
+		cost = 9 * bits
+	case strings.ContainsRune("±²³µ½¼¾×™¥¢ºª№‰‹›÷₪฿־│║", r):
+		cost = 13 * bits
+	}
+	return cost + placeCost(r, isLetter(before), isLetter(after))
+}
+
+// placeCost is what it costs a symbol to touch letters.
+func placeCost(r rune, before, after bool) int {
+	switch {
+	case before && after:
+		return costInsideOfWord
+	case before && !strings.ContainsRune("“”‘«»‹›®™²³ºª°،؛؟", r), after && !strings.ContainsRune("“”„‘«»‹›¿¡•°µ", r):
+		return costInsideOfWord / 2
+	}
+	return 0
+}
+
+func neighbours(word []rune, i int) (before, after rune) {
+	if i > 0 {
+		before = word[i-1]
+	}
+	if i+1 < len(word) {
+		after = word[i+1]
+	}
+	return before, after
+}
+
+func isASCIILetter(r rune) bool { return r|0x20 >= 'a' && r|0x20 <= 'z' }
+func isNarrowKana(r rune) bool  { return r >= 0xFF61 && r <= 0xFF9F }
+func isFrame(r rune) bool       { return r >= 0x2500 && r <= 0x259F }
+func isRule(r rune) bool        { return r == '─' || r == '═' }
+
+// isLetter counts vowel marks as letters, and not what only Unicode calls one (ª, µ, ˇ).
+func isLetter(r rune) bool {
+	if r < 0xC0 {
+		return isASCIILetter(r)
+	}
+	return (r < 0x2B0 || r > 0x2FF) && (unicode.IsLetter(r) || unicode.IsMark(r))
+}
