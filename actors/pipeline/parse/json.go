@@ -1,8 +1,10 @@
 package parse
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -14,9 +16,20 @@ import (
 // element of the outermost array, a member of the outermost object that is
 // itself an object or array, or one value of JSON Lines.
 func (j *job) parseJSON(t decoded) (*pipeline.Parsed, error) {
+	t = strictJSON(t)
+	switch {
+	case isJSONFeed(t.text):
+		return j.parseJSONFeed(t)
+	case isNotebook(t.text):
+		return j.parseNotebook(t)
+	}
+	return j.flattenJSON(t)
+}
+
+func (j *job) flattenJSON(t decoded) (*pipeline.Parsed, error) {
 	dec := json.NewDecoder(strings.NewReader(t.text))
 	dec.UseNumber()
-	w := &jsonWalk{job: j, dec: dec, b: j.newBuilder()}
+	w := &jsonWalk{job: j, src: t.text, dec: dec, b: j.newBuilder()}
 	values := 0
 	for ; ; values++ {
 		tok, err := dec.Token()
@@ -24,7 +37,7 @@ func (j *job) parseJSON(t decoded) (*pipeline.Parsed, error) {
 			break
 		}
 		if err != nil {
-			return nil, jsonError(err)
+			return nil, w.invalid(err)
 		}
 		if err := w.value(tok, 0, ""); err != nil {
 			return nil, err
@@ -42,13 +55,52 @@ func (j *job) parseJSON(t decoded) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-func jsonError(err error) error {
-	return fail(ReasonMalformed, "the JSON is not valid", err)
+// invalid says where the decoder stands.
+func (w *jsonWalk) invalid(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return jsonError(w.src, int64(len(strings.TrimRightFunc(w.src, isSpace))), io.ErrUnexpectedEOF)
+	}
+	rest := strings.TrimLeftFunc(w.src[min(int(w.dec.InputOffset()), len(w.src)):], isSpace)
+	return jsonError(w.src, int64(len(w.src)-len(rest)), err)
+}
+
+func jsonError(src string, offset int64, err error) error {
+	line := 1 + strings.Count(src[:min(int(offset), len(src))], "\n")
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return fail(ReasonMalformed, fmt.Sprintf("the JSON ends in line %d before all of it is closed; was the file cut short?", line), err)
+	}
+	return fail(ReasonMalformed, fmt.Sprintf("the JSON is not valid in line %d: %.100s; mend it, or add the file under a name that ends in .txt", line, err), err)
+}
+
+// eachJSON decodes the elements of an array one by one: a slice of all could be many times the size of
+// the file. What is missing or null has none.
+func eachJSON[T any](j *job, array json.RawMessage, f func(T) error) error {
+	if len(array) == 0 || string(array) == "null" {
+		return nil
+	}
+	dec := json.NewDecoder(bytes.NewReader(array))
+	if tok, err := dec.Token(); err != nil || tok != json.Delim('[') {
+		return fail(ReasonMalformed, "the JSON has something else where its format has a list", err)
+	}
+	for dec.More() {
+		var element T
+		if err := dec.Decode(&element); err != nil {
+			return fail(ReasonMalformed, "a list in the JSON holds something else than its format says", err)
+		}
+		if err := j.alive(); err != nil {
+			return err
+		}
+		if err := f(element); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // jsonWalk flattens values token by token, so that no tree is built.
 type jsonWalk struct {
 	job    *job
+	src    string
 	dec    *json.Decoder
 	b      *builder
 	record strings.Builder
@@ -101,12 +153,12 @@ func (w *jsonWalk) object(depth int, path string) error {
 	for w.dec.More() {
 		key, err := w.dec.Token()
 		if err != nil {
-			return jsonError(err)
+			return w.invalid(err)
 		}
 		name, _ := key.(string)
 		tok, err := w.dec.Token()
 		if err != nil {
-			return jsonError(err)
+			return w.invalid(err)
 		}
 		sep := "."
 		if path == "" {
@@ -124,7 +176,7 @@ func (w *jsonWalk) array(depth int, path string) error {
 	for i := 0; w.dec.More(); i++ {
 		tok, err := w.dec.Token()
 		if err != nil {
-			return jsonError(err)
+			return w.invalid(err)
 		}
 		name := path
 		if depth > 0 {
@@ -139,7 +191,7 @@ func (w *jsonWalk) array(depth int, path string) error {
 
 func (w *jsonWalk) closing() error {
 	if _, err := w.dec.Token(); err != nil {
-		return jsonError(err)
+		return w.invalid(err)
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package parse
 
 import (
-	"bytes"
 	"strings"
 
 	"github.com/yuin/goldmark/ast"
@@ -21,27 +20,11 @@ import (
 // time (unclosed brackets, runs of emphasis). Nesting of quotations and lists,
 // which costs lines × depth, is capped before the parser sees it.
 func (j *job) parseMarkdown(t decoded) (*pipeline.Parsed, error) {
-	src := []byte(t.text)
-	if markdownDepth(t.text, j.lim.Depth) {
-		return nil, tooDeep(j.lim)
-	}
 	front := frontMatterEnd(t.text)
-	// The front matter is blanked, not cut, so that offsets stay.
-	body := bytes.Clone(src)
-	for i := range body[:front] {
-		if body[i] != '\n' {
-			body[i] = ' '
-		}
+	m, err := j.markdownBlocks(t.text, front)
+	if err != nil {
+		return nil, err
 	}
-	doc := markdownParser().Parse(text.NewReader(body))
-	m := markdown{src: t.text}
-	if front > 0 {
-		m.add(pipeline.BlockCode, 0, 0, front)
-	}
-	if err := ast.Walk(doc, m.visit); err != nil {
-		return nil, fail(ReasonMalformed, "the Markdown could not be read", err)
-	}
-	m.leftover(len(t.text))
 	out, err := j.sourceResult(t, typeMarkdown, m.blocks)
 	if err != nil {
 		return nil, err
@@ -50,6 +33,30 @@ func (j *job) parseMarkdown(t decoded) (*pipeline.Parsed, error) {
 	out.Title = firstOf(out.Metadata["title"], m.title)
 	out.Language = firstOf(languageTag(out.Metadata["lang"]), languageTag(out.Metadata["language"]), out.Language)
 	return out, nil
+}
+
+// markdownBlocks reads src, whose first front bytes are front matter.
+func (j *job) markdownBlocks(src string, front int) (*markdown, error) {
+	if markdownDepth(src, j.lim.Depth) {
+		return nil, tooDeep(j.lim)
+	}
+	// The front matter is blanked, not cut, so that offsets stay.
+	body := []byte(src)
+	for i := range body[:front] {
+		if body[i] != '\n' {
+			body[i] = ' '
+		}
+	}
+	doc := markdownParser().Parse(text.NewReader(body))
+	m := &markdown{src: src}
+	if front > 0 {
+		m.add(pipeline.BlockCode, 0, 0, front)
+	}
+	if err := ast.Walk(doc, m.visit); err != nil {
+		return nil, fail(ReasonMalformed, "the Markdown could not be read", err)
+	}
+	m.leftover(len(src))
+	return m, nil
 }
 
 // markdownParser makes a parser of blocks and tables.
@@ -66,6 +73,7 @@ type markdown struct {
 	blocks []pipeline.Block
 	end    int // end of the last block
 	title  string
+	titled bool // by a heading of level 1
 }
 
 // visit handles the nodes that hold lines of text; containers only pass on.
@@ -84,8 +92,8 @@ func (m *markdown) visit(n ast.Node, entering bool) (ast.WalkStatus, error) {
 			end += 1 + len(after)
 		}
 		m.add(pipeline.BlockHeading, n.Level, start, end)
-		if m.title == "" || n.Level == 1 && !m.hasTitle() {
-			m.title = plainMarkdown(linesText(n, m.src))
+		if m.title == "" || n.Level == 1 && !m.titled {
+			m.title, m.titled = plainMarkdown(linesText(n, m.src)), n.Level == 1
 		}
 	case *ast.FencedCodeBlock:
 		start, end := m.span(n)
@@ -111,16 +119,6 @@ func (m *markdown) visit(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		m.add(leafKind(n), 0, start, end)
 	}
 	return ast.WalkContinue, nil
-}
-
-// hasTitle tells whether a heading of level 1 has given the title.
-func (m *markdown) hasTitle() bool {
-	for _, b := range m.blocks[:len(m.blocks)-1] {
-		if b.Kind == pipeline.BlockHeading && b.Level == 1 {
-			return true
-		}
-	}
-	return false
 }
 
 // leafKind is the kind of a run of text by what contains it.
