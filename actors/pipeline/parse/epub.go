@@ -3,6 +3,7 @@ package parse
 import (
 	"encoding/xml"
 	"net/url"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/actors/pipeline"
@@ -18,46 +19,46 @@ func (j *job) parseEPUB() (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	b := j.newBuilder()
-	var missing bool
+	warnings := book.warnings
 	for _, part := range book.spine {
 		if !j.zip.has(part) {
-			missing = true
+			warnings = append(warnings, "chapters named by the book are missing from it")
 			continue
 		}
-		if err := j.chapter(b, part); err != nil {
+		more, err := j.chapter(b, part)
+		if err != nil {
 			return nil, err
 		}
+		warnings = append(warnings, more...)
 	}
 	out := b.done(typeEPUB)
 	out.Metadata = book.meta
 	out.Title = book.meta["title"]
 	out.Language = firstOf(languageTag(book.meta["language"]), out.Language)
-	if missing {
-		out.Warnings = append(out.Warnings, "chapters named by the book are missing from it")
-	}
+	slices.Sort(warnings)
+	out.Warnings = slices.Compact(warnings)
 	return out, nil
 }
 
 // chapter adds one XHTML file of the book.
-func (j *job) chapter(b *builder, part string) error {
+func (j *job) chapter(b *builder, part string) (warnings []string, err error) {
 	if err := j.alive(); err != nil {
-		return err
+		return nil, err
 	}
 	raw, err := j.zip.read(part)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	doc, err := j.parseDOM(decodeText(raw, "").text)
-	if err != nil {
-		return err
-	}
-	return (&htmlWalk{b: b}).blocks(doc)
+	t := decodeText(raw, firstOf(j.declaredCharset(kindXML, raw), j.declaredCharset(kindHTML, raw)))
+	_, err = b.htmlPage(t.text, false)
+	return t.warnings, err
 }
 
 // epubBook is the package document of a book.
 type epubBook struct {
-	spine []string // entry names in reading order
-	meta  map[string]string
+	spine    []string // entry names in reading order
+	meta     map[string]string
+	warnings []string
 }
 
 // epubPackage finds and reads the package document.
@@ -79,6 +80,8 @@ func (a *archive) epubPackage() (epubBook, error) {
 	for _, id := range p.order {
 		if part := p.items[id]; part != "" {
 			p.book.spine = append(p.book.spine, part)
+		} else if len(p.book.warnings) == 0 {
+			p.book.warnings = []string{"pages of the book that are pictures, or of another kind than text, were not read"}
 		}
 	}
 	if len(p.book.spine) > a.job.lim.Pages {
@@ -90,7 +93,7 @@ func (a *archive) epubPackage() (epubBook, error) {
 // opfWalk reads manifest, spine and metadata.
 type opfWalk struct {
 	base  string
-	items map[string]string // id → entry name of the XHTML files
+	items map[string]string // id → entry name of the files that can hold text
 	order []string          // ids of the spine
 	book  epubBook
 	key   string
@@ -102,7 +105,7 @@ func (p *opfWalk) token(_ *xmlWalk, tok xml.Token) error {
 		p.key = ""
 		switch t.Name.Local {
 		case "item":
-			if mt := attr(t, "media-type"); mt == "application/xhtml+xml" || mt == typeHTML {
+			if mt := attr(t, "media-type"); strings.HasSuffix(mt, "xml") || strings.HasPrefix(mt, "text/") {
 				href := attr(t, "href")
 				if plain, err := url.PathUnescape(href); err == nil {
 					href = plain

@@ -1,47 +1,93 @@
 package parse
 
 import (
-	"net/url"
+	"slices"
 	"strings"
 
-	readability "codeberg.org/readeck/go-readability/v2"
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
 
 	"granary.dev/granary/actors/pipeline"
 )
 
-// Readability scores every element against its neighbours, several times over;
-// pages beyond these sizes are lists and dumps rather than articles.
-const (
-	readabilityMaxBytes    = 2 << 20
-	readabilityMaxElements = 20_000
-	readabilityMinText     = 250 // bytes; less is not an article
-)
-
-// parseHTML extracts the article of a page if it finds one that holds most of
-// the page's text, else all of the page but its navigation, else all of it.
+// parseHTML extracts a page without its site's navigation. HTML inside of another file has none.
 func (j *job) parseHTML(t decoded) (*pipeline.Parsed, error) {
-	doc, err := j.parseDOM(t.text)
-	if err != nil {
-		return nil, err
-	}
-	b, err := j.pageBody(doc, t)
+	b := j.newBuilder()
+	head, err := b.htmlPage(t.text, j.depth == 0)
 	if err != nil {
 		return nil, err
 	}
 	out := b.done(typeHTML)
 	out.Charset, out.Warnings = t.charset, t.warnings
-	head := readHead(doc)
-	out.Metadata = head.meta
-	out.Title = firstOf(head.title, head.meta["title"])
-	out.Language = firstOf(languageTag(head.lang), out.Language)
+	head.describe(out)
 	return out, nil
+}
+
+// htmlPage adds the text of a page. Of a page of a site it leaves out the navigation, unless that is all it has.
+func (b *builder) htmlPage(src string, ofSite bool) (htmlHead, error) {
+	doc, err := b.job.parseDOM(src)
+	if err != nil {
+		return htmlHead{}, err
+	}
+	head, before := readHead(doc), len(b.blocks)
+	pruned := ofSite && dropNavigation(doc)
+	if err := (&htmlWalk{b: b}).blocks(doc); err != nil {
+		return htmlHead{}, err
+	}
+	if pruned && len(b.blocks) == before {
+		return b.htmlPage(src, false)
+	}
+	return head, nil
+}
+
+// fromXHTML writes out what XML has and HTML lacks. To a parser of HTML, <script/> and <title/> only
+// begin an element, which takes the rest of the page with it, and CDATA is a comment. Files do not
+// say reliably which of the two they are, and in HTML neither is written to mean that.
+func fromXHTML(src string) string {
+	if !strings.Contains(src, "/>") && !strings.Contains(src, "<![CDATA[") {
+		return src
+	}
+	var out strings.Builder
+	out.Grow(len(src))
+	z := html.NewTokenizer(strings.NewReader(src))
+	z.AllowCDATA(true)
+	for at := 0; ; {
+		token := z.Next()
+		if token == html.ErrorToken {
+			return out.String() + src[at:]
+		}
+		raw := src[at : at+len(z.Raw())]
+		at += len(raw)
+		switch {
+		case token == html.SelfClosingTagToken:
+			z.NextIsNotRawText()
+			if name, _ := z.TagName(); !isVoidElement(atom.Lookup(name)) {
+				raw = strings.TrimSuffix(raw, "/>") + "></" + string(name) + ">"
+			}
+		case token == html.StartTagToken:
+			if name, _ := z.TagName(); atom.Lookup(name) == atom.Noscript {
+				z.NextIsNotRawText()
+			}
+		case token == html.TextToken && strings.HasPrefix(raw, "<![CDATA[") && strings.HasSuffix(raw, "]]>"):
+			raw = html.EscapeString(raw[len("<![CDATA[") : len(raw)-len("]]>")])
+		}
+		out.WriteString(raw)
+	}
+}
+
+// isVoidElement tells elements that have no end tag, or whose end tag would end the page.
+func isVoidElement(a atom.Atom) bool {
+	switch a {
+	case atom.Area, atom.Base, atom.Br, atom.Col, atom.Embed, atom.Hr, atom.Img, atom.Input, atom.Link, atom.Meta,
+		atom.Param, atom.Source, atom.Track, atom.Wbr, atom.Html, atom.Body:
+		return true
+	}
+	return false
 }
 
 // parseDOM parses HTML and checks its nesting.
 func (j *job) parseDOM(src string) (*html.Node, error) {
-	doc, err := html.ParseWithOptions(strings.NewReader(src), html.ParseOptionEnableScripting(false))
+	doc, err := html.ParseWithOptions(strings.NewReader(fromXHTML(src)), html.ParseOptionEnableScripting(false))
 	if err != nil {
 		// Reading from memory, the parser fails on its own cap of nesting only.
 		return nil, fail(ReasonTooDeep, "the page is nested too deep", err)
@@ -69,71 +115,16 @@ func (j *job) parseDOM(src string) (*html.Node, error) {
 	return doc, j.alive()
 }
 
-// pageBody picks the part of the page worth keeping.
-func (j *job) pageBody(doc *html.Node, t decoded) (*builder, error) {
-	main, err := j.blocksOf(doc, true)
-	if err != nil {
-		return nil, err
-	}
-	if article := j.article(doc, t); article != nil {
-		b, err := j.blocksOf(article, false)
-		if err != nil {
-			return nil, err
-		}
-		if b.text.Len() >= readabilityMinText && b.text.Len()*2 >= main.text.Len() {
-			return b, nil
-		}
-	}
-	if main.text.Len() > 0 {
-		return main, nil
-	}
-	return j.blocksOf(doc, false)
-}
-
-// article runs readability; nil when it is not worth trying or finds nothing.
-func (j *job) article(doc *html.Node, t decoded) *html.Node {
-	if len(t.text) > readabilityMaxBytes {
-		return nil
-	}
-	p := readability.NewParser()
-	p.MaxElemsToParse = readabilityMaxElements
-	a, err := p.ParseDocument(doc, &url.URL{})
-	if err != nil || a.Node == nil {
-		return nil
-	}
-	// The article's own title is taken out of its body; it belongs to the text.
-	if title := collapse(a.Title()); title != "" && !startsWithHeading(a.Node) {
-		h := &html.Node{Type: html.ElementNode, Data: "h1", DataAtom: atom.H1}
-		h.AppendChild(&html.Node{Type: html.TextNode, Data: title})
-		a.Node.InsertBefore(h, a.Node.FirstChild)
-	}
-	return a.Node
-}
-
-// startsWithHeading tells whether the first element with text is a <h1>.
-func startsWithHeading(root *html.Node) bool {
-	for n := range root.Descendants() {
-		if n.DataAtom == atom.H1 {
-			return true
-		}
-		if n.Type == html.TextNode && strings.TrimSpace(n.Data) != "" {
-			return false
-		}
-	}
-	return false
-}
-
-// blocksOf extracts the blocks below root.
-func (j *job) blocksOf(root *html.Node, withoutNavigation bool) (*builder, error) {
-	w := &htmlWalk{b: j.newBuilder(), noNav: withoutNavigation}
-	err := w.blocks(root)
-	return w.b, err
-}
-
 // htmlHead is what the page says of itself.
 type htmlHead struct {
 	title, lang string
 	meta        map[string]string
+}
+
+func (h htmlHead) describe(out *pipeline.Parsed) {
+	out.Metadata = h.meta
+	out.Title = firstOf(h.title, h.meta["title"])
+	out.Language = firstOf(languageTag(h.lang), out.Language)
 }
 
 // readHead reads <title>, <meta> and the language of the page.
@@ -180,6 +171,21 @@ func attribute(n *html.Node, name string) string {
 	for _, a := range n.Attr {
 		if a.Key == name {
 			return a.Val
+		}
+	}
+	return ""
+}
+
+func hasAttribute(n *html.Node, name string) bool {
+	return slices.ContainsFunc(n.Attr, func(a html.Attribute) bool { return a.Key == name })
+}
+
+// styleOf is the value of a property in the element's own style, in lower case.
+func styleOf(n *html.Node, property string) string {
+	for rule := range strings.SplitSeq(attribute(n, "style"), ";") {
+		if name, value, _ := strings.Cut(rule, ":"); strings.EqualFold(strings.TrimSpace(name), property) {
+			value, _, _ = strings.Cut(value, "!")
+			return strings.ToLower(strings.TrimSpace(value))
 		}
 	}
 	return ""

@@ -112,12 +112,8 @@ func (r *rtfReader) unwrapped() (*pipeline.Parsed, error) {
 	if !r.wrapsHTML {
 		return r.job.parsePlain(decoded{text: text, charset: charsetUTF8})
 	}
-	doc, err := r.job.parseDOM(text)
-	if err != nil {
-		return nil, err
-	}
-	b, err := r.job.blocksOf(doc, false)
-	if err != nil {
+	b := r.job.newBuilder()
+	if _, err := b.htmlPage(text, false); err != nil {
 		return nil, err
 	}
 	return b.done(typeRTF), nil
