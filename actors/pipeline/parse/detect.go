@@ -38,6 +38,8 @@ func (j *job) detect() (kind, error) {
 		return kindRTF, nil
 	case pictureType(head) != "":
 		return kindPicture, nil
+	case isTNEF(head), j.declaredKind() != kindMarkdown && j.declaredKind() != kindCode && looksLikeMail(head):
+		return kindMail, nil // whatever it is called, and even with attachments that are not encoded
 	}
 	if err := j.refuseBinary(); err != nil {
 		return kindUnknown, err
@@ -67,8 +69,6 @@ func (j *job) detectText() kind {
 			return kindHTML // typically an error page saved under the name of the data
 		}
 		return k
-	case looksLikeMail(j.head): // also saved pages, and what programs export as .doc or .xls
-		return kindMail
 	}
 	if sniffed := sniffText(text); sniffed != kindText || k != kindXLS {
 		return sniffed

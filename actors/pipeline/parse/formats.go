@@ -100,7 +100,7 @@ func formats() []format {
 		{kindNotebook, ".ipynb", []string{typeNotebook}},
 		{kindSubtitles, ".vtt .srt", []string{typeVTT, typeSRT}},
 		{kindMarkup, ".org .rst .adoc .asciidoc .tex .latex", []string{typeOrg, typeRST, typeAsciiDoc, typeTeX, "application/x-tex"}},
-		{kindMail, ".eml .mbox .mht .mhtml", []string{typeMail, typeMbox, typeMHTML, "application/x-mimearchive"}},
+		{kindMail, ".eml .emlx .mbox .mht .mhtml", []string{typeMail, typeMbox, typeMHTML, "application/x-mimearchive"}},
 		{kindPDF, ".pdf", []string{typePDF, "application/x-pdf"}},
 		{kindDOCX, ".docx .docm .dotx", []string{typeDOCX}},
 		{kindPPTX, ".pptx .pptm .ppsx .potx", []string{typePPTX}},
