@@ -94,7 +94,10 @@ func chartPoints(source *xmlNode, from1904 bool) map[int]string {
 	if len(levels) == 0 {
 		levels = []*xmlNode{source}
 	}
-	points := map[int]string{}
+	points, plain := map[int]string{}, ""
+	if source.name() == "numDim" || source.at("numRef") != nil || source.at("numLit") != nil {
+		plain = "General"
+	}
 	for i, level := range levels[:min(len(levels), mostLevels)] {
 		format := level.attr("formatCode")
 		for _, code := range level.all("formatCode") {
@@ -102,7 +105,7 @@ func chartPoints(source *xmlNode, from1904 bool) map[int]string {
 		}
 		own := map[int]string{}
 		for _, pt := range level.all("pt") {
-			own[xmlInt(pt.attr("idx"), len(own))] = chartValue(collapse(pt.content()), firstOf(pt.attr("formatCode"), format), from1904)
+			own[xmlInt(pt.attr("idx"), len(own))] = chartValue(collapse(pt.content()), firstOf(pt.attr("formatCode"), format, plain), from1904)
 		}
 		if i == 0 {
 			points = own

@@ -66,8 +66,10 @@ func docxLevels(parent *xmlNode) (levels [listLevels]*docxLevel) {
 			start: xmlInt(l.at("start").val(), 0), pattern: l.at("lvlText").val(), style: l.at("pStyle").val(),
 			restart: xmlInt(l.at("lvlRestart").val(), listLevels), legal: l.at("isLgl").on(),
 		}
-		for _, f := range l.all("numFmt") { // of a choice, the last is the plain one
-			level.format = f.val()
+		if formats := l.all("numFmt"); len(formats) > 0 { // there may be a choice
+			if level.format = formats[0].val(); level.format == "custom" {
+				level.format = listFormatOf(formats[0].attr("format"))
+			}
 		}
 		if len(level.pattern) > 255 {
 			level.pattern = ""

@@ -8,7 +8,7 @@ import (
 
 // docxParagraph is a paragraph while it is read.
 type docxParagraph struct {
-	text   strings.Builder
+	text   officeLine
 	props  *xmlNode
 	format docxFormat
 	run    docxFormat // of the open run
@@ -41,6 +41,9 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *builder) error {
 	if section := p.props.at("sectPr"); section != nil {
 		d.endSection(section)
 	}
+	if n := len(d.fields); n > 0 { // a field that is never ended must not take the rest of the text
+		d.fields[n-1] = docxField{result: true}
+	}
 	const longest = 16 << 10 // a longer text is not copied from paragraph to paragraph
 	if p.runsOn() && p.text.Len() < longest {
 		d.carried = p.text.String()
@@ -49,6 +52,9 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *builder) error {
 	out := officeParagraph{
 		text: p.text.String(), label: d.numbering.next(p.format, p.props.at("pStyle").val()),
 		style: p.format.name, level: p.format.headingLevel(), list: p.format.list != "" && p.format.list != "0",
+	}
+	if err := d.spend(len(out.label)); err != nil {
+		return err
 	}
 	if d.inside == 0 {
 		d.title.offer(out)
@@ -77,7 +83,7 @@ func (d *docxReader) write(p *docxParagraph, text string) error {
 		return nil
 	}
 	d.stress.count(text, p.run.bold == "true")
-	p.text.WriteString(text)
+	p.text.add(text, p.run.position == "superscript")
 	return d.spend(len(text))
 }
 
@@ -159,6 +165,7 @@ func (d *docxReader) detail(n *xmlNode, p *docxParagraph) error {
 	case "rPr":
 		own := d.styles.resolve(docxFormatOf(nil, n), n.at("rStyle").val())
 		p.run.bold, p.run.hidden = firstOf(own.bold, p.run.bold), firstOf(own.hidden, p.run.hidden)
+		p.run.position = own.position
 		p.font = n.at("rFonts").attr("ascii")
 	case "oMath":
 		return d.write(p, ommlText(n))

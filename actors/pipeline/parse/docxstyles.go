@@ -16,6 +16,8 @@ type docxFormat struct {
 	listLevel string
 	bold      string
 	hidden    string
+	position  string
+	headed    bool // a style of tables that sets the first row apart
 }
 
 func docxFormatOf(paragraph, run *xmlNode) docxFormat {
@@ -28,7 +30,7 @@ func docxFormatOf(paragraph, run *xmlNode) docxFormat {
 	return docxFormat{
 		outline: paragraph.at("outlineLvl").val(),
 		list:    paragraph.at("numPr", "numId").val(), listLevel: paragraph.at("numPr", "ilvl").val(),
-		bold: state(run.at("b")), hidden: state(run.at("vanish")),
+		bold: state(run.at("b")), hidden: state(run.at("vanish")), position: run.at("vertAlign").val(),
 	}
 }
 
@@ -60,6 +62,9 @@ func (s docxStyles) read(w *xmlWalk, _ xml.StartElement) error {
 		if level := headingName(f.name); level > 0 {
 			f.outline = strconv.Itoa(level - 1)
 		}
+		for _, part := range n.all("tblStylePr") {
+			f.headed = f.headed || part.attr("type") == "firstRow" && (part.at("rPr", "b").on() || docxShaded(part.at("tcPr")))
+		}
 		s[n.attr("styleId")] = f
 		return nil
 	})
@@ -75,6 +80,7 @@ func (s docxStyles) resolve(f docxFormat, id string) docxFormat {
 		f.name, f.outline = firstOf(f.name, base.name), firstOf(f.outline, base.outline)
 		f.list, f.listLevel = firstOf(f.list, base.list), firstOf(f.listLevel, base.listLevel)
 		f.bold, f.hidden = firstOf(f.bold, base.bold), firstOf(f.hidden, base.hidden)
+		f.position, f.headed = firstOf(f.position, base.position), f.headed || base.headed
 		id = base.basedOn
 	}
 	return f

@@ -1,6 +1,10 @@
 package parse
 
-import "encoding/xml"
+import (
+	"encoding/xml"
+	"strconv"
+	"strings"
+)
 
 // docxRow is what the properties of a row say.
 type docxRow struct {
@@ -19,6 +23,11 @@ func (d *docxReader) table(w *xmlWalk, b *builder) error {
 // rows looks into all elements, since content controls may stand around rows and cells.
 func (d *docxReader) rows(w *xmlWalk, t *officeTable) error {
 	return w.children(func(e xml.StartElement) error {
+		if e.Name.Local == "tblPr" {
+			n, err := w.tree(e)
+			t.styled = d.styles.resolve(docxFormat{}, n.at("tblStyle").val()).headed && docxShowsFirstRow(n.at("tblLook"))
+			return err
+		}
 		if e.Name.Local != "tr" {
 			return d.rows(w, t)
 		}
@@ -67,7 +76,23 @@ func (d *docxReader) cell(w *xmlWalk, t *officeTable, column int) error {
 	case goesOn("vMerge"):
 		t.goOn(across)
 	default:
-		t.add(officeCell{body: body, across: across, stress: d.stress.since(before)})
+		stress := d.stress.since(before)
+		if docxShaded(props) {
+			stress = officeStress{bold: stress.bold + stress.plain}
+		}
+		t.add(officeCell{body: body, across: across, stress: stress})
 	}
 	return d.spend(officeCellCost)
+}
+
+func docxShaded(cell *xmlNode) bool {
+	fill := strings.ToLower(cell.at("shd").attr("fill"))
+	return fill != "" && fill != "auto" && fill != "ffffff"
+}
+
+// docxShowsFirstRow tells whether a table uses what its style has for the first row.
+func docxShowsFirstRow(look *xmlNode) bool {
+	const firstRow = 0x20
+	bits, _ := strconv.ParseUint(look.val(), 16, 16) // none, where only the attribute tells
+	return bits&firstRow != 0 || xmlTrue(look.attr("firstRow"))
 }

@@ -4,18 +4,17 @@ import (
 	"cmp"
 	"encoding/xml"
 	"slices"
-	"strings"
 
 	"granary.dev/granary/actors/pipeline"
 )
 
 // drawingLine is the text of a paragraph of a slide, chart or diagram.
 func drawingLine(p *xmlNode) string {
-	var line strings.Builder
+	var line officeLine
 	for _, n := range p.children() {
 		switch n.name() {
 		case "r", "fld":
-			line.WriteString(officeSymbolsIn(n.at("t").content(), n.at("rPr", "sym").attr("typeface")))
+			line.add(officeSymbolsIn(n.at("t").content(), n.at("rPr", "sym").attr("typeface")), xmlInt(n.at("rPr").attr("baseline"), 0) > 0)
 		case "br":
 			line.WriteByte('\n')
 		case "m":

@@ -67,6 +67,10 @@ func listAlphabet(format string) string {
 		return "абвгдежзиклмнопрстуфхцчшщыэюя"
 	case "russianUpper":
 		return "АБВГДЕЖЗИКЛМНОПРСТУФХЦЧШЩЫЭЮЯ"
+	case "lowerGreek":
+		return "αβγδεζηθικλμνξοπρστυφχψω"
+	case "upperGreek":
+		return "ΑΒΓΔΕΖΗΘΙΚΛΜΝΞΟΠΡΣΤΥΦΧΨΩ"
 	case "hebrew2":
 		return "אבגדהוזחטיכלמנסעפצקרשת"
 	case "ganada":
@@ -111,3 +115,13 @@ func hanNumeral(n int) string {
 
 // listLevelIndex reads a level that counts from 0.
 func listLevelIndex(value string) int { return min(max(xmlInt(value, 0), 0), listLevels-1) }
+
+// listFormatOf names a format that a file gives by its first numbers, as in "α, β, γ, ...".
+func listFormatOf(sample string) string {
+	first, _, _ := strings.Cut(sample, ",")
+	return firstOf(map[string]string{
+		"a": "lowerLetter", "A": "upperLetter", "i": "lowerRoman", "I": "upperRoman", "01": "decimalZero",
+		"а": "russianLower", "А": "russianUpper", "一": "chineseCounting", "甲": "ideographTraditional", "가": "ganada",
+		"α": "lowerGreek", "Α": "upperGreek",
+	}[first], "decimal")
+}

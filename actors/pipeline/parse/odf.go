@@ -26,17 +26,18 @@ type odfReader struct {
 	notes    *builder // foot- and endnotes and comments, which follow the text, sheet or slide
 	margins  *builder // headers and footers
 	stress   officeStress
-	inside   int               // how many boxes, notes and margins are open
-	formulas int               // how many were read
-	controls map[string]string // what those of forms show, by id
-	footers  map[string]string // that slides refer to, by name
+	inside   int                 // how many boxes, notes and margins are open
+	formulas int                 // how many were read
+	controls map[string]string   // what those of forms show, by id
+	masters  map[string]*builder // the text of master slides, by name
+	footers  map[string]string   // that slides refer to, by name
 }
 
 func (o *officeReader) newODFReader(dir string, nesting int) *odfReader {
 	j := o.job
 	return &odfReader{
 		officeReader: o, dir: dir, nesting: nesting, b: j.newBuilder(), notes: j.newBuilder(), margins: j.newBuilder(),
-		meta: map[string]string{}, footers: map[string]string{}, controls: map[string]string{},
+		meta: map[string]string{}, masters: map[string]*builder{}, footers: map[string]string{}, controls: map[string]string{},
 		styles: odfStyles{byName: map[string]odfStyle{}, lists: map[string]*odfListStyle{}},
 		lists:  odfLists{byID: map[string]*listCounter{}, byStyle: map[string]*listCounter{}},
 	}
@@ -113,7 +114,7 @@ func (r *odfReader) document(w *xmlWalk, root xml.StartElement) error {
 		case "styles", "automatic-styles":
 			return r.styles.read(w)
 		case "master-styles":
-			return w.children(func(xml.StartElement) error { return r.masterPage(w) })
+			return w.children(func(e xml.StartElement) error { return r.masterPage(w, attr(e, "name")) })
 		case "body":
 			if class := attr(root, "class"); class != "" { // OpenOffice.org 1 has no element for the kind
 				return r.body(w, class)
@@ -137,13 +138,23 @@ func (r *odfReader) readMeta(w *xmlWalk, e xml.StartElement) error {
 	return err
 }
 
-func (r *odfReader) masterPage(w *xmlWalk) error {
-	return w.children(func(e xml.StartElement) error {
-		if kind, _, _ := strings.Cut(e.Name.Local, "-"); kind != "header" && kind != "footer" || attr(e, "display") == "false" {
-			return nil
+// masterPage keeps the headers and footers of a text, and what slides show of their master.
+func (r *odfReader) masterPage(w *xmlWalk, name string) error {
+	backdrop := r.job.newBuilder()
+	err := w.children(func(e xml.StartElement) error {
+		switch kind, _, _ := strings.Cut(e.Name.Local, "-"); {
+		case attr(e, "display") == "false":
+		case kind == "header" || kind == "footer":
+			return r.aside(w, r.margins)
+		case (kind == "frame" || kind == "custom" || kind == "g") && (attr(e, "class") == "" || attr(e, "class") == "footer"):
+			return r.aside(w, backdrop)
 		}
-		return r.aside(w, r.margins)
+		return nil
 	})
+	if len(backdrop.blocks) > 0 {
+		r.masters[name] = backdrop
+	}
+	return err
 }
 
 func (r *odfReader) body(w *xmlWalk, kind string) error {
@@ -216,17 +227,27 @@ func (r *odfReader) page(w *xmlWalk, page xml.StartElement) error {
 	if err != nil {
 		return err
 	}
-	for _, use := range []string{"use-header-name", "use-footer-name"} {
-		if text := r.footers[attr(page, use)]; r.first("margin " + text) {
-			if err := rest.paragraph(text); err != nil {
-				return err
-			}
-		}
+	if err := r.pageMargins(page, rest); err != nil {
+		return err
 	}
 	if err := r.b.include(rest.gathered(), 0); err != nil {
 		return err
 	}
 	return r.addNotes()
+}
+
+// pageMargins adds what repeats on many slides to the first of them.
+func (r *odfReader) pageMargins(page xml.StartElement, b *builder) error {
+	name := attr(page, "master-page-name")
+	texts := orDefault(r.masters[name], r.job.newBuilder())
+	delete(r.masters, name)
+	for _, use := range []string{"use-header-name", "use-footer-name"} {
+		if err := texts.paragraph(r.footers[attr(page, use)]); err != nil {
+			return err
+		}
+		delete(r.footers, attr(page, use))
+	}
+	return r.margin(b, texts)
 }
 
 // embedded adds a chart, formula or other file. It lies in the archive as a directory or as an

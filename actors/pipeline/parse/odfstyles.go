@@ -14,6 +14,7 @@ type odfStyle struct {
 	list    string // name of the list style; odfNoList takes an inherited one away
 	weight  string
 	display string
+	raised  bool
 }
 
 const odfNoList = " "
@@ -60,6 +61,8 @@ func odfStyleOf(n *xmlNode) odfStyle {
 		parent: n.attr("parent-style-name"), outline: n.attr("default-outline-level"), weight: n.at("text-properties").attr("font-weight"),
 		display: firstOf(n.at("text-properties").attr("display"), n.at("table-properties").attr("display")),
 	}
+	shift, _, _ := strings.Cut(n.at("text-properties").attr("text-position"), " ")
+	s.raised = shift == "super" || xmlInt(strings.TrimSuffix(shift, "%"), 0) > 0
 	name := firstOf(n.attr("display-name"), strings.ReplaceAll(n.attr("name"), "_20_", " "))
 	if automatic := strings.TrimRight(name, "0123456789"); automatic != "P" && automatic != "MP" && len(name) < 256 {
 		s.name = strings.ToLower(name)
@@ -83,19 +86,11 @@ func odfListStyleOf(n *xmlNode) *odfListStyle {
 		case l.name() != "list-level-style-number" && l.name() != "outline-level-style", len(level.prefix)+len(level.suffix)+len(level.pattern) > 255:
 			level = odfListLevel{format: "bullet", start: 1}
 		case format != "":
-			level.format = odfNumberFormat(format)
+			level.format = listFormatOf(format)
 		}
 		style[odfLevelIndex(l.attr("level"))] = level
 	}
 	return &style
-}
-
-func odfNumberFormat(sample string) string {
-	first, _, _ := strings.Cut(sample, ",")
-	return firstOf(map[string]string{
-		"a": "lowerLetter", "A": "upperLetter", "i": "lowerRoman", "I": "upperRoman", "01": "decimalZero",
-		"а": "russianLower", "А": "russianUpper", "一": "chineseCounting", "甲": "ideographTraditional", "가": "ganada",
-	}[first], "decimal")
 }
 
 // odfLevelIndex reads a level that counts from 1.
@@ -110,6 +105,7 @@ func (s *odfStyles) resolve(family, name string) (out odfStyle) {
 		}
 		out.outline, out.list = firstOf(out.outline, base.outline), firstOf(out.list, base.list)
 		out.weight, out.display = firstOf(out.weight, base.weight), firstOf(out.display, base.display)
+		out.raised = out.raised || base.raised
 		name = base.parent
 	}
 	return out

@@ -7,9 +7,8 @@ import (
 
 // table reads a table of a text, slide or chart.
 func (r *odfReader) table(w *xmlWalk, e xml.StartElement, b *builder) error {
-	var t officeTable
+	t := officeTable{styled: attr(e, "use-first-row-styles") == "true"}
 	err := odfRows(w, false, func(_ xml.StartElement, header bool) error {
-		header = header || len(t.rows) == 0 && attr(e, "use-first-row-styles") == "true"
 		if err := r.tableRow(w, &t); err != nil {
 			return err
 		}
@@ -51,12 +50,15 @@ func (r *odfReader) tableRow(w *xmlWalk, t *officeTable) error {
 			if strings.EqualFold(attr(e, "value"), "nan") { // a gap in the data of a chart
 				c.body = r.job.newBuilder()
 			}
+			if err := r.spend((times - 1) * c.body.text.Len()); err != nil {
+				return err
+			}
 			for c.column = column; c.column < column+times; c.column++ {
 				t.add(c)
 			}
 		}
 		column += times
-		return r.spend(times*officeCellCost + (times-1)*c.body.text.Len())
+		return r.spend(times * officeCellCost)
 	})
 }
 

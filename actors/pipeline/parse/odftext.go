@@ -54,7 +54,11 @@ func (r *odfReader) block(w *xmlWalk, e xml.StartElement, b *builder, at odfPlac
 	case "forms":
 		return r.forms(w)
 	case "control":
-		return b.paragraph(r.controls[attr(e, "control")])
+		text := r.controls[attr(e, "control")]
+		if err := r.spend(len(text)); err != nil {
+			return err
+		}
+		return b.paragraph(text)
 	case "binary-data":
 		return nil
 	}
@@ -84,7 +88,7 @@ func (r *odfReader) forms(w *xmlWalk) error {
 
 // odfParagraph is a paragraph while it is read.
 type odfParagraph struct {
-	text  strings.Builder
+	text  officeLine
 	space bool     // the text ends in white space of the XML, of which a run counts once
 	label string   // its number, where the file stores it
 	after *builder // frames that are anchored in it
@@ -106,6 +110,9 @@ func (r *odfReader) paragraph(w *xmlWalk, e xml.StartElement, b *builder, at odf
 	} else {
 		out.level = headingName(style.name)
 	}
+	if err := r.spend(len(label)); err != nil {
+		return err
+	}
 	if r.inside == 0 {
 		r.title.offer(out)
 	}
@@ -123,7 +130,7 @@ func (r *odfReader) write(p *odfParagraph, style odfStyle, text string) error {
 		return nil
 	}
 	r.stress.count(text, style.weight == "bold" || xmlInt(style.weight, 0) >= 600)
-	p.text.WriteString(text)
+	p.text.add(text, style.raised)
 	p.space = false
 	return r.spend(len(text))
 }
@@ -156,6 +163,7 @@ func (r *odfReader) inline(w *xmlWalk, e xml.StartElement, p *odfParagraph, styl
 	case "span":
 		own := r.styles.resolve("text", attr(e, "style-name"))
 		style.weight, style.display = firstOf(own.weight, style.weight), firstOf(own.display, style.display)
+		style.raised = style.raised || own.raised
 	case "number":
 		p.label, err = w.innerText()
 		return err
@@ -163,9 +171,14 @@ func (r *odfReader) inline(w *xmlWalk, e xml.StartElement, p *odfParagraph, styl
 		return r.note(w, p, style)
 	case "annotation":
 		return r.comment(w, "Comment")
+	case "page-number", "page-count":
+		if r.inside > 0 {
+			return nil // differs from page to page
+		}
 	case "hidden-text", "hidden-paragraph":
 		if attr(e, "is-hidden") == "true" {
-			style.display = "none"
+			r.warn(warnOfficeHidden)
+			return nil
 		}
 	case "ruby-text", "script", "event-listeners", "title", "desc":
 		if e.Name.Local != "title" || !strings.Contains(e.Name.Space, "text") { // text:title is a field

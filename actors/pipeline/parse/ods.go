@@ -1,5 +1,166 @@
 package parse
 
-func (r *odfReader) sheets(*xmlWalk) error {
-	return failf(ReasonUnsupported, "this kind of file is not supported")
+import (
+	"encoding/xml"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// A few bytes repeat a row or cell any number of times, and programs do so up to the edge of the
+// sheet. Empty ones cost nothing; of others, more than odsRepeats are filler.
+const (
+	odsRepeats = 1000
+	odsEdge    = 1 << 29 // keeps the numbers of rows and columns from running over
+)
+
+// sheets writes every visible sheet as a heading and a table. A sheet is a page.
+func (r *odfReader) sheets(w *xmlWalk) error {
+	book := r.job.newWorkbook()
+	book.officeReader, book.b = r.officeReader, r.b
+	return w.children(func(e xml.StartElement) error {
+		if e.Name.Local != "table" {
+			return nil
+		}
+		hidden := r.styles.resolve("table", attr(e, "style-name")).display == "false"
+		s := &odsSheet{odfReader: r, book: book}
+		if err := book.sheet(attr(e, "name"), hidden, func() error { return odfRows(w, false, s.readRow(w)) }); err != nil {
+			return err
+		}
+		return r.addNotes()
+	})
+}
+
+// odsSheet is a sheet while it is read.
+type odsSheet struct {
+	*odfReader
+	book        *workbook
+	row, column int
+}
+
+func (s *odsSheet) readRow(w *xmlWalk) func(xml.StartElement, bool) error {
+	return func(row xml.StartElement, header bool) error {
+		if row.Name.Local == "shapes" {
+			return s.shape(w, row)
+		}
+		s.book.listed = s.book.listed || header
+		s.column = 0
+		first := len(s.book.cells)
+		if err := w.children(func(e xml.StartElement) error { return s.cell(w, e) }); err != nil {
+			return err
+		}
+		times := odfCount(row, "number-rows-repeated")
+		for _, c := range s.book.cells[first:] {
+			for i := range s.repeats(times) - 1 {
+				if err := s.book.put(s.row+1+i, int(c.column), c.text); err != nil {
+					return err
+				}
+			}
+		}
+		s.row = min(s.row+times, odsEdge)
+		return nil
+	}
+}
+
+func (s *odsSheet) repeats(times int) int {
+	if times <= odsRepeats {
+		return times
+	}
+	s.warn(fmt.Sprintf("rows or cells that repeat more than %d times were written once", odsRepeats))
+	return 1
+}
+
+// shape keeps a chart or box for the end of its sheet.
+func (s *odsSheet) shape(w *xmlWalk, e xml.StartElement) error {
+	body := s.job.newBuilder()
+	if err := s.block(w, e, body, odfPlace{}); err != nil {
+		return err
+	}
+	return s.notes.include(body.gathered(), 0)
+}
+
+func (s *odsSheet) cell(w *xmlWalk, cell xml.StartElement) error {
+	column, times := s.column, odfCount(cell, "number-columns-repeated")
+	s.column = min(column+times, odsEdge)
+	var shown []string
+	err := w.children(func(e xml.StartElement) error {
+		switch e.Name.Local {
+		case "annotation":
+			return s.comment(w, "Comment on "+cellName(s.row, column))
+		case "p", "h":
+			p := &odfParagraph{after: s.notes}
+			err := s.inlines(w, p, odfStyle{})
+			shown = append(shown, p.text.String())
+			s.spent -= p.text.Len() // counted when the cell is put
+			return err
+		}
+		return s.shape(w, e)
+	})
+	text := odsValue(cell, collapse(strings.Join(shown, " ")))
+	if err != nil || text == "" {
+		return err
+	}
+	if cell.Name.Local != "table-cell" {
+		s.warn("text under merged cells, which the sheet does not show, was left out")
+		return nil
+	}
+	for i := range s.repeats(times) {
+		if err := s.book.put(s.row, column+i, text); err != nil {
+			return err
+		}
+	}
+	across, down := min(odfCount(cell, "number-columns-spanned"), odsEdge), min(odfCount(cell, "number-rows-spanned"), odsEdge)
+	if across == 1 && down == 1 {
+		return nil
+	}
+	return appendBounded(&s.book.merges, cellRange{int32(s.row), int32(column), int32(s.row + down - 1), int32(column + across - 1)})
+}
+
+// odsValue is the text of a cell: what it shows, but dates as ISO 8601 has them, and the value of
+// a number whose format hides digits before the point.
+func odsValue(cell xml.StartElement, shown string) string {
+	switch attr(cell, "value-type") {
+	case "date":
+		return firstOf(isoCell(attr(cell, "date-value")), shown)
+	case "time":
+		if shown == "" || strings.HasPrefix(shown, "#") {
+			return odsClock(attr(cell, "time-value"))
+		}
+	case "float", "currency":
+		return odsNumber(attr(cell, "value"), shown)
+	case "percentage":
+		if value, err := strconv.ParseFloat(attr(cell, "value"), 64); err == nil && !strings.ContainsAny(shown, "0123456789") {
+			return plainNumber(value*100) + "%"
+		}
+	}
+	return firstOf(shown, attr(cell, "string-value"), attr(cell, "boolean-value"))
+}
+
+// odsClock writes a duration such as PT08H30M00S.
+func odsClock(duration string) string {
+	return strings.NewReplacer("PT", "", "H", ":", "M", ":", "S", "").Replace(duration)
+}
+
+func odsNumber(value, shown string) string {
+	number, err := strconv.ParseFloat(value, 64)
+	if err != nil {
+		return firstOf(shown, value)
+	}
+	if strings.ContainsAny(value, ".eE") {
+		value = plainNumber(number)
+	}
+	digits := 0
+	for _, c := range shown {
+		if unicode.IsDigit(c) {
+			digits++
+		}
+	}
+	whole, _, _ := strings.Cut(strings.TrimLeft(value, "-0"), ".")
+	scientific := strings.Contains(shown, "E+") || strings.Contains(shown, "E-") || strings.Contains(shown, "e+")
+	grouped := len(whole) > 9 && strings.Trim(shown, "0123456789,.'\u00a0\u202f ") == "" // looked for by its digits
+	if shown == "" || strings.HasPrefix(shown, "##") || scientific || digits > 0 && digits < len(whole) || len(whole) > 15 || grouped && !strings.HasPrefix(shown, "0") {
+		return value
+	}
+	return shown
 }

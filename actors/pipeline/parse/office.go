@@ -65,42 +65,6 @@ func (o *officeReader) excuse(what string, err error) error {
 	return nil
 }
 
-// inner parses a file that lies in the archive, once. It is nil where a warning tells why.
-func (o *officeReader) inner(what, part, mediaType string) (*pipeline.Parsed, error) {
-	if !o.job.zip.has(part) {
-		o.warn(what + " was left out: it is not in the file")
-		return nil, nil
-	}
-	if !o.first(part) {
-		return nil, nil
-	}
-	data, err := o.job.zip.read(part)
-	if err != nil {
-		return nil, o.excuse(what, err)
-	}
-	p, err := o.job.parseInside(path.Base(part), mediaType, data)
-	if err != nil {
-		return nil, o.excuse(what, err)
-	}
-	for _, warning := range p.Warnings {
-		o.warn(what + ": " + warning)
-	}
-	return p, o.spend(len(p.Text))
-}
-
-// object adds the text of an embedded file.
-func (o *officeReader) object(b *builder, part, program string) error {
-	what := "an embedded object"
-	if program = collapse(stripControl(program)); program != "" && len(program) < 64 {
-		what += " (" + program + ")"
-	}
-	p, err := o.inner(what, part, "")
-	if p == nil || err != nil {
-		return err
-	}
-	return b.includeAside(p)
-}
-
 // includeAside adds blocks whose headings are not those of the text that follows them.
 func (b *builder) includeAside(p *pipeline.Parsed) error {
 	for i := range p.Blocks {
@@ -207,4 +171,24 @@ func (o *officeReader) margin(b, body *builder) error {
 		return len(number) <= 3 && strings.Trim(number, "0123456789") == "" || !o.first("margin "+text)
 	})
 	return b.includeAside(p)
+}
+
+// officeLine is the text of a paragraph while it is read.
+type officeLine struct {
+	strings.Builder
+	raised bool // its end is
+}
+
+// add keeps a raised number apart from one before it: ten to the sixth is not 106.
+func (l *officeLine) add(text string, raised bool) {
+	if text == "" {
+		return
+	}
+	digit := func(c byte) bool { return c >= '0' && c <= '9' }
+	before, number := l.String(), strings.TrimLeft(text, "-−–+")
+	if raised && !l.raised && before != "" && digit(before[len(before)-1]) && (number == "" || digit(number[0])) {
+		l.WriteByte('^')
+	}
+	l.WriteString(text)
+	l.raised = raised
 }

@@ -65,6 +65,9 @@ func mathMLText(n *xmlNode) string {
 	case "annotation", "annotation-xml":
 		return ""
 	case "mi", "mn", "mo", "ms", "mtext":
+		if word := n.content(); n.name() != "mn" && len([]rune(word)) > 1 {
+			return " " + word + " "
+		}
 		return n.content()
 	case "mspace":
 		return " "

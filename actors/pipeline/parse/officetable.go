@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 
 	"granary.dev/granary/actors/pipeline"
@@ -38,8 +39,9 @@ type officeCell struct {
 // officeTable lays out a table, and looks at what its type shows of a header.
 type officeTable struct {
 	grid
-	heads int      // leading rows that the file marks as a header
-	above []string // the row before the open one
+	heads  int      // leading rows that the file marks as a header
+	styled bool     // its style sets the first row apart
+	above  []string // the row before the open one
 
 	cells int                // with text of their own in the open row
 	wide  bool               // some row has several of them, or one that is not its first
@@ -113,13 +115,16 @@ func (t *officeTable) finishRow(header bool) {
 
 // header is the number of rows that name the columns, as [builder.table] takes it.
 func (t *officeTable) header() int {
-	switch {
-	case t.heads > 0:
+	if t.heads > 0 || t.seen < 2 {
 		return t.heads
-	case t.topRow == 0 && t.top.allBold() && t.corner.plain == 0 && t.seen > 1 && t.body.bold == 0:
-		return 1
-	case t.corner.allBold() && t.side.allBold() && t.top.bold == 0 && len(usedColumns(t.rows)) == 2:
+	}
+	stressed := t.top.allBold() && t.corner.plain == 0 && 2*t.body.bold < max(t.body.plain, 1)
+	switch {
+	case !stressed && !t.styled && t.corner.allBold() && t.side.allBold() && t.top.bold == 0 && len(usedColumns(t.rows)) == 2:
 		return rowHeads
+	case slices.Contains(t.rows[t.topRow], spanned): // the header may go on in the next row
+	case stressed, t.styled && t.topRow == 0:
+		return t.topRow + 1
 	}
 	return 0
 }

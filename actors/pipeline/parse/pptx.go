@@ -3,7 +3,6 @@ package parse
 import (
 	"encoding/xml"
 	"fmt"
-	"slices"
 	"strings"
 
 	"granary.dev/granary/actors/pipeline"
@@ -149,7 +148,38 @@ func (p *pptxReader) page(part string) (err error) {
 			}
 		}
 	}
-	return p.shapes(root)
+	if err := p.shapes(root); err != nil || p.notes {
+		return err
+	}
+	return p.excuse("the text of a layout", p.backdrop(root, p.rels, "slideLayout"))
+}
+
+// backdrop adds, once, the text that a slide shows of its layout, and that of its master.
+func (p *pptxReader) backdrop(front *xmlNode, rels map[string]relation, kind string) error {
+	a := p.job.zip
+	part := a.relatedOr(rels, kind, "")
+	if show := front.attr("showMasterSp"); part == "" || show != "" && !xmlTrue(show) || !p.first(part) {
+		return nil
+	}
+	root, err := a.partTree(part)
+	if err != nil {
+		return err
+	}
+	texts := p.job.newBuilder()
+	for _, shape := range root.all("sp") {
+		if pptxHolder(shape) == "" && len(shape.all("fld")) == 0 {
+			if err := texts.paragraph(drawingText(shape)); err != nil {
+				return err
+			}
+		}
+	}
+	if err := p.margin(p.b, texts); err != nil || kind == "slideMaster" {
+		return err
+	}
+	if rels, err = a.relations(part); err != nil {
+		return err
+	}
+	return p.backdrop(root, rels, "slideMaster")
 }
 
 // pptxHolder is the type of the placeholder that a shape fills, "" if it fills none.
@@ -203,8 +233,8 @@ func (p *pptxReader) shape(shape *xmlNode) error {
 }
 
 func (p *pptxReader) table(table *xmlNode) error {
-	var t officeTable
-	for i, row := range table.all("tr") {
+	t := officeTable{styled: xmlTrue(table.at("tblPr").attr("firstRow"))}
+	for _, row := range table.all("tr") {
 		for column, cell := range row.all("tc") {
 			if xmlTrue(cell.attr("hMerge")) || xmlTrue(cell.attr("vMerge")) {
 				continue
@@ -218,14 +248,7 @@ func (p *pptxReader) table(table *xmlNode) error {
 			}
 			t.add(c)
 		}
-		t.finishRow(i == 0 && xmlTrue(table.at("tblPr").attr("firstRow")))
-	}
-	// The mark is for one row only, and is set for every new table: where that row has merged
-	// cells, or the type shows keys and values, it does not tell enough.
-	if marked := t.heads; marked > 0 {
-		if t.heads = 0; t.header() != rowHeads && !slices.Contains(t.rows[0], spanned) {
-			t.heads = marked
-		}
+		t.finishRow(false)
 	}
 	return t.addTo(p.b)
 }
