@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"crypto/md5"
 	"encoding/binary"
 	"math"
 	"os"
@@ -160,6 +161,24 @@ func TestXLSOfBothAgesIsReadOrRefusedWithItsReason_K4(t *testing.T) {
 		if p, err := readTestBIFF(t, stream); err != nil && pipeline.ReasonOf(err) != want || err == nil && p.Text != want {
 			t.Errorf("%v %v, want %q", p, err, want)
 		}
+	}
+}
+
+func TestXLSThatIsOnlyGuardedAgainstChangesIsRead_K4(t *testing.T) {
+	salt, verifier := strings.Repeat("s", 16), []byte(strings.Repeat("v", 16))
+	first := md5.Sum(sheetFields(utf16.Encode([]rune(xlsOpenPassword))))
+	secret := md5.Sum([]byte(strings.Repeat(string(first[:5])+salt, 16)))
+	keys := xlsKeys(func(block uint32) []byte {
+		key := md5.Sum(sheetFields(secret[:5], block))
+		return key[:]
+	})
+	verifier = sheetFields(verifier, md5.Sum(verifier))
+	keys.decipher(verifier, 0)
+	long := strings.Repeat("rye ", 300) + "oats"
+	stream := biffBook(0x600, "\x01\x00S", biffRecord(biffPassword, 1, 1, 1, salt, verifier), biffRecord(biffLabel, 0, 0, 0, len(long), "\x00"+long))
+	keys.open(stream) // the cipher is its own inverse
+	if p, err := readTestBIFF(t, stream); err != nil || p.Text != "S\n\n"+long {
+		t.Error(p, err)
 	}
 }
 

@@ -1,9 +1,6 @@
 package parse
 
-import (
-	"encoding/xml"
-	"path"
-)
+import "encoding/xml"
 
 // drawings adds what lies on a sheet of an archive: text boxes, charts, diagrams and embedded files.
 func (w *workbook) drawings(rels map[string]relation) error {
@@ -17,7 +14,7 @@ func (w *workbook) drawings(rels map[string]relation) error {
 		}
 	}
 	for _, part := range append(a.related(rels, "package"), a.related(rels, "oleObject")...) {
-		if err := w.object(w.b, part, path.Base(part)); err != nil {
+		if err := w.object(w.b, part, ""); err != nil {
 			return err
 		}
 	}

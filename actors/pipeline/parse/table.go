@@ -33,6 +33,7 @@ type tableText struct {
 	keyed   bool
 	header  []string
 	named   []bool // the columns whose name was written
+	numeric []bool // the columns whose first value is a number
 	mayName bool   // the first line may be a header, though it was not taken as one
 }
 
@@ -60,8 +61,11 @@ func (t *tableText) add(lim Limits, cells []string) error {
 func (t *tableText) decide(lim Limits) error {
 	rows := t.held
 	h := findHeader(rows)
+	if t.header != nil && !t.goesOn(rows) {
+		t.endHeader()
+	}
 	switch {
-	case t.header != nil && !h.anew && (h.to == h.from || h.width <= t.width+1):
+	case t.header != nil && !h.anew:
 		h.to = h.from // the table goes on
 	case h.keyed:
 		t.keyed = true
@@ -77,6 +81,28 @@ func (t *tableText) decide(lim Limits) error {
 	return t.withHeader(lim, rows, h.from, h.to)
 }
 
+// goesOn tells whether rows below a gap fit the header above it: the first with several
+// cells has most of them in named columns, and not words where there were numbers.
+func (t *tableText) goesOn(rows [][]string) bool {
+	at := slices.IndexFunc(rows, func(row []string) bool { return filled(row) > 1 })
+	if at < 0 {
+		return true
+	}
+	unnamed, numbers, words := 0, 0, 0
+	for i, cell := range rows[at] {
+		switch {
+		case !hasText(cell):
+		case i >= len(t.header) || t.header[i] == "" && i > firstFilled(t.header):
+			unnamed++
+		case i < len(t.numeric) && t.numeric[i] && i > 0:
+			if numbers++; !isNumeric(cell) && len(cell) > 3 {
+				words++
+			}
+		}
+	}
+	return unnamed*4 <= filled(rows[at]) && words*2 <= numbers
+}
+
 // withHeader writes rows, of which [from, to) are the header and those before it titles.
 func (t *tableText) withHeader(lim Limits, rows [][]string, from, to int) error {
 	t.decided, t.held = true, nil
@@ -88,7 +114,12 @@ func (t *tableText) withHeader(lim Limits, rows [][]string, from, to int) error 
 	if to > from {
 		t.endHeader()
 		t.header, t.keyed = joinHeader(rows[from:to]), false
-		t.named = make([]bool, len(t.header))
+		t.named, t.numeric = make([]bool, len(t.header)), nil
+		for _, row := range rows[to:min(to+1, len(rows))] {
+			for _, cell := range row {
+				t.numeric = append(t.numeric, isNumeric(cell))
+			}
+		}
 	}
 	for _, row := range rows[to:] {
 		if err := t.row(lim, row); err != nil {
@@ -206,7 +237,7 @@ func (t *tableText) namedRow(lim Limits, cells []string) error {
 		}
 		for _, name := range names {
 			t.WriteString(before)
-			if before = "; "; name != "" {
+			if before = "; "; name != "" && name != cell {
 				t.WriteString(strings.TrimSuffix(name, ":"))
 				t.WriteString(": ")
 			}

@@ -51,6 +51,19 @@ func patternOf(cell string) string {
 	}, cell)
 }
 
+// sortOf is the same for values that one column would hold: counts, amounts in one currency, days.
+func sortOf(cell string) string {
+	if shape := shapeOf(cell); shape != shapeNumber {
+		return strconv.FormatBool(shape == shapeAddress)
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsDigit(r) || strings.ContainsRune(".,' ()", r) {
+			return -1
+		}
+		return r
+	}, strings.TrimLeft(cell, "+-−"))
+}
+
 // isNumeric tells a number, with or without its unit.
 func isNumeric(cell string) bool {
 	return shapeOf(cell) == shapeNumber || startsLikeNumber(cell) && len(cell) < 16 && patternOf(cell) == "0a"

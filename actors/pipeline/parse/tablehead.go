@@ -49,7 +49,7 @@ func findHeader(all [][]string) tableHead {
 			continue
 		}
 		// Below rows that may be values themselves it takes good reasons.
-		if score, plain := headScore(rows[i], rows[i+1:]); score > best && (i == titles || score >= sureScore) {
+		if score, plain := headScore(rows[i], rows[i+1:]); score > best && (score >= sureScore || i == titles && namesAll(rows[i])) {
 			best = score
 			h.from, h.to, h.doubtful, h.anew = i, i+1, score < sureScore, plain
 		}
@@ -59,6 +59,9 @@ func findHeader(all [][]string) tableHead {
 	}
 	return h
 }
+
+// namesAll tells whether a row has a text of its own for each column, but perhaps the first.
+func namesAll(row []string) bool { return filled(row[1:]) == len(row)-1 && allDifferent(row) }
 
 // headCells are the rows in their first columns that have text, with each cell on one line.
 func headCells(rows [][]string) [][]string {
@@ -95,7 +98,11 @@ func columnOf(rows [][]string, i int) []string {
 // It is plain if nothing speaks against it and most columns speak for it.
 func headScore(row []string, below [][]string) (score int, plain bool) {
 	below = slices.DeleteFunc(slices.Clone(below), func(r []string) bool { return slices.Equal(r, row) })
-	periods, against := countOf(row, isPeriod), len(below) == 0
+	if len(below) == 0 {
+		return -1, false
+	}
+	periods, against := countOf(row, isPeriod), false
+	counts := countsUp(row) && !countsUp(below[0])
 	for i, head := range row {
 		values := columnOf(below, i)
 		s := 0
@@ -105,6 +112,8 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 			s = 1
 		case head == "":
 			s = -2 * min(len(values)*2/max(len(below), 1), 1)
+		case counts && strings.Trim(head, "0123456789") == "":
+			s = 1
 		case isPeriod(head):
 			s = periodScore(row, i, periods, values)
 		case i == 0 && len(row) == 2:
@@ -114,9 +123,6 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 		}
 		score += s
 		against = against || s < 0
-	}
-	if len(below) == 0 {
-		return -1, false
 	}
 	return score, !against && score >= filled(row)+len(row)/4
 }
@@ -138,6 +144,15 @@ func periodScore(row []string, i, periods int, values []string) int {
 	return -6
 }
 
+// countsUp tells a row that ends in the numbers of its columns, as for days or weeks.
+func countsUp(row []string) bool {
+	n := 1
+	for i := len(row) - 1; i > 0 && wholeNumber(row[i]) > 1 && wholeNumber(row[i]) == wholeNumber(row[i-1])+1; i-- {
+		n++
+	}
+	return n >= 5 && n < len(row)
+}
+
 func yearsInSteps(row []string) bool {
 	years := slices.DeleteFunc(slices.Clone(row), func(s string) bool { return !isYear(s) })
 	for i := 1; i < len(years); i++ {
@@ -153,7 +168,7 @@ func nameScore(head string, values []string) int {
 	shape := shapeOf(head)
 	most := func(f func(string) bool) bool { return len(values) > 0 && countOf(values, f)*3 >= len(values)*2 }
 	switch {
-	case shape == shapeNumber, shape == shapeAddress, len(head) > 400:
+	case shape == shapeNumber, shape == shapeAddress, len(head) > 400, strings.HasPrefix(head, "#") && strings.HasSuffix(head, "!"):
 		return -6
 	case slices.Contains(values, head):
 		return -2
@@ -165,7 +180,7 @@ func nameScore(head string, values []string) int {
 		return 2
 	case shape == shapeSentence:
 		return -1
-	case most(func(v string) bool { return len(v) > 3*len(head) && len(v) > 20 }):
+	case len(values) > 1 && most(func(v string) bool { return len(v) > 3*len(head) && len(v) > 20 }):
 		return 1
 	case len(values) > 3 && len(slices.Compact(slices.Sorted(slices.Values(values))))*2 <= len(values):
 		return 1 // few values that come again, and it is none of them
@@ -191,7 +206,11 @@ func isKeyed(rows [][]string) bool {
 		return false
 	}
 	words, numbers := countOf(values, func(v string) bool { return shapeOf(v) == shapeWords }), countOf(values, isNumeric)
-	return countOf(keys[1:], isLabel)*2 >= len(keys)-1 || numbers > 0 && words*3 >= len(values)
+	sorts := map[string]bool{}
+	for _, v := range values {
+		sorts[sortOf(v)] = true
+	}
+	return countOf(keys[1:], isLabel)*2 >= len(keys)-1 || numbers > 0 && (words*3 >= len(values) || len(sorts) > 3)
 }
 
 // isDoubleHeader tells a header of two rows, whose first one has merged cells: the second
@@ -200,7 +219,7 @@ func isDoubleHeader(upper, lower, below []string) bool {
 	gaps, merges, alone, numbers, names := 0, 0, 0, 0, 0
 	for i, over := range upper {
 		under := lower[i]
-		if !isName(over, below[i]) || !isName(under, below[i]) {
+		if !isName(over, below[i]) || !isName(under, below[i]) || strings.Contains(over, ": ") {
 			return false
 		}
 		switch {
@@ -223,9 +242,11 @@ func isDoubleHeader(upper, lower, below []string) bool {
 	case !groups || gaps+merges == 0 || !allDifferent(joinHeader([][]string{upper, lower})):
 		return false
 	case merges > 0:
-		return alone > 0 && names <= 2*merges || numbers*2 > names
+		return alone > 0 && names <= 2*merges || numbers*2 > names || numbers > 0 && !allDifferent(lower)
+	case !allDifferent(lower):
+		return numbers > 0
 	}
-	return numbers*2 >= names && (alone > 0 || !allDifferent(lower) || upper[0] == "" && filled(upper) > 1)
+	return numbers*2 >= names && (alone > 0 || upper[0] == "" && filled(upper) > 1)
 }
 
 func allDifferent(names []string) bool {

@@ -49,6 +49,10 @@ func TestValuesOfTablesStandUnderTheirOwnNamesOrNone_K4(t *testing.T) {
 		"years as values":        {"Ida,2020,2021/Bo,2015,2018", 0, "Ida | 2020 | 2021/Bo | 2015 | 2018"},
 		"months":                 {",2024-01,2024-02/North,5,6", 0, "North; 2024-01: 5; 2024-02: 6"},
 		"lines above":            {"Author,Ida,,/Item,Shelf,Count,Price/Pens,A4,12,3", 0, "Author | Ida/Item: Pens; Shelf: A4; Count: 12; Price: 3"},
+		"numbered columns":       {"Week,1,2,3,4,5/Rye,7,,2,,", 0, "Week: Rye; 1: 7; 3: 2/2 | 4 | 5"},
+		"values of all sorts":    {"Stone,blue granite/Turns,120/Fee,$3/Loss,2%/Starts,06:30", 0, "Stone: blue granite/Turns: 120/Fee: $3/Loss: 2%/Starts: 06:30"},
+		"a title beside a date":  {"Printed: May,<,Stock,</Item,Code,Count,Price/Pens,7,12,3", 0, "Printed: May | Stock/Item: Pens; Code: 7; Count: 12; Price: 3"},
+		"other rows below":       {"Item,Count/Pens,12/,/Checked by,Ida Berg", 0, "Item: Pens; Count: 12/Checked by | Ida Berg"},
 		"two tables":             {"Item,Count/Pens,12/,/Staff,/Name,Age/Ida,31", 0, "Item: Pens; Count: 12/Staff/Name: Ida; Age: 31"},
 		"one table with a gap":   {"Item,Count/Pens,12/,/Ink,3/Pads,4/,/As of May,", 0, "Item: Pens; Count: 12/Item: Ink; Count: 3/Item: Pads; Count: 4/As of May"},
 	} {

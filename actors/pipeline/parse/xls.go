@@ -3,7 +3,9 @@ package parse
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"granary.dev/granary/actors/pipeline"
 )
@@ -46,6 +48,7 @@ type xlsReader struct {
 	stream   []byte
 	left     int // bytes that may still be read: sheets may claim to begin at one place
 	old      bool
+	opened   bool // deciphered
 	codePage int
 	pages    pageDecoder
 	sheets   []xlsSheet
@@ -74,10 +77,14 @@ func (j *job) parseXLS() (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(j.ole.names("mbd")) > 0 {
-		w.warn("files that are embedded in the workbook were left out")
+	objects := j.ole.storages("mbd")
+	for _, id := range slices.Sorted(maps.Keys(objects)) {
+		p, err := j.parseObject(objects[id])
+		if err := w.addObject(w.b, p, err); err != nil {
+			return nil, err
+		}
 	}
-	return w.done(typeXLS, nil), nil
+	return w.done(typeXLS, j.ole.summary()), nil
 }
 
 func (j *job) readBIFF(stream []byte) (*workbook, error) {
@@ -162,7 +169,12 @@ func (x *xlsReader) text(r *sheetRecord, n int) string {
 func (x *xlsReader) global(r *sheetRecord) error {
 	switch r.kind {
 	case biffPassword:
-		return passwordNeeded()
+		keys := openKeys(r)
+		if keys == nil || x.opened {
+			return passwordNeeded()
+		}
+		keys.open(x.stream)
+		x.opened = true
 	case biffCodePage:
 		page := r.u16()
 		x.codePage = orDefault(map[int]int{0x8000: 10000, 0x8001: pageWestern, 367: pageWestern, 1200: pageWestern}[page], page)
