@@ -78,6 +78,10 @@ func (t *tableText) decide(lim Limits) error {
 		t.keyed = false
 	}
 	t.width = max(t.width, h.width)
+	if h.stacked && h.to > h.from {
+		rows = slices.Replace(rows, h.from, h.to, stackedHeader(rows[h.from], rows[h.from+1]))
+		h.to--
+	}
 	return t.withHeader(lim, rows, h.from, h.to)
 }
 
@@ -237,7 +241,7 @@ func (t *tableText) namedRow(lim Limits, cells []string) error {
 		}
 		for _, name := range names {
 			t.WriteString(before)
-			if before = "; "; name != "" && name != cell {
+			if before = "; "; name != "" {
 				t.WriteString(strings.TrimSuffix(name, ":"))
 				t.WriteString(": ")
 			}

@@ -14,12 +14,12 @@ const (
 	shapeSentence           // many words
 	shapeCode               // letters and digits: "A4", "2 euros"
 	shapeAddress            // of a mailbox or a page
-	shapeNumber             // digits and no letters: also dates, times and amounts
+	shapeNumber             // digits and no letters: also dates, times and amounts, and the errors of formulas
 )
 
 func shapeOf(cell string) cellShape {
 	switch digits := strings.ContainsFunc(cell, unicode.IsDigit); {
-	case digits && !strings.ContainsFunc(cell, unicode.IsLetter):
+	case digits && !strings.ContainsFunc(cell, unicode.IsLetter), cell == "#N/A", strings.HasPrefix(cell, "#") && strings.HasSuffix(cell, "!"):
 		return shapeNumber
 	case strings.Count(cell, " ") > 6:
 		return shapeSentence

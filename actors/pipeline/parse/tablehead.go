@@ -22,6 +22,7 @@ type tableHead struct {
 	width    int  // most cells with text in a row
 	doubtful bool // nothing speaks against that header, and little for it
 	anew     bool // so much speaks for it that it ends a table above
+	stacked  bool // each name is written over two rows
 	keyed    bool // no header: each row is a key and its value
 }
 
@@ -55,6 +56,14 @@ func findHeader(all [][]string) tableHead {
 		}
 		if filled(rows[i]) >= min(h.width, headColumns) || best >= sureScore && filled(rows[i])*3 > h.width*2 {
 			break
+		}
+	}
+	if h.to > h.from && !h.doubtful {
+		switch {
+		case continuesNames(rows[h.to], rows[h.to+1:]) && (rows[h.to][0] == "" || rows[h.from][0] == "" && isLabel(rows[h.to][0]) || rows[h.to][0] == rows[h.from][0]):
+			h.to, h.stacked = h.to+1, true
+		case h.from > titles && continuesNames(rows[h.from-1], rows[h.to:]) && filled(rows[h.from-1])*2 > filled(rows[h.from]) && rows[h.from-1][0] == "":
+			h.from, h.stacked = h.from-1, true
 		}
 	}
 	return h
@@ -168,7 +177,7 @@ func nameScore(head string, values []string) int {
 	shape := shapeOf(head)
 	most := func(f func(string) bool) bool { return len(values) > 0 && countOf(values, f)*3 >= len(values)*2 }
 	switch {
-	case shape == shapeNumber, shape == shapeAddress, len(head) > 400, strings.HasPrefix(head, "#") && strings.HasSuffix(head, "!"):
+	case shape == shapeNumber, shape == shapeAddress, len(head) > 400:
 		return -6
 	case slices.Contains(values, head):
 		return -2
@@ -211,88 +220,4 @@ func isKeyed(rows [][]string) bool {
 		sorts[sortOf(v)] = true
 	}
 	return countOf(keys[1:], isLabel)*2 >= len(keys)-1 || numbers > 0 && (words*3 >= len(values) || len(sorts) > 3)
-}
-
-// isDoubleHeader tells a header of two rows, whose first one has merged cells: the second
-// has names below those, and leaves the other columns to the first or repeats itself.
-func isDoubleHeader(upper, lower, below []string) bool {
-	gaps, merges, alone, numbers, names := 0, 0, 0, 0, 0
-	for i, over := range upper {
-		under := lower[i]
-		if !isName(over, below[i]) || !isName(under, below[i]) || strings.Contains(over, ": ") {
-			return false
-		}
-		switch {
-		case !hasText(under) || under == over:
-			if hasText(over) || i == 0 {
-				alone++
-			}
-			continue
-		case over == spanned:
-			merges++
-		case over == "" && i > firstFilled(upper):
-			gaps++
-		}
-		if names++; isNumeric(below[i]) {
-			numbers++
-		}
-	}
-	groups := filled(upper) > 1 || firstFilled(upper) > 0
-	switch {
-	case !groups || gaps+merges == 0 || !allDifferent(joinHeader([][]string{upper, lower})):
-		return false
-	case merges > 0:
-		return alone > 0 && names <= 2*merges || numbers*2 > names || numbers > 0 && !allDifferent(lower)
-	case !allDifferent(lower):
-		return numbers > 0
-	}
-	return numbers*2 >= names && (alone > 0 || upper[0] == "" && filled(upper) > 1)
-}
-
-func allDifferent(names []string) bool {
-	seen := make(map[string]bool, len(names))
-	for _, name := range names {
-		if seen[name] && hasText(name) {
-			return false
-		}
-		seen[name] = true
-	}
-	return true
-}
-
-// isName tells whether cell may name a column that has value in it.
-func isName(cell, value string) bool {
-	return len(cell) <= 200 && (!isNumeric(cell) || isPeriod(cell) && !isPeriod(value))
-}
-
-// joinHeader makes one name for each column of the rows of a header. Where merged cells
-// are not marked, as in CSV, a name counts for the columns to its right that the next row names.
-func joinHeader(rows [][]string) []string {
-	width := 0
-	for _, row := range rows {
-		width = max(width, len(row))
-	}
-	header := make([]string, width)
-	for r, row := range rows {
-		left, marked := "", slices.Contains(row, spanned)
-		for i := range header {
-			cell := cellAt(row, i)
-			if i < len(row) && row[i] == spanned || cell == "" && !marked && r+1 < len(rows) && cellAt(rows[r+1], i) != "" {
-				cell = left
-			}
-			left = cell
-			switch {
-			case cell == "" || cell == header[i] || strings.HasSuffix(header[i], " "+cell):
-			case header[i] == "":
-				header[i] = cell
-			case len(header[i])+len(cell) > 400 && (i >= len(row) || !hasText(row[i])):
-				// A long merged cell is not copied for each of its columns.
-			case len(header[i]) > 400 && i > 0 && strings.HasPrefix(header[i-1], header[i][:400]):
-				header[i] = cell
-			default:
-				header[i] += " " + cell
-			}
-		}
-	}
-	return header[:len(usedColumns([][]string{header}))]
 }
