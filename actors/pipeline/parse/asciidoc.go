@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -54,7 +55,9 @@ func (r *asciiDocReader) delimited(line string) bool {
 	switch {
 	case strings.HasPrefix(line, "```"):
 		r.code(r.until(func(l string) bool { return l == "```" }))
-	case line == "--" || line == "|===" || line == "<<<" || line == "'''":
+	case strings.HasPrefix(line, "|==="):
+		r.cells(r.until(closes))
+	case line == "--" || line == "<<<" || line == "'''":
 		r.flush()
 	case len(line) < 4 || markupRun(line) < len(line):
 		return false
@@ -70,6 +73,34 @@ func (r *asciiDocReader) delimited(line string) bool {
 		return false
 	}
 	return true
+}
+
+// cells reads a table. Its cells run on from line to line, and the first line tells how many make a row.
+// One that joins cells, or where that does not come out even, stays as it is written.
+func (r *asciiDocReader) cells(text string) {
+	if len(text) > maxMarkupTable {
+		r.asWritten(text)
+		return
+	}
+	text = strings.ReplaceAll(strings.TrimSpace(text), `\|`, "¦")
+	first, after, _ := strings.Cut(text, "\n")
+	width, cells := strings.Count(first, "|"), strings.Split(text, "|")
+	joins := func(cell string) bool { // "2+" or "3*" stands before the next bar
+		n := len(cell)
+		return n > 1 && strings.Contains("+*", cell[n-1:]) && cell[n-2] >= '0' && cell[n-2] <= '9'
+	}
+	if width < 2 || cells[0] != "" || (len(cells)-1)%width != 0 || slices.ContainsFunc(cells, joins) {
+		r.asWritten(strings.ReplaceAll(text, "¦", "|"))
+		return
+	}
+	heads := 0
+	if strings.HasPrefix(after, "\n") {
+		heads = 1
+	}
+	for i := range cells {
+		cells[i] = strings.ReplaceAll(cells[i], "¦", "|")
+	}
+	r.table(slices.Collect(slices.Chunk(cells[1:], width)), heads)
 }
 
 // blockStart reads what can stand only before a block: a heading, an attribute, a caption.

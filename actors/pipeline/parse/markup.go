@@ -16,7 +16,7 @@ func (j *job) parseMarkup(t decoded) (*pipeline.Parsed, error) {
 	case typeOrg:
 		read = m.org
 	case typeRST:
-		read = (&rstReader{markupReader: m}).read
+		read = newRSTReader(m).read
 	case typeAsciiDoc:
 		read = (&asciiDocReader{markupReader: m}).read
 	default:
@@ -150,6 +150,28 @@ func (m *markupReader) heading(level int, text string) {
 func (m *markupReader) code(text string) {
 	if m.flush(); m.err == nil {
 		m.err = m.b.add(pipeline.BlockCode, 0, text)
+	}
+}
+
+// maxMarkupTable is the size of a table that is taken apart: empty cells need many times their room.
+const maxMarkupTable = 1 << 20
+
+// asWritten adds a paragraph.
+func (m *markupReader) asWritten(text string) {
+	m.flush()
+	m.text(text)
+	m.flush()
+}
+
+// table writes rows; heads is as for [builder.table].
+func (m *markupReader) table(rows [][]string, heads int) {
+	for _, row := range rows {
+		for i := range row {
+			row[i] = collapse(m.plain(row[i]))
+		}
+	}
+	if m.flush(); m.err == nil {
+		m.err = m.b.table(rows, heads)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 const (
 	sampleOrg = "#+TITLE: Mill\n#+OPTIONS: toc:nil\n* Stones\n*bold* text\n** Care\n- dress\n  them\n#+BEGIN_SRC sh\n  # turn\n#+END_SRC\n: out\n" +
 		"| Grain | Tons |\n|---+---|\n| rye | 9 |\n"
-	sampleRST = "====\nMill\n====\n\nStones\n======\n\nRun::\n\n  turn\n\n  Not\n  ---\n\nCare\n----\n\n- dress\n  them\n\n" +
+	sampleRST = "====\nMill\n====\n\n.. _s:\n\n``Stones``\n======\n\nRun::\n\n  turn\n\n  Not\n  ---\n\nCare\n----\n\n- dress\n  them\n\n" +
 		".. code-block:: sh\n   :linenos:\n\n   oil\n\nWheel\n=====\nEnd\n"
 	sampleAsciiDoc = "= Mill\n:toc:\n\n[[s]]\n== Stones\n\n.How\n[source,sh]\n----\n== turn\n----\n\nCare\n~~~~\n\n* dress\n** them\n\n____\nSlowly.\n____\n"
 	sampleTeX      = "\\documentclass{article}\n\\usepackage{url}\n\\title{Mill}\n\\begin{document}\n\\maketitle\n\\section*[S]{Stones and\n\\emph{wheels}}\\label{s}\n" +
@@ -29,6 +29,15 @@ func TestMarkupGivesHeadingsCodeAndTitle_K4(t *testing.T) {
 				t.Errorf("%s: title %q", c[0], p.Title)
 			}
 		}
+	}
+}
+
+func TestMarkupTablesNameTheirColumns_K4(t *testing.T) {
+	for name, src := range map[string]string{
+		"a.adoc": "|===\n|Grain |Tons\n\n|rye & oats\n|9\n\n|spelt |3\n|===\n",
+		"a.tex":  "\\begin{tabular}{lr}\\hline\n\\textbf{Grain} & Tons \\\\ \\hline\nrye \\& oats & 9 \\\\\n\\multicolumn{1}{c}{spelt} & 3\n\\end{tabular}",
+	} {
+		wantOutline(t, mustParse(t, name, "", []byte(src)), "table Grain: rye & oats; Tons: 9⏎Grain: spelt; Tons: 3")
 	}
 }
 

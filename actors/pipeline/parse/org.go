@@ -73,6 +73,10 @@ func (m *markupReader) orgKeyword(line string) {
 
 // orgTable takes the rows above the first rule for the header.
 func (m *markupReader) orgTable(text string) {
+	if len(text) > maxMarkupTable {
+		m.asWritten(text)
+		return
+	}
 	var rows [][]string
 	heads := 0
 	for _, line := range lines(text) {
@@ -83,12 +87,5 @@ func (m *markupReader) orgTable(text string) {
 			heads = 1
 		}
 	}
-	for _, row := range rows {
-		for i := range row {
-			row[i] = strings.TrimSpace(row[i])
-		}
-	}
-	if m.flush(); m.err == nil {
-		m.err = m.b.table(rows, heads)
-	}
+	m.table(rows, heads)
 }

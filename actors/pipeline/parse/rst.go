@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -12,6 +13,17 @@ import (
 type rstReader struct {
 	*markupReader
 	styles []string // of headings; the order in which they first appear gives their levels
+}
+
+func newRSTReader(m *markupReader) *rstReader {
+	marked := regexp.MustCompile("``([^`]+)``|:[a-z][a-z:]*:`([^`]+)`") // literals and roles
+	m.inline = func(s string) string {
+		if !strings.Contains(s, "`") {
+			return s
+		}
+		return marked.ReplaceAllString(s, "$1$2")
+	}
+	return &rstReader{markupReader: m}
 }
 
 func (r *rstReader) read(line string) {
@@ -34,6 +46,9 @@ func (r *rstReader) read(line string) {
 		return
 	case r.open.Len() == 0 && strings.HasPrefix(trimmed, ">>> "):
 		r.code(line + "\n" + r.while(func(l string) bool { return l != "" }))
+		return
+	case isDirective && strings.HasPrefix(directive, "_") && strings.HasSuffix(directive, ":"): // the name of a place
+		r.flush()
 		return
 	case r.open.Len() == 0 && len(line) > 3 && isRSTAdornment(line): // a transition
 		return

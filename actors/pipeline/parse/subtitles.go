@@ -66,7 +66,7 @@ func (j *job) parseSubtitles(t decoded) (*pipeline.Parsed, error) {
 
 func (r *subtitleReader) read(text string) error {
 	r.cues = []subtitleCue{{}} // for what stands before the first
-	skipping, first, count := false, true, 0
+	skipping, styled, first, count := false, false, true, 0
 	for pos, raw := range lines(text) {
 		if count++; count%4096 == 0 {
 			if err := r.job.alive(); err != nil {
@@ -84,9 +84,10 @@ func (r *subtitleReader) read(text string) error {
 				return textTooLarge(r.job.lim)
 			}
 			r.cues, skipping = append(r.cues, subtitleCue{start: subtitleTime(times[1]), end: subtitleTime(times[2])}), false
-		case skipping:
+		case skipping, styled && len(r.cues) == 1 && word != "NOTE": // a style may have empty lines
 		case r.vtt && first && slices.Contains([]string{"WEBVTT", "NOTE", "STYLE", "REGION", "Region:"}, word):
-			skipping, r.notes = true, r.notes || word == "NOTE"
+			skipping, styled, r.notes = true, styled || word == "STYLE", r.notes || word == "NOTE"
+		case r.vtt && strings.Contains(line, " --> ") && strings.ContainsAny(line[:1], "0123456789") && strings.Count(line, ":") > 1: // times that cannot be read
 		case (r.vtt && first || strings.Trim(line, "0123456789") == "") && r.namesCue(text[pos+len(raw):], first):
 		default:
 			r.say(line)

@@ -2,9 +2,8 @@ package parse
 
 import (
 	"slices"
+	"strconv"
 	"strings"
-
-	"golang.org/x/text/unicode/norm"
 )
 
 // maxTeXArgument is how far the closing brace of a command is looked for.
@@ -28,6 +27,7 @@ func newTeXReader(m *markupReader) *texReader {
 	r.symbols = map[string]string{
 		"%": "%", "&": "&", "$": "$", "#": "#", "_": "_", "-": "", " ": " ", ",": " ", "/": "", "ss": "ß", "o": "ø", "O": "Ø", "l": "ł", "L": "Ł", "aa": "å",
 		"AA": "Å", "ae": "æ", "AE": "Æ", "oe": "œ", "OE": "Œ", "i": "ı", "ldots": "…", "dots": "…", "LaTeX": "LaTeX", "TeX": "TeX",
+		"hline": "", "toprule": "", "midrule": "", "bottomrule": "", "endhead": "", "endfirsthead": "", "endfoot": "", "endlastfoot": "",
 		"maketitle": "", "tableofcontents": "", "noindent": "", "centering": "", "newpage": "", "clearpage": "", "and": ", ",
 	}
 	r.accents = map[string]string{
@@ -74,10 +74,15 @@ func (r *texReader) command(line string) string {
 		r.item(rest)
 		return ""
 	}
-	if !r.preamble || strings.Count(line, " ") > 4 { // settings are short; an abstract or a definition is not
+	if !r.preamble || isTeXProse(line) {
 		r.text(line)
 	}
 	return ""
+}
+
+// isTeXProse tells an abstract or an address in the preamble from its settings.
+func isTeXProse(line string) bool {
+	return strings.Count(line, " ") > 1+2*strings.Count(line, `\`) && !strings.ContainsAny(line, "=#") && !strings.HasPrefix(line, `\usepackage`)
 }
 
 // environment reads the begin or end of one that gives structure. after is the rest of its line.
@@ -101,6 +106,10 @@ func (r *texReader) environment(begins bool, env string, after *string) bool {
 		}
 		if *after, r.comments = rest, r.comments || env == "comment"; env != "comment" {
 			r.code(code)
+		}
+	case "tabular", "tabular*", "tabularx", "longtable":
+		if begins {
+			*after = r.tabular(env, *after)
 		}
 	case "quote", "quotation":
 		r.flush()
@@ -164,89 +173,46 @@ func texVerbLen(s string) int {
 	return 0
 }
 
-// words makes letters of accents, and takes text out of the commands that only set its type.
-func (r *texReader) words(s string, depth int) string {
-	var out strings.Builder
-	for {
-		at := strings.IndexAny(s, `\~{`)
-		if at < 0 || depth > 4 {
-			return out.String() + s
-		}
-		out.WriteString(s[:at])
-		text, rest := r.word(s[at:], depth)
-		out.WriteString(text)
-		s = rest
+// tabular reads a table up to its end, and returns what is left of that line.
+func (r *texReader) tabular(env, rest string) string {
+	end := `\end{` + env + "}"
+	var body strings.Builder
+	line, after, closed := strings.Cut(rest, end)
+	for body.WriteString(line); !closed && r.rest != ""; body.WriteString(" " + line) {
+		line, after, closed = strings.Cut(r.uncommented(r.next()), end)
 	}
+	_, text, _ := texGroup(texWithoutOption(body.String()), '{', '}') // how the columns are set
+	if env == "tabular*" || env == "tabularx" {
+		_, text, _ = texGroup(texWithoutOption(text), '{', '}')
+	}
+	if len(text) > maxMarkupTable {
+		r.asWritten(text)
+		return after
+	}
+	var rows [][]string
+	for row := range strings.SplitSeq(strings.NewReplacer(`\tabularnewline`, `\\`, `\\`, `\\`, `\&`, "\x00").Replace(text), `\\`) {
+		var cells []string
+		for cell := range strings.SplitSeq(row, "&") {
+			cell, span := texSpan(strings.ReplaceAll(cell, "\x00", `\&`))
+			cells = append(append(cells, cell), make([]string, span-1)...)
+		}
+		rows = append(rows, cells)
+	}
+	r.table(rows, 0)
+	return after
 }
 
-// word reads the command, tie or brace that s begins with.
-func (r *texReader) word(s string, depth int) (text, rest string) {
-	if s[0] == '~' {
-		return " ", s[1:]
+// texSpan reads a cell that may be \multicolumn{2}{c}{text}.
+func texSpan(cell string) (text string, columns int) {
+	before, rest, _ := strings.Cut(cell, `\multicolumn`)
+	count, rest, _ := texGroup(rest, '{', '}')
+	_, rest, _ = texGroup(rest, '{', '}')
+	text, rest, ok := texGroup(rest, '{', '}')
+	columns, err := strconv.Atoi(count)
+	if !ok || err != nil {
+		return cell, 1
 	}
-	if s[0] == '{' {
-		if inner, after, ok := texGroup(s[:min(len(s), len(`{\c{c}}`))], '{', '}'); ok && strings.HasPrefix(inner, `\`) {
-			if letter := r.words(inner, depth+1); !strings.Contains(letter, `\`) { // M{\"u}ller
-				return letter, s[min(len(s), len(`{\c{c}}`))-len(after):]
-			}
-		}
-		return "{", s[1:]
-	}
-	if n := texVerbLen(s); n > 0 {
-		return s[len(`\verb|`) : n-1], s[n:]
-	}
-	name, rest := texCommand(s)
-	if symbol, ok := r.symbols[name]; ok {
-		if len(symbol) == 2 { // a letter, whose word goes on behind the space that ends its command
-			rest = strings.TrimPrefix(rest, " ")
-		}
-		return symbol, strings.TrimPrefix(rest, "{}")
-	}
-	if mark := r.accents[name]; mark != "" {
-		if letter, after := texAccented(rest); letter != "" {
-			return norm.NFC.String(letter + mark), after
-		}
-	}
-	if format := texFormat(name); format != "" {
-		if inner, after, ok := texGroup(rest, '{', '}'); ok {
-			if name != "url" {
-				inner = r.words(inner, depth+1)
-			}
-			return strings.Replace(strings.TrimPrefix(format, "-"), "*", inner, 1), after
-		}
-	}
-	return s[:len(s)-len(rest)], rest
-}
-
-// texFormat is how the argument of a command is written: where the star is, or not at all.
-func texFormat(name string) string {
-	switch name {
-	case "emph", "textbf", "textit", "texttt", "textsc", "textsf", "textrm", "textsl", "underline", "mbox", "url", "caption", "enquote":
-		return "*"
-	case "footnote", "thanks":
-		return " (*)"
-	case "label", "index", "vspace", "hspace":
-		return "-"
-	}
-	return ""
-}
-
-// texAccented reads the letter behind an accent: e, {e}, \i or {\i}.
-func texAccented(s string) (letter, rest string) {
-	s = strings.TrimPrefix(s, " ")
-	rest, braced := strings.CutPrefix(s, "{")
-	if after, ok := strings.CutPrefix(rest, `\i`); ok {
-		letter, rest = "i", strings.TrimPrefix(strings.TrimPrefix(after, " "), "{}")
-	} else if rest != "" && isTeXLetter(rest[0]) {
-		letter, rest = rest[:1], rest[1:]
-	}
-	if braced && !strings.HasPrefix(rest, "}") {
-		return "", s
-	}
-	if braced {
-		rest = rest[1:]
-	}
-	return letter, rest
+	return before + text + rest, min(max(columns, 1), 16)
 }
 
 func isTeXLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }

@@ -90,6 +90,14 @@ func TestFeedsGiveTitlesAsHeadingsAndTheirContent_K4(t *testing.T) {
 	wantOutline(t, mustParse(t, "a.xml", "", []byte("<feed><animal>hen</animal><grain>oats</grain></feed>")), "p hen\np oats")
 }
 
+func TestFeedEntryIsReadWholeAndNotAsAPage_K4(t *testing.T) {
+	content := `Out <a href="x">now</a>:<div class="comment sidebar">aside</div><div>` + strings.Repeat("<p>The grain is cut between the stones, and sifted, by hand.</p>", 12) + "</div>"
+	p := mustParse(t, "a.rss", "", []byte("<rss><channel><item><description><![CDATA["+content+"]]></description></item></channel></rss>"))
+	if !strings.Contains(p.Text, "Out now") || !strings.Contains(p.Text, "aside") {
+		t.Errorf("text %.100q", p.Text)
+	}
+}
+
 // fuzzTextFormat fuzzes the parser of a name from its seeds.
 func fuzzTextFormat(f *testing.F, name string, seeds ...string) {
 	for _, s := range seeds {

@@ -107,7 +107,7 @@ func (w *xmlText) attributes(e xml.StartElement) string {
 	var said []string
 	for _, a := range e.Attr {
 		switch name, value := a.Name.Local, collapse(a.Value); {
-		case value == "", a.Name.Space == "xmlns", strings.HasPrefix(a.Name.Space, "http://www.w3.org/"), w.drawing && name != "aria-label":
+		case value == "", a.Name.Space == "xmlns", isXMLMachinery(a.Name.Space), w.drawing && name != "aria-label":
 		case isBase64Text(value) || strings.HasPrefix(value, "data:") && strings.Contains(value, ";base64,"):
 			w.encoded = true
 		case name != "xmlns" && name != "style" && (name != "version" || w.walk.depth > 1):
@@ -134,8 +134,11 @@ func (w *xmlText) flush() error {
 	return w.b.paragraph(text)
 }
 
-// isInlineXML tells the elements that mark words in the common vocabularies. Names of one letter are
-// left out where data uses them, too.
+func isXMLMachinery(space string) bool {
+	return space == "http://www.w3.org/XML/1998/namespace" || strings.HasSuffix(space, "/XMLSchema-instance")
+}
+
+// isInlineXML tells the elements that mark words in the common vocabularies.
 func isInlineXML(name string) bool {
 	switch name {
 	case "em", "strong", "emphasis", "emph", "italic", "bold", "underline", "hi", "sub", "sup", "subscript", "superscript", "span", "literal":

@@ -168,6 +168,8 @@ func symbolCost(word []rune, i int) int {
 		return costInvalid
 	case r == before, isFrame(r) && isFrame(before) && (isRule(r) || isRule(before)):
 		return 3 * bits
+	case strings.ContainsRune("£€§", r) && after >= '0' && after <= '9' && !isLetter(before):
+		return 3 * bits
 	case strings.ContainsRune("’\u00a0–—", r):
 		return 8 * bits
 	case strings.ContainsRune("´·\u00ad…", r):
