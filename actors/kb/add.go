@@ -78,10 +78,16 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 	switch {
 	case d == nil:
 		return k.addNew(r, id)
-	case r.OnDuplicate != DuplicateNewVersion && d.answers(r.Source):
+	case r.OnDuplicate != DuplicateNewVersion && d.answers(r.Source) && !d.readsOtherwise(r):
 		return k.describe(r, d), nil
 	}
 	return k.nextVersion(r, d)
+}
+
+// readsOtherwise reports whether the request names a charset that d was not read in: the same
+// bytes are another text then.
+func (d *Document) readsOtherwise(r AddRequest) bool {
+	return strings.Contains(strings.ToLower(r.MediaType), "charset=") && !strings.EqualFold(r.MediaType, d.MediaType)
 }
 
 // answers reports whether the document needs no new version to have this source. A

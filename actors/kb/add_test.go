@@ -203,3 +203,14 @@ func TestTheOldestHolderOfBytesAndANameAnswersForThemAndIsFollowedByTheNext_C2_I
 		}
 	}
 }
+
+func TestSameBytesInAnotherCharsetAreReadAgain_K4(t *testing.T) {
+	w := active(t)
+	w.add(kb.AddRequest{ID: "there", Source: inline(w, "x")})
+	w.bring("there", kb.StateReady)
+	for _, c := range [][2]string{{"text/plain; charset=ibm850", givesVersion}, {"text/plain; charset=IBM850", givesExisting}, {"", givesExisting}} {
+		if got := outcome(t, w, kb.AddRequest{ID: "there", Source: inline(w, "x"), MediaType: c[0]}); got != c[1] {
+			t.Errorf("%q: got %s, wanted %s", c[0], got, c[1])
+		}
+	}
+}
