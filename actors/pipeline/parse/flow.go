@@ -17,7 +17,7 @@ type flow struct {
 }
 
 // flowCellCost is what a cell, or an entry of a table of styles or fonts, counts against the limit of text.
-const flowCellCost = 8
+const flowCellCost = 16
 
 type flowPara struct {
 	text  string
@@ -65,7 +65,7 @@ func (f *flow) paragraph(p flowPara) error {
 		out.label, f.intro = collapse(f.intro+" "+out.label), ""
 	}
 	if f.aside {
-		out.level = 0
+		out.level, out.text = 0, strings.Replace(out.text, "]\t", "] ", 1) // a tab follows the mark of a note
 	}
 	f.title.offer(out)
 	if err := out.addTo(f.b); err != nil {

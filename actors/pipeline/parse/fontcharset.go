@@ -82,7 +82,8 @@ func pageOfLanguage(id int) int {
 // pageDecoder decodes short runs of bytes, and remembers whether any was lost.
 type pageDecoder struct {
 	decoders map[int]*encoding.Decoder
-	lost     int // a code page in which bytes could not be read
+	doubt    bool // the code page was a guess, and the text does not look like it
+	lost     int  // a code page in which bytes could not be read
 }
 
 func (p *pageDecoder) decode(page int, raw []byte) string {
@@ -94,7 +95,7 @@ func (p *pageDecoder) decode(page int, raw []byte) string {
 		if enc := pageEncoding(page); enc != nil {
 			d = enc.NewDecoder()
 		}
-		if p.decoders == nil {
+		if p.decoders == nil || len(p.decoders) > 64 {
 			p.decoders = map[int]*encoding.Decoder{}
 		}
 		p.decoders[page] = d
@@ -111,11 +112,27 @@ func (p *pageDecoder) decode(page int, raw []byte) string {
 	return text
 }
 
-func (p *pageDecoder) warnings() []string {
-	if p.lost == 0 {
-		return nil
+func (p *pageDecoder) warnings() (out []string) {
+	if p.lost != 0 {
+		out = append(out, "characters that could not be read in code page "+strconv.Itoa(p.lost)+" were replaced")
 	}
-	return []string{"characters that could not be read in code page " + strconv.Itoa(p.lost) + " were replaced"}
+	if p.doubt {
+		out = append(out, "the file names no code page, so its letters may be wrong; save it again with a word processor")
+	}
+	return out
+}
+
+// guessed notes that bytes are read in a page that the file does not name. No Western word is all accents.
+func (p *pageDecoder) guessed(page int, raw []byte) {
+	if page == pageWestern && highRun(raw) > 3 {
+		run := 0
+		for _, c := range raw {
+			if run++; c < 0xC0 {
+				run = 0
+			}
+			p.doubt = p.doubt || run > 3
+		}
+	}
 }
 
 // highRun is the length of the longest run of bytes that are not ASCII.

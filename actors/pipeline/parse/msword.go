@@ -17,6 +17,9 @@ const (
 	docDrawings, docBoxes, docMarginBoxes, docLists, docListUses        = 50, 56, 58, 73, 74
 )
 
+// docTwoBytes is the flag of a file that has two bytes for each character.
+const docTwoBytes = 0x1000
+
 // The stories, which follow one another in the text.
 const (
 	storyBody = iota
@@ -42,6 +45,7 @@ type docReader struct {
 	changes []octets // of properties, that pieces refer to
 	styles  []docStyle
 	fonts   []docFont
+	ownFont int // of the normal style
 	uses    []*wordListUse
 
 	page                int // of old files
@@ -75,6 +79,9 @@ func (j *job) parseDOC() (*pipeline.Parsed, error) {
 			return nil, err
 		}
 	}
+	if d.work <= 0 {
+		return nil, damagedDOC()
+	}
 	out := body.b.done(typeDOC)
 	out.Metadata = j.ole.summary()
 	out.Title = firstOf(out.Metadata["title"], body.title.styled, body.title.heading)
@@ -88,7 +95,7 @@ func damagedDOC() error {
 
 // open reads the header of the file.
 func (d *docReader) open() (err error) {
-	const encrypted, secondTable, twoBytes = 0x100, 0x200, 0x1000
+	const encrypted, secondTable = 0x100, 0x200
 	c := d.job.ole
 	if d.main, err = c.read("worddocument"); err != nil {
 		return err
@@ -100,12 +107,13 @@ func (d *docReader) open() (err error) {
 		return damagedDOC()
 	case flags&encrypted != 0:
 		return passwordNeeded()
-	case d.old && flags&twoBytes != 0:
-		return failf(ReasonUnsupported, "this is a file of an East Asian Word 6 or 95, which is not supported; save it as .docx")
 	case d.old:
 		d.table, d.places, lengths = d.main, d.main.part(0x58, 8*(docPieces+1)), d.main.from(0x34)
 		if d.page = pageOfLanguage(d.main.u16(6)); d.main.u16(0x14) == 0x100 {
 			d.page = 10000
+		}
+		if flags&docTwoBytes != 0 {
+			d.warn("this is a file of an East Asian Word 6 or 95, whose characters may be read wrongly; save it as .docx")
 		}
 	default:
 		d.places = d.main.part(0x9A, 8*d.main.u16(0x98))
@@ -113,7 +121,9 @@ func (d *docReader) open() (err error) {
 			return err
 		}
 	}
-	if c.has("data") {
+	if f := c.streams["data"]; f != nil && f.Size > d.job.lim.WholeBytes { // mostly pictures
+		d.warn("the file's pictures are too large to be looked through; form fields and wide tables may be incomplete")
+	} else if f != nil {
 		if d.data, err = c.read("data"); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ func (d *docReader) readLists() {
 	for i := range count {
 		head, list := o.part(2+i*listSize, listSize), &wordList{}
 		for level := range wordListLevels {
-			if list.levels[level], levels = docLevel(levels); head.u8(26)&simple != 0 {
+			if list.levels[level], levels = docLevel(levels, level); head.u8(26)&simple != 0 {
 				break
 			}
 		}
@@ -38,7 +38,7 @@ func docChangeLevels(use *wordListUse, o octets, n int) octets {
 		start, flags := o.i32(0), o.u8(4)
 		level := flags & 0xF
 		if o = o.from(8); flags&reformats != 0 {
-			use.levels[level], o = docLevel(o)
+			use.levels[level], o = docLevel(o, level)
 			start = use.levels[level].start
 		}
 		if flags&restarts != 0 {
@@ -49,12 +49,14 @@ func docChangeLevels(use *wordListUse, o octets, n int) octets {
 }
 
 // docLevel reads a level, and returns what is behind it.
-func docLevel(o octets) (wordLevel, octets) {
+func docLevel(o octets, level int) (wordLevel, octets) {
+	const legal, ownRestart = 4, 8
 	text := o.from(28 + o.u8(24) + o.u8(25))
-	return wordLevel{
-		start: o.i32(0), format: o.u8(4), legal: o.u8(5)&4 != 0, goesOn: o.u8(5)&8 != 0,
-		pattern: text.part(2, 2*min(text.u16(0), 64)).wide(),
-	}, text.from(2 + 2*text.u16(0))
+	l := wordLevel{start: o.i32(0), format: o.u8(4), legal: o.u8(5)&legal != 0, pattern: text.part(2, 2*min(text.u16(0), 64)).wide()}
+	if o.u8(5)&ownRestart != 0 {
+		l.goesOn = max(level-o.u8(26), 0)
+	}
+	return l, text.from(2 + 2*text.u16(0))
 }
 
 // label counts a paragraph in its list.

@@ -190,7 +190,8 @@ func (d *docReader) changesOf(piece octets) octets {
 	return octets{byte(code), byte(code >> 8), byte(ref >> 8)}
 }
 
-func (d *docReader) runOf(lists ...octets) (r docRun) {
+func (d *docReader) runOf(lists ...octets) docRun {
+	r := docRun{font: d.ownFont}
 	for _, list := range lists {
 		for code, v := range d.properties(list) {
 			switch on := v.u8(0)&1 != 0; code {
@@ -290,6 +291,7 @@ func (d *docReader) applyToRow(row *flowRow, code int, v octets) {
 		if d.old {
 			size = 10
 		}
+		d.work -= n
 		row.left, row.cells = v.i16(1), make([]flowCell, n)
 		for i := range n {
 			flags := v.u16(3 + 2*n + size*i)
@@ -326,6 +328,9 @@ func (d *docReader) readStyles() {
 		}
 		if entry.u8(2)&0xF == paragraphStyle {
 			s.properties = entry.part(end+4, entry.u16(end)-2)
+			if end += (3 + entry.u16(end)) &^ 1; len(d.styles) == 0 {
+				d.ownFont = d.runOf(entry.part(end+2, entry.u16(end))).font
+			}
 		} else {
 			s = docStyle{basedOn: count}
 		}

@@ -62,7 +62,7 @@ func (s *docStory) piece(i, to int) error {
 	const narrow = 1 << 30
 	piece := s.pieces.record(i)
 	s.offset, s.width, s.changes = piece.i32(2), 2, s.changesOf(piece)
-	if s.old {
+	if s.old && s.main.u16(10)&docTwoBytes == 0 {
 		s.width = 1
 	} else if s.offset&narrow != 0 {
 		s.offset, s.width = s.offset&^narrow/2, 1
@@ -79,9 +79,11 @@ func (s *docStory) piece(i, to int) error {
 		}
 		if s.offset >= runEnd {
 			var own octets
-			s.flush()
 			own, runEnd = s.formatAt(docCharacterPages, s.offset)
-			s.run = s.runOf(own, s.changes)
+			if run := s.runOf(own, s.changes); run != s.run {
+				s.flush()
+				s.run = run
+			}
 		}
 		if err := s.character(rune(s.main.part(s.offset, s.width).u16(0))); err != nil {
 			return err
@@ -106,9 +108,12 @@ func (s *docStory) character(c rune) error {
 	switch glyphs := s.font(s.run.font).glyphs; {
 	case s.run.symbol != 0 && c == '(':
 		s.write(string(s.run.symbol))
-	case isGlyphCode(c) || glyphs != glyphsLetters && s.old && s.coding == 0:
+	case isGlyphCode(c) || glyphs != glyphsLetters && s.coding == 0:
 		s.write(string(glyphs.show(c)))
-	case s.old:
+	case s.old: // one byte, or the two of an East Asian code page
+		if c >= 0x3000 {
+			s.raw = append(s.raw, byte(c>>8))
+		}
 		s.raw = append(s.raw, byte(c))
 	case s.width == 1:
 		s.write(string(charmap.Windows1252.DecodeByte(byte(c))))
@@ -124,7 +129,9 @@ func (s *docStory) character(c rune) error {
 
 func (s *docStory) flush() {
 	if len(s.raw) > 0 {
-		s.write(s.pages.decode(orDefault(s.font(s.run.font).page, s.page), s.raw))
+		page := orDefault(s.font(s.run.font).page, s.page)
+		s.pages.guessed(page, s.raw)
+		s.write(s.pages.decode(page, s.raw))
 		s.raw = s.raw[:0]
 	}
 }
@@ -166,17 +173,21 @@ func (s *docStory) control(c rune) error {
 	return nil
 }
 
-// picture meets a picture, or in the code of a field the data of a form.
+// picture meets a picture, which may be WordArt, or in the code of a field the data of a form.
 func (s *docStory) picture() {
+	o := s.data.from(s.run.place)
+	o = o.part(0, min(o.i32(0), 1<<14)).from(o.u16(4))
 	if n := len(s.fields); n > 0 && !s.fields[n-1].result {
 		if f := s.fields[n-1]; !s.old && strings.Contains(f.code.String(), "FORM") {
-			o := s.data.from(s.run.place)
-			o = o.part(0, min(o.i32(0), 1<<14)).from(o.u16(4))
 			f.form, s.work = docForm(o), s.work-len(o)
 		}
 		return
 	}
 	s.passed.pictures = true
+	if shape := artRecordAt(o, 0); shape.kind == artShape {
+		s.work -= len(shape.body) / 8
+		s.write(shape.wordArt())
+	}
 }
 
 func docForm(o octets) formField {

@@ -70,7 +70,7 @@ func (j *job) parseObject(streams map[string]*mscfb.File) (*pipeline.Parsed, err
 	case c.has("worddocument"):
 		return inner.run(kindDOC)
 	case c.has("workbook"), c.has("book"):
-		return inner.run(kindXLS)
+		return inner.parseWorkbookObject()
 	case c.has("powerpoint document"):
 		return inner.run(kindPPT)
 	case c.has("equation native"):

@@ -219,8 +219,13 @@ func (p *pptReader) slide(page pptPage, others map[int]pptPage) error {
 			return err
 		}
 	}
-	if err := p.footer(slide); err != nil {
+	if err := p.footers(slide.child(pptFooters)); err != nil {
 		return err
+	}
+	if p.b.page == 1 {
+		if err := p.sharedFooters(); err != nil {
+			return err
+		}
 	}
 	if notes, ok := others[atom.i32(16)]; ok && notes.id != 0 {
 		if err := (&pptSheet{pptReader: p, texts: notes.texts, notes: true}).read(p.object(notes.object)); err != nil {
@@ -233,21 +238,29 @@ func (p *pptReader) slide(page pptPage, others map[int]pptPage) error {
 	return p.comments(slide)
 }
 
-// footer gives the footer on the first slide that has it.
-func (p *pptReader) footer(slide artRecord) error {
-	const ofSlides, shown, footerText = 3, 0x20, 2
-	footers := slide.child(pptFooters)
-	if footers.kind == 0 && p.first("footer") {
-		for r := range p.document.children() {
-			if r.kind == pptFooters && r.instance == ofSlides {
-				footers = r
+// footers gives a header and a footer where they are met first.
+func (p *pptReader) footers(r artRecord) error {
+	const header, footer = 1, 2
+	for _, which := range []int{header, footer} {
+		if r.child(pptFootersAtom).body.u16(2)>>(3+which)&1 != 0 { // it is shown
+			if err := p.once(pptStringOf(r, which)); err != nil {
+				return err
 			}
 		}
 	}
-	if footers.child(pptFootersAtom).body.u16(2)&shown == 0 {
-		return nil
+	return nil
+}
+
+// sharedFooters gives those of all slides and of the handouts, on the first slide.
+func (p *pptReader) sharedFooters() error {
+	for r := range p.document.children() {
+		if r.kind == pptFooters {
+			if err := p.footers(r); err != nil {
+				return err
+			}
+		}
 	}
-	return p.once(pptStringOf(footers, footerText))
+	return nil
 }
 
 func (p *pptReader) once(text string) error {

@@ -70,11 +70,11 @@ func (s *pptSheet) shape(shape artRecord) error {
 	switch {
 	case head.body.u8(4)&deleted != 0, s.titles != (t.role == pptTitle || t.role == pptCentredTitle):
 		return nil
-	case holder == date, holder == number, holder == header, holder == footer && s.notes:
+	case holder == date, holder == number:
 		return nil
 	case s.master && (holder != 0 || t.role != pptOther):
 		return nil // it asks to be clicked
-	case s.master, holder == footer:
+	case s.master, holder == footer, holder == header:
 		return s.once(s.plain(t))
 	case head.instance == picture:
 		s.passed.pictures = true

@@ -17,18 +17,19 @@ type rtfReader struct {
 	rtfTables
 	outer []rtfState
 
-	body           *rtfStory
-	notes, margins *builder
-	noted          int              // foot- and endnotes so far
-	wrapped        *strings.Builder // the HTML or plain text of a mail that Outlook wrapped
-	commenter      string
-	wrapsHTML      bool
+	body      *rtfStory
+	notes     [3]*builder // footnotes, endnotes, comments
+	margins   *builder
+	noted     [2]int           // foot- and endnotes so far
+	noteMark  string           // of the last of them
+	wrapped   *strings.Builder // the HTML or plain text of a mail that Outlook wrapped
+	commenter string
+	wrapsHTML bool
 
 	raw       []byte // text in the code page of the font
 	fallback  int    // characters still to come that stand in for a \u
 	surrogate rune
 	optional  bool // the next word follows \*
-	guessed   bool
 	pages     pageDecoder
 	passed    passedOver
 }
@@ -70,7 +71,7 @@ func (j *job) parseRTF() (*pipeline.Parsed, error) {
 		rtfScanner:   rtfScanner{source: j, window: make([]byte, 64<<10)},
 		rtfTables:    newRTFTables(),
 		body:         &rtfStory{flow: &flow{b: j.newBuilder()}},
-		notes:        j.newBuilder(),
+		notes:        [3]*builder{j.newBuilder(), j.newBuilder(), j.newBuilder()},
 		margins:      j.newBuilder(),
 	}
 	r.rtfState = rtfState{story: r.body, font: -1, wideFont: -1, standIns: 1}
@@ -84,9 +85,6 @@ func (j *job) parseRTF() (*pipeline.Parsed, error) {
 	out.MediaType, out.Charset, out.Metadata = typeRTF, "", r.meta
 	out.Title = firstOf(r.meta["title"], r.body.title.styled, r.body.title.heading)
 	out.Warnings = slices.Concat(out.Warnings, r.warnings, r.pages.warnings(), r.passed.warnings(out.Text != ""))
-	if r.guessed {
-		out.Warnings = append(out.Warnings, "the file names no code page, so its letters may be wrong; save it again with a word processor")
-	}
 	return out, nil
 }
 
@@ -97,8 +95,10 @@ func (r *rtfReader) result() (*pipeline.Parsed, error) {
 	if err := r.endStory(); err != nil {
 		return nil, err
 	}
-	if err := r.body.b.include(r.notes.gathered(), 0); err != nil {
-		return nil, err
+	for _, notes := range r.notes {
+		if err := r.body.b.include(notes.gathered(), 0); err != nil {
+			return nil, err
+		}
 	}
 	if err := r.margin(r.body.b, r.margins); err != nil {
 		return nil, err
@@ -235,7 +235,7 @@ func (r *rtfReader) pageOf(font rtfFont, raw []byte) int {
 		page = r.page
 	case page == 0:
 		page = pageOfLanguage(orDefault(r.language, r.defaultLanguage))
-		r.guessed = r.guessed || page == pageWestern && run > 3
+		r.pages.guessed(page, raw)
 	}
 	return orDefault(page, pageWestern)
 }

@@ -1,7 +1,8 @@
 package parse
 
 import (
-	"strconv"
+	"bytes"
+	"slices"
 	"strings"
 )
 
@@ -102,10 +103,10 @@ func (r *rtfReader) destination(name string) bool {
 		if r.sink, r.notWrapped = r.wrapped, false; r.wrapped == nil {
 			r.skipGroup()
 		}
-	case "footnote", "annotation":
-		if r.openStory(&flow{b: r.notes, aside: true}); name == "annotation" && r.story.b == r.notes {
-			r.story.intro = officeCommentLabel("Comment", r.commenter)
-		}
+	case "footnote":
+		r.openStory(&flow{b: r.notes[r.noteKind()], aside: true})
+	case "annotation":
+		r.openStory(&flow{b: r.notes[2], aside: true, intro: officeCommentLabel("Comment", r.commenter)})
 	case "atnauthor":
 		r.collect(func(s string) { r.commenter = s[:min(len(s), 128)] })
 	case "header", "headerl", "headerr", "headerf", "footer", "footerl", "footerr", "footerf":
@@ -116,6 +117,18 @@ func (r *rtfReader) destination(name string) bool {
 		return false
 	}
 	return true
+}
+
+// noteKind is 1 at the mark or the start of an endnote, and 0 for a footnote. The word that tells them
+// apart comes only after both.
+func (r *rtfReader) noteKind() int {
+	const ahead = 64
+	r.more(ahead)
+	next := r.buf[:min(len(r.buf), ahead)]
+	if before, _, found := bytes.Cut(next, []byte(`\ftnalt`)); found && !bytes.Contains(before, []byte(`\chftn`)) {
+		return 1
+	}
+	return 0
 }
 
 // shapeProperty reads on only in the text of WordArt.
@@ -210,10 +223,12 @@ func (r *rtfReader) characterWord(w rtfWord) bool {
 	case "htmlrtf":
 		r.notWrapped = w.on()
 	case "chftn":
-		if r.story.b != r.notes {
-			r.noted++
+		if !slices.Contains(r.notes[:], r.story.b) {
+			kind := r.noteKind()
+			r.noted[kind]++
+			r.noteMark = "[" + wordNumber(r.noted[kind], kind*nfcLowerRoman) + "]"
 		}
-		r.write("[" + strconv.Itoa(max(r.noted, 1)) + "]")
+		r.write(r.noteMark)
 	default:
 		return false
 	}
@@ -278,6 +293,9 @@ func (r *rtfReader) mark(name string) error {
 	if r.wrapped != nil || r.sink != nil || r.table != rtfNoTable {
 		r.write("\n")
 		return nil
+	}
+	if strings.HasSuffix(name, "row") {
+		r.spent += flowCellCost
 	}
 	switch name {
 	case "cell", "nestcell":

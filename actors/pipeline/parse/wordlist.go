@@ -17,7 +17,7 @@ type wordLevel struct {
 	start, format int
 	pattern       string // the characters 0 to 8 stand for the numbers of these levels
 	legal         bool   // all numbers are in digits
-	goesOn        bool   // a higher level does not restart it
+	goesOn        int    // it is not restarted by so many of the levels right above it
 }
 
 // wordList counts the paragraphs of a list.
@@ -73,7 +73,7 @@ func (u *wordListUse) count(level int) {
 		switch {
 		case i <= level && !l.begun[i]:
 			l.number[i], l.begun[i] = u.level(i).start, true
-		case i > level && !u.level(i).goesOn:
+		case i-u.level(i).goesOn > level:
 			l.begun[i] = false
 		}
 	}
