@@ -120,7 +120,7 @@ func listLevelIndex(value string) int { return min(max(xmlInt(value, 0), 0), lis
 func listFormatOf(sample string) string {
 	first, _, _ := strings.Cut(sample, ",")
 	return firstOf(map[string]string{
-		"a": "lowerLetter", "A": "upperLetter", "i": "lowerRoman", "I": "upperRoman", "01": "decimalZero",
+		"a": "lowerLetter", "A": "upperLetter", "i": "lowerRoman", "I": "upperRoman", "01": "decimalZero", "1st": "ordinal",
 		"а": "russianLower", "А": "russianUpper", "一": "chineseCounting", "甲": "ideographTraditional", "가": "ganada",
 		"α": "lowerGreek", "Α": "upperGreek",
 	}[first], "decimal")

@@ -79,6 +79,11 @@ func TestODFFormulaStaysInItsSentence_K4(t *testing.T) {
 		"p Take 1/n of it.")
 }
 
+func TestODTShowsWhatIsTickedInAForm_K4(t *testing.T) {
+	wantOutline(t, mustParse(t, "a.odt", "", odfWith(t, "text", "", `<text:p><field:fieldmark field:type="vnd.oasis.opendocument.field.FORMCHECKBOX">
+		<field:param field:name="Checkbox_Checked" field:value="true"/></field:fieldmark> agreed</text:p>`)), "p ☒ agreed")
+}
+
 func odsCell(attrs, shown string) string {
 	return `<table:table-cell ` + attrs + `><text:p>` + shown + `</text:p></table:table-cell>`
 }

@@ -10,7 +10,7 @@ import (
 type odfStyle struct {
 	name    string // in lower case; automatic styles take that of their parent
 	parent  string
-	outline string
+	font    string
 	list    string // name of the list style; odfNoList takes an inherited one away
 	weight  string
 	display string
@@ -58,9 +58,10 @@ func (s *odfStyles) read(w *xmlWalk) error {
 
 func odfStyleOf(n *xmlNode) odfStyle {
 	s := odfStyle{
-		parent: n.attr("parent-style-name"), outline: n.attr("default-outline-level"), weight: n.at("text-properties").attr("font-weight"),
+		parent: n.attr("parent-style-name"), weight: n.at("text-properties").attr("font-weight"),
 		display: firstOf(n.at("text-properties").attr("display"), n.at("table-properties").attr("display")),
 	}
+	s.font = strings.TrimRight(firstOf(n.at("text-properties").attr("font-name"), n.at("text-properties").attr("font-family")), "1")
 	shift, _, _ := strings.Cut(n.at("text-properties").attr("text-position"), " ")
 	s.raised = shift == "super" || xmlInt(strings.TrimSuffix(shift, "%"), 0) > 0
 	name := firstOf(n.attr("display-name"), strings.ReplaceAll(n.attr("name"), "_20_", " "))
@@ -103,12 +104,16 @@ func (s *odfStyles) resolve(family, name string) (out odfStyle) {
 		if out.name == "" || officeBlockKind(base.name) != officeBlockKind("") && out.name != "title" {
 			out.name = base.name
 		}
-		out.outline, out.list = firstOf(out.outline, base.outline), firstOf(out.list, base.list)
-		out.weight, out.display = firstOf(out.weight, base.weight), firstOf(out.display, base.display)
-		out.raised = out.raised || base.raised
-		name = base.parent
+		out, name = out.over(base), base.parent
 	}
 	return out
+}
+
+// over fills what s leaves open from the style that lies under it.
+func (s odfStyle) over(base odfStyle) odfStyle {
+	s.list, s.font, s.raised = firstOf(s.list, base.list), firstOf(s.font, base.font), s.raised || base.raised
+	s.weight, s.display = firstOf(s.weight, base.weight), firstOf(s.display, base.display)
+	return s
 }
 
 // next counts an item and gives its number, "" for a bullet. It may be told what to count on from.

@@ -130,7 +130,7 @@ func (r *odfReader) write(p *odfParagraph, style odfStyle, text string) error {
 		return nil
 	}
 	r.stress.count(text, style.weight == "bold" || xmlInt(style.weight, 0) >= 600)
-	p.text.add(text, style.raised)
+	p.text.add(officeSymbolsIn(text, style.font), style.raised)
 	p.space = false
 	return r.spend(len(text))
 }
@@ -161,9 +161,13 @@ func (r *odfReader) inline(w *xmlWalk, e xml.StartElement, p *odfParagraph, styl
 	case "line-break":
 		return r.write(p, style, "\n")
 	case "span":
-		own := r.styles.resolve("text", attr(e, "style-name"))
-		style.weight, style.display = firstOf(own.weight, style.weight), firstOf(own.display, style.display)
-		style.raised = style.raised || own.raised
+		style = r.styles.resolve("text", attr(e, "style-name")).over(style)
+	case "fieldmark", "fieldmark-start":
+		n, err := w.tree(e)
+		if err != nil {
+			return err
+		}
+		return r.write(p, style, odfFormValue(n))
 	case "number":
 		p.label, err = w.innerText()
 		return err
@@ -192,6 +196,26 @@ func (r *odfReader) inline(w *xmlWalk, e xml.StartElement, p *odfParagraph, styl
 		return nil // a variable that is only set here
 	}
 	return r.inlines(w, p, style)
+}
+
+// odfFormValue is what a check box or a list to choose from shows, of a form that came from Word.
+func odfFormValue(field *xmlNode) string {
+	var entries []string
+	params := map[string]string{}
+	for _, param := range field.children() {
+		if params[param.attr("name")] = param.attr("value"); param.attr("name") == "Dropdown_ListEntry" {
+			entries = append(entries, param.attr("value"))
+		}
+	}
+	switch chosen := xmlInt(params["Dropdown_Selected"], -1); {
+	case params["Checkbox_Checked"] == "true":
+		return "☒"
+	case strings.HasSuffix(field.attr("type"), "FORMCHECKBOX"):
+		return "☐"
+	case chosen >= 0 && chosen < len(entries):
+		return entries[chosen]
+	}
+	return ""
 }
 
 // frame reads a shape in a paragraph. A formula stays in its sentence, all else follows the

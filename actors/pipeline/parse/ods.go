@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 )
 
@@ -122,7 +123,11 @@ func (s *odsSheet) cell(w *xmlWalk, cell xml.StartElement) error {
 func odsValue(cell xml.StartElement, shown string) string {
 	switch attr(cell, "value-type") {
 	case "date":
-		return firstOf(isoCell(attr(cell, "date-value")), shown)
+		value := attr(cell, "date-value")
+		if at, err := time.Parse("2006-01-02T15:04:05", value); err == nil && len(value) > len("2006-01-02T15:04:05.000") {
+			value = at.Round(time.Second).Format("2006-01-02T15:04:05") // the rest is noise of counting in days
+		}
+		return firstOf(isoCell(value), shown)
 	case "time":
 		if shown == "" || strings.HasPrefix(shown, "#") {
 			return odsClock(attr(cell, "time-value"))

@@ -1,8 +1,8 @@
 package parse
 
 import (
-	"encoding/xml"
 	"fmt"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/actors/pipeline"
@@ -13,6 +13,7 @@ type pptxReader struct {
 	*officeReader
 	b       *builder
 	title   string
+	size    *xmlNode              // of the slides
 	authors map[string]string     // of comments, by id
 	layouts map[string]pptxLayout // by part
 
@@ -47,7 +48,7 @@ func (p *pptxReader) show() error {
 	if err != nil {
 		return err
 	}
-	slides, err := a.slides(rels)
+	slides, err := p.slides(rels)
 	if err != nil {
 		return err
 	}
@@ -78,24 +79,22 @@ func (p *pptxReader) show() error {
 }
 
 // slides lists the slide parts in order; one that is missing has no name.
-func (a *archive) slides(rels map[string]relation) ([]string, error) {
-	var parts []string
-	err := a.eachToken(a.main, func(w *xmlWalk, t xml.Token) error {
-		e, ok := t.(xml.StartElement)
-		if !ok || e.Name.Local != "sldId" || w.depth != 3 { // sections list them again
-			return nil
-		}
-		part := ""
-		for _, at := range e.Attr { // r:id, not the plain id beside it
+func (p *pptxReader) slides(rels map[string]relation) ([]string, error) {
+	a := p.job.zip
+	root, err := a.partTree(a.main)
+	p.size = root.at("sldSz")
+	list := root.at("sldIdLst").all("sldId")
+	parts := make([]string, len(list))
+	for i, slide := range list {
+		for _, at := range slide.Attr { // r:id, not the plain id beside it
 			if at.Name.Local == "id" && at.Name.Space != "" && a.has(rels[at.Value].target) {
-				part = rels[at.Value].target
+				parts[i] = rels[at.Value].target
 			}
 		}
-		if parts = append(parts, part); len(parts) > a.job.lim.Pages {
-			return tooManyPages(a.job.lim)
-		}
-		return nil
-	})
+	}
+	if len(parts) > p.job.lim.Pages {
+		return nil, tooManyPages(p.job.lim)
+	}
 	return parts, err
 }
 
@@ -166,7 +165,7 @@ func (p *pptxReader) backdrop(front *xmlNode, rels map[string]relation, kind str
 		return err
 	}
 	texts := p.job.newBuilder()
-	for _, shape := range root.all("sp") {
+	for _, shape := range p.onSlide(root.at("cSld", "spTree")).all("sp") {
 		if pptxHolder(shape) == "" && len(shape.all("fld")) == 0 {
 			if err := texts.paragraph(drawingText(shape)); err != nil {
 				return err
@@ -180,6 +179,19 @@ func (p *pptxReader) backdrop(front *xmlNode, rels map[string]relation, kind str
 		return err
 	}
 	return p.backdrop(root, rels, "slideMaster")
+}
+
+// onSlide takes away the shapes that lie beside the slide, where templates keep their palettes and
+// advice.
+func (p *pptxReader) onSlide(tree *xmlNode) *xmlNode {
+	return &xmlNode{kids: slices.DeleteFunc(tree.children(), func(shape *xmlNode) bool {
+		place := orDefault(shape.at("spPr", "xfrm"), shape.at("grpSpPr", "xfrm"))
+		beside := func(axis string) bool {
+			from, size := xmlInt(place.at("off").attr(axis), 0), xmlInt(place.at("ext").attr("c"+axis), 1)
+			return from < 0 && from+size <= 0 || from >= xmlInt(p.size.attr("c"+axis), from+1)
+		}
+		return beside("x") || beside("y")
+	})}
 }
 
 // pptxHolder is the type of the placeholder that a shape fills, "" if it fills none.

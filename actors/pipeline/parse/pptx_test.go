@@ -61,9 +61,10 @@ func TestPPTXKeepsTitlesNumbersAndComments_K4(t *testing.T) {
 	shapes := pptxShape(`<p:ph idx="1"/>`, pptxLine("", "Press")+pptxLine(letter, "hard")+pptxLine(letter, "long")+pptxLine("", "Wait")) +
 		pptxShape(`<p:ph type="title"/>`, pptxLine("", "Steps"))
 	layout := pptxShape(`<p:ph idx="1"/>`, `<a:lstStyle><a:lvl1pPr><a:buAutoNum type="arabicPeriod"/></a:lvl1pPr></a:lstStyle>`+pptxLine("", "Click here")) +
-		pptxShape("", pptxLine("", "Internal use"))
+		pptxShape("", pptxLine("", "Internal use")) +
+		`<p:grpSp><p:grpSpPr><a:xfrm><a:off x="-9"/><a:ext cx="5"/></a:xfrm></p:grpSpPr>` + pptxShape("", pptxLine("", "Beside the slide")) + `</p:grpSp>`
 	wantOutline(t, mustParse(t, "a.pptx", "", pptxWith(t, shapes,
-		entry{"slideLayout.xml", "<p:sldLayout>" + layout + "</p:sldLayout>"},
+		entry{"slideLayout.xml", "<p:sldLayout><p:cSld><p:spTree>" + layout + "</p:spTree></p:cSld></p:sldLayout>"},
 		entry{"comments.xml", `<p:cmLst><p:cm><p:text>Too short.</p:text></p:cm></p:cmLst>`},
 	)), "h1@1 Steps\nli@1 1. Press\nli@1 b) hard\nli@1 c) long\nli@1 2. Wait\np@1 Internal use\np@1 Comment: Too short.")
 }
