@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # All tests; those of code with goroutines with the race detector. Installs what they
 # need and is not there (Debian packages: a C compiler for the race detector; iproute2,
-# with which the cluster tests cut networks; chromium, for the console; two programs out of the package prometheus,
-# which play the rules of alerts and the queries of dashboards), and says so.
+# with which the cluster tests cut networks; chromium, for the console; tesseract, for scans; two programs out of the
+# package prometheus, which play the rules of alerts and the queries of dashboards), and says so.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -83,6 +83,10 @@ if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
 	if ! command -v "${CHROMIUM:-chromium-headless-shell}" >/dev/null 2>&1; then
 		install "no browser for the console" --no-install-recommends chromium-headless-shell fonts-liberation curl
 	fi
+	if ! command -v tesseract >/dev/null 2>&1; then
+		install "no tesseract for scanned pages" --no-install-recommends tesseract-ocr
+	fi
+	export GRANARY_TEST_REQUIRE_TESSERACT=1
 	if ! command -v ip >/dev/null 2>&1; then
 		install "no ip command for network namespaces" iproute2 || echo "test: not installed; the tests in network namespaces will be skipped"
 	fi

@@ -56,7 +56,7 @@ func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
 	for heading, files := range map[string][]string{
 		"Reasons": {"../actors/kb/errors.go"},
 		"Reasons of documents": {"../actors/errors.go", "../actors/worker.go", "../actors/worker_embed.go", "../actors/kb/processing.go", "../actors/pipeline/fetch/*.go", "../actors/pipeline/parse/*.go",
-			"../actors/pipeline/chunk/*.go", "../actors/pipeline/embed/remote_errors.go", "../actors/journal/vectors.go"},
+			"../actors/pipeline/ocr/doc.go", "../actors/pipeline/chunk/*.go", "../actors/pipeline/embed/remote_errors.go", "../actors/journal/vectors.go"},
 	} {
 		known, told := reasonsOf(t, files), reasonsTold(page, heading)
 		for _, reason := range slices.Sorted(maps.Keys(known)) {

@@ -240,8 +240,8 @@ func wrongTypes() []hostile {
 	png := append([]byte("\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\x01\x00"), bytes.Repeat([]byte{8, 6, 0, 0, 0x5c}, 400)...)
 	jpeg := append([]byte("\xff\xd8\xff\xe0\x00\x10JFIF\x00"), bytes.Repeat([]byte{1, 0xfe, 0x7f}, 400)...)
 	return []hostile{
-		{"picture.pdf", png, []string{unsupported}},
-		{"photo.docx", jpeg, []string{unsupported}},
+		{"picture.pdf", png, []string{unsupported, malformed}}, // where there is OCR, it finds the damage
+		{"photo.docx", jpeg, []string{unsupported, malformed}},
 		{"program.txt", append([]byte("\x7fELF\x02\x01\x01"), make([]byte, 4000)...), []string{unsupported}},
 		{"page.pdf", []byte("<!doctype html><html><body><p>An error page called a PDF.</p></body></html>"), []string{ready}},
 		{"text.docx", []byte("Plain text that is called a Word file."), []string{ready}},

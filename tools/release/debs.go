@@ -60,7 +60,7 @@ func (r *release) debInfo(processor string) *nfpm.Info {
 			"Documents go in, answers come out, each with the place that it is from.\n" +
 			"Store, embedding model and parsers are built in, and nothing leaves the machine.",
 		Overridables: nfpm.Overridables{
-			Depends: []string{"adduser", "init-system-helpers (>= 1.54)"}, Recommends: []string{"ca-certificates"},
+			Depends: []string{"adduser", "init-system-helpers (>= 1.54)"}, Recommends: []string{"ca-certificates", "tesseract-ocr"},
 			Scripts: nfpm.Scripts{PostInstall: script("postinst"), PreRemove: script("prerm"), PostRemove: script("postrm")},
 		},
 	})

@@ -13,7 +13,7 @@ import (
 // Recognizer reads the text of pictures (OCR).
 type Recognizer interface {
 	// Recognize gives the text of each page of a picture. After a *pipeline.Error that is not
-	// retryable the picture is left out, and after [ReasonOCRTime] those behind it too.
+	// retryable the picture is left out, and after [OCRTimeUsedUp] those behind it too.
 	// Any other error fails the source.
 	Recognize(ctx context.Context, p Picture) ([]Recognized, error)
 }
@@ -30,8 +30,8 @@ type Recognized struct {
 	Doubtful bool   `json:"doubtful"` // much of it may be wrong
 }
 
-// ReasonOCRTime says that the time for the pictures of one source is used up.
-const ReasonOCRTime = "OCR_TIME_USED_UP"
+// OCRTimeUsedUp is the reason of a [Recognizer] that has no more time for this source. No parse fails with it.
+const OCRTimeUsedUp = "OCR_TIME_USED_UP"
 
 const needsOCR = "this needs OCR: an operator can install tesseract (Debian: tesseract-ocr) or set ocr.url, then process the document again"
 
@@ -84,7 +84,7 @@ func (s *scans) leaveOut(numbers []int, err error) error {
 		return &pipeline.Error{Stage: "parse", Reason: "OCR_UNAVAILABLE", Message: "character recognition failed", Retryable: true, Err: err}
 	case e.Retryable:
 		return err
-	case e.Reason == ReasonOCRTime:
+	case e.Reason == OCRTimeUsedUp:
 		s.late = append(s.late, numbers...)
 	default:
 		s.failed = append(s.failed, numbers...)
@@ -113,7 +113,7 @@ func (s *scans) tell(out *pipeline.Parsed) {
 		out.Metadata["ocr"] = pageNumbers(s.done)
 	}
 	why := ""
-	if e, ok := errors.AsType[*pipeline.Error](s.cause); ok && e.Reason != ReasonOCRTime {
+	if e, ok := errors.AsType[*pipeline.Error](s.cause); ok && e.Reason != OCRTimeUsedUp {
 		why = ": " + e.Message
 	}
 	say := func(pages []int, before, after string) {

@@ -59,7 +59,7 @@ func (j *job) parsePicture() (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e, ok := errors.AsType[*pipeline.Error](s.cause); ok && e.Reason == ReasonOCRTime {
+	if e, ok := errors.AsType[*pipeline.Error](s.cause); ok && e.Reason == OCRTimeUsedUp {
 		return nil, fail(ReasonTimeout, e.Message, e)
 	} else if ok {
 		return nil, e

@@ -74,7 +74,7 @@ func TestScannedPagesOfAPDFAreRecognisedAsLongAsThereIsTime_K4(t *testing.T) {
 		case 2:
 			return nil, failf(ReasonMalformed, "it is odd")
 		}
-		return nil, failf(ReasonOCRTime, "late")
+		return nil, failf(OCRTimeUsedUp, "late")
 	})
 	if err != nil {
 		t.Fatal(err)

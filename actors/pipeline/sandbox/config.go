@@ -26,6 +26,9 @@ type Config struct {
 	// WallTime caps the duration of one job, without its wait for a worker.
 	// Default 2 min.
 	WallTime time.Duration
+	// OCRTime is for how long the pictures of one job are recognised; that time, and
+	// the drawing of them, is beyond CPUTime and WallTime. Default [DefaultOCRTime].
+	OCRTime time.Duration
 	// MaxJobs is after how many jobs a worker is replaced. Default 200.
 	MaxJobs int
 	// IdleTime is how long an idle worker is kept. Default 1 min.
@@ -41,6 +44,9 @@ type Config struct {
 
 // DefaultMemory is what a worker may use unless told otherwise.
 const DefaultMemory = 512 << 20
+
+// DefaultOCRTime is enough for many hundred pages on one processor.
+const DefaultOCRTime = time.Hour
 
 // DefaultSize is one less than the processors that this process may use, at least 2 and at most 8.
 func DefaultSize() int { return min(max(runtime.GOMAXPROCS(0)-1, 2), 8) }
@@ -64,6 +70,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.WallTime <= 0 {
 		c.WallTime = 2 * time.Minute
+	}
+	if c.OCRTime <= 0 {
+		c.OCRTime = DefaultOCRTime
 	}
 	if c.MaxJobs <= 0 {
 		c.MaxJobs = 200
@@ -92,9 +101,12 @@ type hello struct {
 	MemoryBytes int64  `json:"memory_bytes"`
 	CPUSeconds  uint64 `json:"cpu_seconds"` // for the worker's whole life
 	CacheDir    string `json:"cache_dir"`
+
+	// Program, if it is set, takes the place of the worker and the rest of its input.
+	Program []string `json:"program,omitempty"`
 }
 
 func (c Config) hello() hello {
 	perJob := uint64(c.CPUTime/time.Second) + 1
-	return hello{MemoryBytes: c.MemoryBytes, CPUSeconds: perJob*uint64(c.MaxJobs) + 60, CacheDir: c.CacheDir}
+	return hello{MemoryBytes: c.MemoryBytes, CPUSeconds: perJob*uint64(c.MaxJobs) + uint64(c.OCRTime/time.Second) + 60, CacheDir: c.CacheDir}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -20,6 +21,10 @@ func confine(h hello) error {
 	if err != nil {
 		return err
 	}
+	fileBytes := uint64(256 << 20) // the compiled PDF module is all that a worker writes
+	if len(h.Program) > 0 {
+		fileBytes = 0
+	}
 	limits := []struct {
 		name     string
 		resource int
@@ -29,18 +34,38 @@ func confine(h hello) error {
 		{"cpu", unix.RLIMIT_CPU, h.CPUSeconds},
 		{"core", unix.RLIMIT_CORE, 0},
 		{"nofile", unix.RLIMIT_NOFILE, 64},
-		{"fsize", unix.RLIMIT_FSIZE, 256 << 20}, // the compiled PDF module is all it writes
+		{"fsize", unix.RLIMIT_FSIZE, fileBytes},
 	}
 	for _, l := range limits {
 		if err := lowerLimit(l.resource, l.value); err != nil {
 			return fmt.Errorf("limit of %s: %w", l.name, err)
 		}
 	}
-	if err := dropSystemCalls(); err != nil {
+	if err := dropSystemCalls(len(h.Program) > 0); err != nil {
 		// Kernels and containers without seccomp exist; the limits above hold.
 		fmt.Fprintf(os.Stderr, "network and exec are not dropped: %v\n", err)
 	}
 	return nil
+}
+
+// confinesPrograms tells that a worker can become another program, which keeps its limits.
+const confinesPrograms = true
+
+// become confines the calling process and makes it the program.
+func become(h hello) error {
+	// The death signal belongs to a thread, and only this one outlives the exec.
+	runtime.LockOSThread()
+	server := os.Getppid()
+	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0); err != nil {
+		return fmt.Errorf("death signal: %w", err)
+	}
+	if os.Getppid() != server {
+		return errors.New("the server has ended")
+	}
+	if err := confine(h); err != nil {
+		return fmt.Errorf("confine program: %w", err)
+	}
+	return unix.Exec(h.Program[0], h.Program, os.Environ())
 }
 
 // lowerLimit sets a soft and hard limit, or keeps a lower hard limit.

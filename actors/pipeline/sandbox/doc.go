@@ -17,6 +17,10 @@
 //     a session of its own, and a death signal that takes it down with the
 //     server.
 //
+// A worker cannot recognise the text of a picture, which takes a program or a
+// service. It hands the picture to its parent, and its clocks stand meanwhile.
+// [Pool.Run] runs such a program under the same limits, and it writes no file.
+//
 // On systems other than Linux what is missing of these is left out: the
 // wall-clock deadline, the environment and GOMEMLIMIT always hold.
 //

@@ -15,7 +15,8 @@ import (
 // before it reads the next. Everything is a frame (length of 4 bytes, big
 // endian, then that many bytes) but the bytes of a streamed source, whose
 // number the job tells. An answer is a header in JSON, then the text, then the
-// blocks.
+// blocks. Before it the worker may ask for the text of pictures, each time by such
+// a header and the picture, to which the parent replies.
 
 // maxHeader caps a JSON frame: names, metadata and warnings.
 const maxHeader = 1 << 20
@@ -32,6 +33,7 @@ type jobFrame struct {
 	Key       []byte       `json:"key,omitempty"`
 	Size      int64        `json:"size"`
 	Limits    parse.Limits `json:"limits"`
+	OCR       bool         `json:"ocr"` // the parent recognises pictures
 }
 
 // answerFrame announces an answer: an error, or a result without its text and
@@ -42,6 +44,9 @@ type answerFrame struct {
 	Parsed *pipeline.Parsed `json:"parsed,omitempty"`
 	Text   int              `json:"text"`   // bytes
 	Blocks int              `json:"blocks"` // count
+
+	// Pages above 0 make it a question: a picture with so many follows.
+	Pages int `json:"pages,omitempty"`
 }
 
 // errorFrame carries a pipeline.Error, or with an empty Reason another error.
@@ -110,12 +115,22 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 	return writeFrame(w, encodeBlocks(out.Blocks))
 }
 
-// readAnswer reads the answer to job id. The first error is that of the job,
-// the second that of the worker, which is then not to be used any more.
-func readAnswer(r io.Reader, id uint64, lim parse.Limits) (out *pipeline.Parsed, failed, broken error) {
+// readAnswer reads the answer to job id, and leaves the questions before it to asked, if there
+// may be any. The first error is that of the job, the second that of the worker, which is then
+// not to be used any more.
+func readAnswer(r io.Reader, id uint64, lim parse.Limits, asked func(pages int) (failed, broken error)) (out *pipeline.Parsed, failed, broken error) {
 	var a answerFrame
-	if err := readJSON(r, &a); err != nil {
-		return nil, nil, err
+	for {
+		a = answerFrame{}
+		if err := readJSON(r, &a); err != nil {
+			return nil, nil, err
+		}
+		if asked == nil || a.ID != id || a.Pages <= 0 || a.Pages > lim.Pages {
+			break
+		}
+		if failed, broken = asked(a.Pages); broken != nil {
+			return nil, failed, broken
+		}
 	}
 	if a.ID != id || (a.Error == nil) == (a.Parsed == nil) || a.Text < 0 || a.Text > lim.TextBytes || a.Blocks < 0 || a.Blocks > lim.Blocks {
 		return nil, nil, fmt.Errorf("%w: impossible answer", errProtocol)

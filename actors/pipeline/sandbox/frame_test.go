@@ -19,7 +19,7 @@ func TestAnswersSurviveTheProtocol(t *testing.T) {
 	if err := writeAnswer(&buf, 7, want, nil); err != nil {
 		t.Fatal(err)
 	}
-	got, failed, broken := readAnswer(&buf, 7, parse.DefaultLimits())
+	got, failed, broken := readAnswer(&buf, 7, parse.DefaultLimits(), nil)
 	if failed != nil || broken != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, %v", got, failed, broken)
 	}
@@ -40,7 +40,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(failed.Bytes())
 	f.Add([]byte("\xff\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		out, failed, broken := readAnswer(bytes.NewReader(data), 1, parse.Limits{}.OrDefaults())
+		out, failed, broken := readAnswer(bytes.NewReader(data), 1, parse.Limits{}.OrDefaults(), nil)
 		if broken == nil && failed == nil {
 			if err := parse.Check(out); err != nil {
 				t.Error(err)

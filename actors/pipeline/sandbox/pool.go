@@ -53,6 +53,9 @@ type Request struct {
 	Data      io.ReaderAt
 	Scratch   *Scratch
 	Size      int64
+
+	// OCR reads the pictures that the worker hands out; nil: they say that they need it.
+	OCR parse.Recognizer
 }
 
 // Parse parses a source in a worker. It waits for a free worker as long as ctx
@@ -146,7 +149,7 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (out *pipelin
 	}
 	used = w.jobs > 0
 	w.stderr.take() // of earlier jobs: it would be taken for a sign of this one
-	job := jobFrame{ID: p.jobIDs.Add(1), Name: r.Name, MediaType: r.MediaType, Size: r.Size, Limits: p.cfg.Limits}
+	job := jobFrame{ID: p.jobIDs.Add(1), Name: r.Name, MediaType: r.MediaType, Size: r.Size, Limits: p.cfg.Limits, OCR: r.OCR != nil}
 	if r.Scratch != nil {
 		job.Path, job.Key = r.Scratch.f.Name(), r.Scratch.key
 	}
@@ -154,11 +157,7 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (out *pipelin
 	jobCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	stop, judged := make(chan struct{}), make(chan verdict, 1)
-	go func() { judged <- w.watch(jobCtx, p.cfg, stop) }()
-	a := w.do(job, r.Data)
-	close(stop)
-	v := <-judged
+	a, v := p.watched(jobCtx, w, job, r)
 
 	if a.broken == nil && v == verdictNone && pipeline.ReasonOf(a.failed) != parse.ReasonCrashed {
 		p.release(w)
@@ -172,6 +171,27 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (out *pipelin
 		return a.parsed, false, a.failed
 	}
 	return nil, used, p.causeOf(ctx, v, a.broken, starved)
+}
+
+// watched runs a job under the eyes of the watchdog.
+func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request) (answer, verdict) {
+	pictures := &recognition{ocr: r.OCR, worker: w, cfg: p.cfg, until: time.Now().Add(p.cfg.OCRTime)}
+	var asked func(int) (error, error)
+	if job.OCR {
+		asked = func(pages int) (error, error) { return pictures.reply(ctx, pages) }
+	}
+	stop, judged := make(chan struct{}), make(chan verdict, 1)
+	go func() { judged <- w.watch(ctx, p.cfg, &pictures.more, stop) }()
+	a := w.do(job, r.Data, asked)
+	close(stop)
+	v := <-judged
+	if v == verdictNone && a.broken != nil && ctx.Err() != nil {
+		v = verdictCancelled // recognition has seen it before the watchdog
+	}
+	if pictures.pages > 0 {
+		w.jobs = max(w.jobs, p.cfg.MaxJobs) // the processor time of its life allows for one such job
+	}
+	return a, v
 }
 
 // causeOf names the failure of a worker.

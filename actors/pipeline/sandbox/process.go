@@ -131,8 +131,8 @@ func saysStarved(stderr string) bool {
 	return false
 }
 
-// do runs one job on the process.
-func (p *process) do(j jobFrame, data io.ReaderAt) answer {
+// do runs one job on the process; asked answers its questions.
+func (p *process) do(j jobFrame, data io.ReaderAt, asked func(pages int) (failed, broken error)) answer {
 	p.jobs++
 	if err := writeJSON(p.stdin, j); err != nil {
 		return answer{broken: err}
@@ -150,7 +150,7 @@ func (p *process) do(j jobFrame, data io.ReaderAt) answer {
 			return answer{broken: err}
 		}
 	}
-	parsed, failed, broken := readAnswer(p.stdout, j.ID, j.Limits)
+	parsed, failed, broken := readAnswer(p.stdout, j.ID, j.Limits, asked)
 	return answer{parsed: parsed, failed: failed, broken: broken}
 }
 
@@ -185,11 +185,10 @@ const watchEvery = 20 * time.Millisecond
 
 // watch measures the worker until stop is closed, and kills it when the job
 // has used up its memory or time.
-func (p *process) watch(ctx context.Context, c Config, stop <-chan struct{}) verdict {
+func (p *process) watch(ctx context.Context, c Config, more *grace, stop <-chan struct{}) verdict {
 	start, err := usageOf(p.pid())
 	measured := err == nil
-	wall := time.NewTimer(c.WallTime)
-	defer wall.Stop()
+	began := time.Now()
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	for {
@@ -199,11 +198,14 @@ func (p *process) watch(ctx context.Context, c Config, stop <-chan struct{}) ver
 			return verdictNone
 		case <-ctx.Done():
 			v = verdictCancelled
-		case <-wall.C:
-			v = verdictWall
 		case <-tick.C:
+			cpu, wall := more.granted()
 			if u, err := usageOf(p.pid()); measured && err == nil {
+				u.cpu -= cpu
 				v = judge(u, start, c)
+			}
+			if v == verdictNone && time.Since(began)-wall > c.WallTime {
+				v = verdictWall
 			}
 		}
 		if v != verdictNone {

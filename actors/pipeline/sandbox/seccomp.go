@@ -5,6 +5,7 @@ package sandbox
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -24,13 +25,14 @@ func deniedCalls() []uint32 {
 }
 
 // dropSystemCalls makes the denied calls fail with EPERM in every thread of
-// this process, for good.
-func dropSystemCalls() error {
+// this process, for good. One that is to become another program keeps execve.
+func dropSystemCalls(keepExec bool) error {
 	arch := auditArch()
 	if arch == 0 {
 		return fmt.Errorf("no filter for %s", runtime.GOARCH)
 	}
-	prog := filterProgram(arch, deniedCalls())
+	denied := slices.DeleteFunc(deniedCalls(), func(call uint32) bool { return keepExec && call == unix.SYS_EXECVE })
+	prog := filterProgram(arch, denied)
 	fprog := unix.SockFprog{Len: uint16(len(prog)), Filter: &prog[0]}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

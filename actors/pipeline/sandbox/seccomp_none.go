@@ -5,4 +5,4 @@ package sandbox
 import "errors"
 
 // dropSystemCalls has no filter for this architecture.
-func dropSystemCalls() error { return errors.ErrUnsupported }
+func dropSystemCalls(bool) error { return errors.ErrUnsupported }

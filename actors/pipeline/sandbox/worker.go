@@ -28,15 +28,18 @@ func WorkerMain(ctx context.Context, in io.Reader, out io.Writer) error {
 
 // workerMain is WorkerMain for any parser.
 func workerMain(ctx context.Context, in io.Reader, out io.Writer, open func(hello) (parseFunc, func() error)) error {
-	r := bufio.NewReaderSize(in, 64<<10)
-	w := bufio.NewWriterSize(out, 64<<10)
 	var h hello
-	if err := readJSON(r, &h); err != nil {
+	if err := readJSON(in, &h); err != nil { // without a buffer: what follows may be a program's
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		return err
 	}
+	if len(h.Program) > 0 {
+		return become(h)
+	}
+	r := bufio.NewReaderSize(in, 64<<10)
+	w := bufio.NewWriterSize(out, 64<<10)
 	// The collector is told of less than the kernel grants: it needs room to
 	// run, and the code of the PDF module is not on its heap.
 	debug.SetMemoryLimit(h.MemoryBytes / 4 * 3)
@@ -58,7 +61,7 @@ func serve(ctx context.Context, r *bufio.Reader, w *bufio.Writer, run parseFunc)
 			}
 			return err
 		}
-		parsed, err := runJob(ctx, r, j, run)
+		parsed, err := runJob(ctx, r, w, j, run)
 		if err := writeAnswer(w, j.ID, parsed, err); err != nil {
 			return err
 		}
@@ -69,8 +72,11 @@ func serve(ctx context.Context, r *bufio.Reader, w *bufio.Writer, run parseFunc)
 }
 
 // runJob reads the source of a job and parses it.
-func runJob(ctx context.Context, r io.Reader, j jobFrame, run parseFunc) (*pipeline.Parsed, error) {
+func runJob(ctx context.Context, r io.Reader, w *bufio.Writer, j jobFrame, run parseFunc) (*pipeline.Parsed, error) {
 	in := parse.Input{Name: j.Name, MediaType: j.MediaType, Size: j.Size, Limits: j.Limits}
+	if j.OCR {
+		in.OCR = parent{id: j.ID, r: r, w: w}
+	}
 	if j.Path == "" {
 		data := make([]byte, j.Size)
 		if _, err := io.ReadFull(r, data); err != nil {

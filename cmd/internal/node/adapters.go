@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/actors/pipeline"
 	"granary.dev/granary/actors/pipeline/fetch"
+	"granary.dev/granary/actors/pipeline/parse"
 	"granary.dev/granary/actors/pipeline/sandbox"
 	"granary.dev/granary/cluster"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -90,12 +91,13 @@ const inMemory = 1 << 20
 // parser runs parses in the pool of worker processes.
 type parser struct {
 	pool *sandbox.Pool
-	dir  string // for sources that do not go through memory
+	ocr  parse.Recognizer // nil: none
+	dir  string           // for sources that do not go through memory
 }
 
 // Parse implements actors.Parser.
 func (p *parser) Parse(ctx context.Context, r actors.ParseRequest) (*pipeline.Parsed, error) {
-	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Size: r.Size}
+	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Size: r.Size, OCR: p.ocr}
 	if r.Size <= inMemory {
 		data, err := io.ReadAll(io.LimitReader(r.Body, r.Size+1))
 		if err != nil {

@@ -20,7 +20,9 @@ import (
 	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/actors/pipeline/embed"
 	"granary.dev/granary/actors/pipeline/fetch"
+	"granary.dev/granary/actors/pipeline/ocr"
 	"granary.dev/granary/actors/pipeline/rerank"
+	"granary.dev/granary/actors/pipeline/sandbox"
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
@@ -73,6 +75,7 @@ type Config struct {
 	TLS            TLSConfig      `yaml:"tls"`
 	Fetch          FetchConfig    `yaml:"fetch"`
 	Parse          ParseConfig    `yaml:"parse"`
+	OCR            OCRConfig      `yaml:"ocr"`
 	Embedding      EmbedderConfig `yaml:"embedding"`
 	Qdrant         QdrantConfig   `yaml:"qdrant"`
 	Rerank         RerankConfig   `yaml:"rerank"`
@@ -203,6 +206,7 @@ type Completed struct {
 	proxies   []netip.Prefix
 	apiKey    string // of the embedding service
 	rerankKey string
+	ocrKey    string
 	answerKey string
 	qdrant    qdrant.Config
 	gossip    [][]byte // keys
@@ -256,7 +260,7 @@ func (c Config) Complete() (Completed, error) {
 	out.defaultBounds()
 	out.defaultRedis()
 	out.defaultCluster()
-	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkAnswers(), out.checkMemory(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkEncryption())
+	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkOCR(), out.checkAnswers(), out.checkMemory(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkEncryption())
 }
 
 // defaultBounds fills times and sizes. How many parser processes there are, and how large, is
@@ -271,6 +275,9 @@ func (c *Completed) defaultBounds() {
 	c.Fetch.MaxBytes = cmp.Or(c.Fetch.MaxBytes, maxSource)
 	c.Parse.CPUTime = cmp.Or(c.Parse.CPUTime, time.Minute)
 	c.Parse.WallTime = cmp.Or(c.Parse.WallTime, 2*time.Minute)
+	c.OCR.Provider = cmp.Or(c.OCR.Provider, ocrAuto)
+	c.OCR.PageTime = cmp.Or(c.OCR.PageTime, ocr.DefaultPageTime)
+	c.OCR.DocumentTime = cmp.Or(c.OCR.DocumentTime, sandbox.DefaultOCRTime)
 	c.Rerank.Timeout = cmp.Or(c.Rerank.Timeout, rerank.DefaultTimeout)
 	c.defaultAnswers()
 	c.Qdrant.Timeout = cmp.Or(c.Qdrant.Timeout, qdrant.DefaultTimeout)

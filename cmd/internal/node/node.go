@@ -279,12 +279,16 @@ func (n *Node) newParser() (*parser, error) {
 	}
 	p := n.cfg.Parse
 	pool, err := sandbox.NewPool(sandbox.Config{Size: p.Workers, MemoryBytes: p.MemoryBytes, CPUTime: p.CPUTime,
-		WallTime: p.WallTime, CacheDir: cache, Logger: n.log})
+		WallTime: p.WallTime, OCRTime: n.cfg.OCR.DocumentTime, CacheDir: cache, Logger: n.log})
 	if err != nil {
 		return nil, err
 	}
 	n.push("parsers", func(context.Context) error { return pool.Close() })
-	return &parser{pool: pool, dir: tmp}, nil
+	recognizer, err := n.newRecognizer(pool)
+	if err != nil {
+		return nil, err
+	}
+	return &parser{pool: pool, ocr: recognizer, dir: tmp}, nil
 }
 
 func (n *Node) newFetcher() *fetch.Fetcher {

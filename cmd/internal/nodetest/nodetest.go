@@ -76,6 +76,7 @@ func newServer(t testing.TB, edit ...func(*node.Config)) *Server {
 	s.cfg.Metrics.Listen = "127.0.0.1:0"
 	s.cfg.Tracing.Endpoint = "none"      // whatever the environment says
 	s.cfg.Embedding.SecondModel = "none" // it would work beside the tests
+	s.cfg.OCR.Provider = "none"          // whatever is installed
 	s.cfg.Fetch.AllowNetworks = []string{"127.0.0.0/8"}
 	for _, e := range edit {
 		e(&s.cfg)

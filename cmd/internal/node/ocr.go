@@ -1,0 +1,82 @@
+package node
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"time"
+
+	"granary.dev/granary/actors/pipeline/ocr"
+	"granary.dev/granary/actors/pipeline/parse"
+	"granary.dev/granary/actors/pipeline/sandbox"
+	"granary.dev/granary/actors/pipeline/service"
+)
+
+// OCRConfig says what reads the text of pictures and scanned pages.
+type OCRConfig struct {
+	// Provider: tesseract, service or none. Default auto: the service if there is a URL, else
+	// tesseract if it is installed.
+	Provider string `yaml:"provider"`
+	// Languages as tesseract names them, such as deu. Default: those installed, up to four, else eng.
+	Languages []string `yaml:"languages"`
+	// URL of the service.
+	URL string `yaml:"url"`
+	// APIKeyFile holds its key; else the environment variable GRANARY_OCR_API_KEY.
+	APIKeyFile string `yaml:"api_key_file"`
+	// PageTime and DocumentTime cap the recognition of one page and of all. Defaults 2m and 1h.
+	PageTime     time.Duration `yaml:"page_time"`
+	DocumentTime time.Duration `yaml:"document_time"`
+}
+
+const (
+	ocrAuto      = "auto"
+	ocrTesseract = "tesseract"
+	ocrService   = "service"
+	ocrNone      = "none"
+)
+
+var ocrLanguage = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_/-]*$`)
+
+func (c *Completed) checkOCR() (err error) {
+	o, providers := c.OCR, []string{ocrAuto, ocrTesseract, ocrService, ocrNone}
+	switch {
+	case !slices.Contains(providers, o.Provider):
+		return configErrorf("ocr.provider: %q is not one of %s", o.Provider, namesOf(providers))
+	case o.PageTime < 0 || o.DocumentTime < 0:
+		return configErrorf("ocr: negative times mean nothing")
+	case slices.ContainsFunc(o.Languages, func(l string) bool { return !ocrLanguage.MatchString(l) }):
+		return configErrorf("ocr.languages: %q is no list of names such as [eng, deu]", o.Languages)
+	case o.Provider == ocrTesseract && o.URL != "":
+		return configErrorf("ocr.url is for a service, and ocr.provider is tesseract")
+	case !o.byService():
+		return nil
+	}
+	if _, err := service.Address(o.URL); err != nil {
+		return configErrorf("ocr.url: %w", err)
+	}
+	c.ocrKey, err = secretOf("ocr.api_key_file", o.APIKeyFile, "GRANARY_OCR_API_KEY")
+	return err
+}
+
+func (o OCRConfig) byService() bool {
+	return o.Provider == ocrService || o.Provider == ocrAuto && o.URL != ""
+}
+
+// newRecognizer returns what reads pictures; nil if nothing does.
+func (n *Node) newRecognizer(pool *sandbox.Pool) (parse.Recognizer, error) {
+	o := n.cfg.OCR
+	if o.byService() {
+		s := ocr.NewService(o.URL, service.Secret(n.cfg.ocrKey), o.Languages, o.PageTime)
+		n.push("OCR service", func(context.Context) error { s.Close(); return nil })
+		return s, nil
+	}
+	switch path, err := exec.LookPath("tesseract"); {
+	case err == nil && o.Provider != ocrNone:
+		return &ocr.Tesseract{Runner: pool, Path: path, DataDir: os.Getenv("TESSDATA_PREFIX"), Languages: o.Languages, PageTime: o.PageTime}, nil
+	case o.Provider == ocrTesseract:
+		return nil, configErrorf("ocr.provider is tesseract, which is not installed (Debian: tesseract-ocr): %w", err)
+	}
+	return nil, nil
+}
