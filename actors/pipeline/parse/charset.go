@@ -48,7 +48,7 @@ func decodeText(raw []byte, declared string) decoded {
 		d.warnings = append(d.warnings, "bytes that are not valid "+d.charset+" were replaced")
 	}
 	d.text = strings.TrimSuffix(d.text, "\x1A") // ends a file of DOS
-	if clean := stripControl(d.text); len(clean) != len(d.text) {
+	if clean := stripControl(withoutColours(d.text)); len(clean) != len(d.text) {
 		d.text = clean
 		d.warnings = append(d.warnings, "control characters were removed")
 	}
@@ -291,6 +291,27 @@ func stripControl(s string) string {
 		}
 		return r
 	}, s)
+}
+
+// withoutColours removes the codes that colour a terminal's text. Their ends would stick to the words.
+func withoutColours(s string) string {
+	const escape = "\x1B["
+	if !strings.Contains(s, escape) {
+		return s
+	}
+	var out strings.Builder
+	for {
+		before, code, found := strings.Cut(s, escape)
+		if out.WriteString(before); !found {
+			return out.String()
+		}
+		if s = strings.TrimLeft(code, "0123456789;?"); s != "" && strings.Contains("mKJABCDGHhl", s[:1]) {
+			s = s[1:]
+		} else {
+			out.WriteByte('[')
+			s = code
+		}
+	}
 }
 
 // declaredCharset is the charset named by the transport or by the text itself

@@ -99,6 +99,11 @@ func TestOldMacLineEndsEndLinesAndKeepOffsets_K4(t *testing.T) {
 	wantOutline(t, mustParse(t, "a.srt", "", []byte("1\r00:00:01,000 --> 00:00:02,000\rHello\r")), "p Hello")
 }
 
+func TestColourCodesDoNotStickToWords_K4(t *testing.T) {
+	wantOutline(t, mustParse(t, "a.log", "", []byte("\x1B[1;32mready\x1B[0m \x1B[x")), "p ready [x")
+	wantOutline(t, mustParse(t, "a.json", "", []byte(`{"a":"\u001b[31mfailed\u001b[m"}`)), "p a: failed")
+}
+
 func FuzzCharset(f *testing.F) {
 	f.Add([]byte("M\xB3yn \x90\x85\x8E\xD4 \x81\x30"), "")
 	f.Add([]byte("\x1B$B?e\x1B(B\r"), "hz-gb-2312")

@@ -166,12 +166,15 @@ func (w *xmlWalk) feedValue(e xml.StartElement) (feedText, error) {
 			}
 		case xml.CharData:
 			if inline {
-				tok = []byte(html.EscapeString(string(tok)))
+				tok = []byte(escapedText(tok))
 			}
 			text.Write(tok)
 		}
 		if err != nil {
 			return feedText{}, err
+		}
+		if int64(text.Len()) > w.job.lim.WholeBytes {
+			return feedText{}, textTooLarge(w.job.lim)
 		}
 	}
 	return feedDecoded(e, feedText{text.String(), isHTML || inline}), nil

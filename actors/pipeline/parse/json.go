@@ -211,7 +211,7 @@ func joinPath(path, sep, name string) string {
 
 // line adds one "path: value" line.
 func (w *jsonWalk) line(path, value string) error {
-	if value = collapse(value); value == "" {
+	if value = collapse(withoutColours(value)); value == "" {
 		return nil
 	}
 	if w.record.Len() > 0 {

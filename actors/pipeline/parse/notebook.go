@@ -50,7 +50,7 @@ type notebookWriter struct {
 	title    string
 	pictures int
 
-	encoded, colour, placeholder *regexp.Regexp
+	encoded, placeholder *regexp.Regexp
 }
 
 // isNotebook tells one that is called JSON.
@@ -79,7 +79,6 @@ func (j *job) parseNotebook(t decoded) (*pipeline.Parsed, error) {
 	w := &notebookWriter{
 		b:           j.newBuilder(),
 		encoded:     regexp.MustCompile(`;base64,(?:[A-Za-z0-9+/=]{40,}\s*)+[A-Za-z0-9+/=]*`),
-		colour:      regexp.MustCompile("\x1B\\[[0-9;?]*[A-Za-z]"),
 		placeholder: regexp.MustCompile(`^\[?<(Figure size .*|[\w.]+ (object|at 0x\w+|object at 0x\w+))>\]?$`),
 	}
 	if err := eachJSON(j, file.Cells, w.cell); err != nil {
@@ -112,13 +111,10 @@ func (w *notebookWriter) text(values ...json.RawMessage) (string, error) {
 	if strings.Contains(s, ";base64,") {
 		s = w.encoded.ReplaceAllStringFunc(s, func(string) string { w.pictures++; return "" })
 	}
-	if strings.Contains(s, "\x1B") {
-		s = w.colour.ReplaceAllString(s, "")
-	}
 	if len(s) > w.b.job.lim.TextBytes {
 		return "", textTooLarge(w.b.job.lim)
 	}
-	return stripControl(s), nil
+	return stripControl(withoutColours(s)), nil
 }
 
 func (w *notebookWriter) cell(c notebookCell) error {
@@ -181,7 +177,7 @@ func markdownHeadingText(block string) string {
 // output writes one of the forms that an output is kept in.
 func (w *notebookWriter) output(o notebookOutput) error {
 	if o.Ename != "" { // the traceback repeats the code
-		return w.b.add(pipeline.BlockCode, 0, w.colour.ReplaceAllString(o.Ename+": "+o.Evalue, ""))
+		return w.b.add(pipeline.BlockCode, 0, withoutColours(o.Ename+": "+o.Evalue))
 	}
 	d := o.Data
 	if len(d.PNG)+len(d.JPEG)+len(d.SVG)+len(d.PDF)+len(o.PNG)+len(o.JPEG)+len(o.SVG) > 0 {

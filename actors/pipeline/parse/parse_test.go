@@ -325,7 +325,7 @@ func TestCharsetsAreRecognised(t *testing.T) {
 
 func TestDamagedTextIsRepairedWithAWarning(t *testing.T) {
 	p := mustParse(t, "a.txt", "", []byte("Größe über Maß \xff und\x00 süß\x1b[0m"))
-	if p.Text != "Größe über Maß \uFFFD und süß[0m" || len(p.Warnings) != 2 || p.Charset != "utf-8" {
+	if p.Text != "Größe über Maß \uFFFD und süß" || len(p.Warnings) != 2 || p.Charset != "utf-8" {
 		t.Errorf("%q %v %s", p.Text, p.Warnings, p.Charset)
 	}
 }

@@ -80,9 +80,6 @@ func (r *subtitleReader) read(text string) error {
 			skipping, first = false, first || strings.Trim(raw, "\r") == "" || len(r.cues[len(r.cues)-1].lines) > 0
 			continue
 		case times != nil:
-			if len(r.cues) > r.job.lim.Blocks {
-				return textTooLarge(r.job.lim)
-			}
 			r.cues, skipping = append(r.cues, subtitleCue{start: subtitleTime(times[1]), end: subtitleTime(times[2])}), false
 		case skipping, styled && len(r.cues) == 1 && word != "NOTE": // a style may have empty lines
 		case r.vtt && first && slices.Contains([]string{"WEBVTT", "NOTE", "STYLE", "REGION", "Region:"}, word):
@@ -92,7 +89,9 @@ func (r *subtitleReader) read(text string) error {
 		default:
 			r.say(line)
 		}
-		first = false
+		if first = false; len(r.cues) > r.job.lim.Blocks {
+			return textTooLarge(r.job.lim)
+		}
 	}
 	return nil
 }
@@ -125,7 +124,7 @@ func (r *subtitleReader) say(line string) {
 		}
 		text.Reset()
 	}
-	for strings.ContainsAny(line[said:], `<{\`) {
+	for len(r.cues) <= r.job.lim.Blocks && strings.ContainsAny(line[said:], `<{\`) {
 		at := r.tag.FindStringIndex(line[said:])
 		if at == nil {
 			break

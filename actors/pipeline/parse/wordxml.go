@@ -169,10 +169,13 @@ func (w *wordML) copy(to *strings.Builder) error {
 				w.label = ""
 			}
 		case xml.CharData:
-			to.WriteString(html.EscapeString(string(tok)))
+			to.WriteString(escapedText(tok))
 		}
 		if err != nil {
 			return err
+		}
+		if int64(to.Len()) > w.walk.job.lim.WholeBytes {
+			return textTooLarge(w.walk.job.lim)
 		}
 	}
 }

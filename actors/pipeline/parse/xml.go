@@ -114,6 +114,11 @@ func xmlEntityText(value string) string {
 	return text.String()
 }
 
+// escapedText writes character data again, for XML or HTML.
+func escapedText(data xml.CharData) string {
+	return strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(string(data), "&", "&amp;"), "<", "&lt;"), "]]>", "]]&gt;")
+}
+
 // doneText makes the result of a text format whose text was built.
 func (b *builder) doneText(mediaType string, t decoded, title string) *pipeline.Parsed {
 	out := b.done(mediaType)

@@ -153,8 +153,11 @@ func (m model) price(r *reading, s sample, languages []string, context map[strin
 		for k, cost := range costs {
 			totals[k] += min(cost, least+foreignWord)
 		}
-		if n := len(s.words[i]); n > 3 { // a dash or a pound sign is dear, and right all the same
+		// A dash or a pound sign is dear, and right all the same. A word of few letters pays for its end, too.
+		if n := len(s.words[i]); n > 3 {
 			spent, size = spent+least, size+n
+		} else if slices.ContainsFunc(w, isLetter) {
+			spent, size = spent+least, size+n+1
 		}
 		if slices.Min(totals) > limit {
 			break
