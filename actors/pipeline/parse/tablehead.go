@@ -133,6 +133,9 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 		score += s
 		against = against || s < 0
 	}
+	if !allDifferent(row) && countOf(below[0], isNumeric) == 0 && slices.Contains(row, spanned) {
+		return -1, false // the fields of a form, side by side
+	}
 	return score, !against && score >= filled(row)+len(row)/4
 }
 

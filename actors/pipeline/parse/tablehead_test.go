@@ -55,6 +55,7 @@ func TestValuesOfTablesStandUnderTheirOwnNamesOrNone_K4(t *testing.T) {
 		"other rows below":       {"Item,Count/Pens,12/,/Checked by,Ida Berg", 0, "Item: Pens; Count: 12/Checked by | Ida Berg"},
 		"units below":            {"Item,Weight,Price/,kg,EUR/Rye,2,3/Oats,4,5", 0, "Item: Rye; Weight kg: 2; Price EUR: 3/Item: Oats; Weight kg: 4; Price EUR: 5"},
 		"missing values first":   {"Item,Weight,Price/Rye,none,none/Oats,4,5/Bran,6,7", 0, "Item: Rye; Weight: none; Price: none/Item: Oats; Weight: 4; Price: 5/Item: Bran; Weight: 6; Price: 7"},
+		"a form":                 {"Name,Ida,<,Name,<,Bo/Street,Mill Lane,<,Street,Dam,Road", 0, "Name | Ida | Name | | Bo/Street | Mill Lane | Street | Dam | Road"},
 		"two tables":             {"Item,Count/Pens,12/,/Staff,/Name,Age/Ida,31", 0, "Item: Pens; Count: 12/Staff/Name: Ida; Age: 31"},
 		"one table with a gap":   {"Item,Count/Pens,12/,/Ink,3/Pads,4/,/As of May,", 0, "Item: Pens; Count: 12/Item: Ink; Count: 3/Item: Pads; Count: 4/As of May"},
 	} {

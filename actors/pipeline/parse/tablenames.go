@@ -92,7 +92,7 @@ func joinHeader(rows [][]string) []string {
 // continuesNames tells a row beside a header that has different words, such as units, over
 // most of the columns of numbers, and no number itself.
 func continuesNames(row []string, below [][]string) bool {
-	if len(below) < 2 || countOf(row, isNumeric) > countOf(row, isPeriod) {
+	if len(below) == 0 || countOf(row, isNumeric) > countOf(row, isPeriod) {
 		return false
 	}
 	var words []string
