@@ -109,7 +109,7 @@ func (s *formatSection) take(code string) string {
 	case starts("E+"), starts("E-"), c == '/' && s.count("0#?") > 0:
 		s.lossy = true
 	case c == ',' && s.count("0#?") > 0:
-		if rest != "" && strings.Contains("0#?", rest[:1]) {
+		if rest != "" && strings.ContainsAny(rest[:1], "0#?") {
 			s.grouped = true
 		} else {
 			s.lossy = true
@@ -136,9 +136,9 @@ func (s *formatSection) bracket(inner string) string {
 	case inner[0] == '$':
 		currency, _, _ := strings.Cut(inner[1:], "-")
 		return currency
-	case strings.Contains("<>=", inner[:1]):
+	case strings.ContainsAny(inner[:1], "<>="):
 		s.condition = inner
-	case strings.Contains("hms", lower[:1]) && strings.Trim(lower, lower[:1]) == "":
+	case strings.ContainsAny(lower[:1], "hms") && strings.Trim(lower, lower[:1]) == "":
 		s.dated += "H" + lower[:1]
 	}
 	return ""

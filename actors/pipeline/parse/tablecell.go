@@ -121,6 +121,8 @@ func isLabel(cell string) bool {
 }
 
 // labelWords lacks words that are as often values, such as "no", "sales" or "open".
+//
+//nolint:misspell // the words are of many languages
 const labelWords = " account action address age amount answer article attribute author birthday brand category city class client code colour color" +
 	" comment company contact cost count country currency customer date day deadline default definition department description detail due duration" +
 	" email employee example explanation fax feature field firstname format function gender group height host id item key kind label language" +
