@@ -92,22 +92,6 @@ func (a *archive) read(name string) ([]byte, error) {
 	return data, errors.Join(err, rc.Close())
 }
 
-// verify unpacks every entry into nothing, for parsers that unpack by
-// themselves.
-func (a *archive) verify() error {
-	for _, f := range a.files {
-		rc, err := a.openFile(f)
-		if err != nil {
-			return err
-		}
-		_, err = io.Copy(io.Discard, rc)
-		if err := errors.Join(err, rc.Close()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // entryReader counts and caps.
 type entryReader struct {
 	rc     io.ReadCloser
