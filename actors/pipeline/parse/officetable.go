@@ -52,7 +52,8 @@ type officeTable struct {
 	topRow     int          // the first of them
 	top        officeStress // its cells but the first
 	corner     officeStress
-	side, body officeStress // the rows below it: their first cells and the others
+	body       officeStress // the rows below it, but for their first cells
+	keys       int          // of these rows, those whose first cell has bold text
 }
 
 // officeCellCost is what a cell or row counts as text, so that empty ones cannot fill the memory.
@@ -106,7 +107,7 @@ func (t *officeTable) finishRow(header bool) {
 		if t.seen++; t.seen == 1 {
 			t.topRow, t.corner, t.top = last, t.lead, t.rest
 		} else {
-			t.side.add(t.lead)
+			t.keys += min(t.lead.bold, 1)
 			t.body.add(t.rest)
 		}
 	}
@@ -120,7 +121,7 @@ func (t *officeTable) header() int {
 	}
 	stressed := t.top.allBold() && t.corner.plain == 0 && 2*t.body.bold < max(t.body.plain, 1)
 	switch {
-	case !stressed && !t.styled && t.corner.allBold() && t.side.allBold() && t.top.bold == 0 && len(usedColumns(t.rows)) == 2:
+	case !stressed && !t.styled && t.corner.allBold() && 2*t.keys >= t.seen && t.top.bold == 0 && len(usedColumns(t.rows)) == 2:
 		return rowHeads
 	case slices.Contains(t.rows[t.topRow], spanned): // the header may go on in the next row
 	case stressed, t.styled && t.topRow == 0:
