@@ -36,7 +36,7 @@ func (j *job) detect() (kind, error) {
 		return j.detectCompound()
 	case strings.HasPrefix(foldHead(head), `{\rtf`):
 		return kindRTF, nil
-	case pictureType(head) != "":
+	case PictureType(head) != "":
 		return kindPicture, nil
 	case isTNEF(head), j.declaredKind() != kindMarkdown && j.declaredKind() != kindCode && looksLikeMail(head):
 		return kindMail, nil // whatever it is called, and even with attachments that are not encoded

@@ -82,7 +82,7 @@ func (s pdfSizes) levelOf(lines []pdfLine, text string) int {
 	}
 	if level := s.level(first); level > 0 {
 		// What is filled into a form is often somewhat larger than the form.
-		sentence := startsLower(text) || strings.HasSuffix(text, ".") && sectionDepth(text) == 0
+		sentence := startsLower(text) || (strings.HasSuffix(text, ".") || strings.HasSuffix(text, "。")) && sectionDepth(text) == 0
 		if first.level == 0 && (len(first.cells) > 2 || sentence && first.size < 1.4*s.body) {
 			return 0
 		}
@@ -90,7 +90,7 @@ func (s pdfSizes) levelOf(lines []pdfLine, text string) int {
 	}
 	const short = 100
 	if len(lines) > 2 || runeCount(text) > short || first.size <= 0 || roundSize(first.size) < s.body || startsLower(text) ||
-		strings.ContainsAny(text[len(text)-1:], ".,;") || strings.Contains(text, "...") || strings.Contains(text, ". . .") {
+		strings.TrimRight(text, ".,;。") != text || strings.Contains(text, "...") || strings.Contains(text, ". . .") {
 		return 0
 	}
 	depth := sectionDepth(text)

@@ -72,7 +72,7 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 		return nil, err
 	}
 	p.readTags()
-	if lines, err = d.completed(p, i+1, p.lines()); err != nil {
+	if lines, err = d.completed(p, i+1, inRows(p.lines())); err != nil {
 		return nil, err
 	}
 	return d.annotated(p, i+1, lines)
@@ -147,7 +147,8 @@ func (l *pdfLine) goesOn(next pdfLine) bool {
 	}
 	cells, more := l.parts(), next.parts()
 	last := &cells[len(cells)-1]
-	if gap > size*0.15 || !hasLetter(last.text[strings.LastIndexByte(last.text, ' ')+1:]) && unicode.IsDigit(rune(more[0].text[0])) {
+	sameWord := min(l.size, next.size) < size*0.9 || max(l.base-next.base, next.base-l.base) < size/10
+	if gap > size*0.15 || !sameWord || !hasLetter(last.text[strings.LastIndexByte(last.text, ' ')+1:]) && unicode.IsDigit(rune(more[0].text[0])) {
 		last.text += " " // the number of a footnote is no digit of the number before it
 	}
 	last.text, last.right = last.text+more[0].text, more[0].right

@@ -158,6 +158,28 @@ p@1 All of it is dry.`
 	}
 }
 
+func TestPDFTableThatIsWrittenColumnByColumnIsReadInRows_K4(t *testing.T) {
+	for _, n := range []int{5, 18} {
+		wantPDFColumnsInRows(t, make([]string, n))
+	}
+}
+
+func wantPDFColumnsInRows(t *testing.T, rows []string) {
+	t.Helper()
+	var content string
+	for column, name := range []string{"Farm", "Tons", "Price"} {
+		for i := range rows {
+			cell := fmt.Sprint(100*column + i)
+			if i == 0 {
+				cell = name
+			}
+			content += pdfAt("F1", 20+100*column, 380-15*i, cell)
+			rows[i] = strings.TrimPrefix(rows[i]+" | "+cell, " | ")
+		}
+	}
+	wantPDF(t, pdfSample{pages: []string{content}}, "table@1 "+strings.Join(rows, "⏎"))
+}
+
 func TestPDFHeadingsInTheSizeOfTheBody_K4(t *testing.T) {
 	const body = "The stones are dressed once in every year."
 	wantPDF(t, pdfSample{pages: []string{pdfLines(350, "*Stones", body, "2.1 Dressing", body, "", "*Never touch them while they turn.", "", body)}},

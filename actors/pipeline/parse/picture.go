@@ -34,8 +34,6 @@ func PictureType(head []byte) string {
 	return ""
 }
 
-func pictureType(head []byte) string { return PictureType(head) }
-
 // parsePicture has a picture recognised. Those in other files are mostly logos, and are not.
 func (j *job) parsePicture() (*pipeline.Parsed, error) {
 	switch {
