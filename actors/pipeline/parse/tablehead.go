@@ -16,6 +16,9 @@ const (
 // sureScore is the [headScore] from which a row is a header whatever the format.
 const sureScore = 2
 
+// neverName is the score of a cell that is plainly a value. A header may have one, not two.
+const neverName = -6
+
 // tableHead is what the first rows of a table say of it.
 type tableHead struct {
 	from, to int  // the rows that name the columns, if any; those before them are titles
@@ -38,7 +41,7 @@ func findHeader(all [][]string) tableHead {
 		titles++
 	}
 	h.from, h.to = titles, titles
-	if h.keyed = isKeyed(rows[titles:]); h.keyed {
+	if h.keyed = isKeyed(leadingPairs(rows[titles:])); h.keyed {
 		return h
 	}
 	best := -1
@@ -110,7 +113,7 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 	if len(below) == 0 {
 		return -1, false
 	}
-	periods, against := countOf(row, isPeriod), false
+	periods, against, never := countOf(row, isPeriod), false, 0
 	counts := countsUp(row) && !countsUp(below[0])
 	for i, head := range row {
 		values := columnOf(below, i)
@@ -130,8 +133,13 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 		default:
 			s = nameScore(head, values)
 		}
-		score += s
+		if score += s; s == neverName {
+			never++
+		}
 		against = against || s < 0
+	}
+	if never > 1 {
+		return -1, false
 	}
 	if !allDifferent(row) && countOf(below[0], isNumeric) == 0 && slices.Contains(row, spanned) {
 		return -1, false // the fields of a form, side by side
@@ -153,7 +161,7 @@ func periodScore(row []string, i, periods int, values []string) int {
 	case alike == 0:
 		return -1
 	}
-	return -6
+	return neverName
 }
 
 // countsUp tells a row that ends in the numbers of its columns, as for days or weeks.
@@ -181,7 +189,7 @@ func nameScore(head string, values []string) int {
 	most := func(f func(string) bool) bool { return len(values) > 0 && countOf(values, f)*3 >= len(values)*2 }
 	switch {
 	case shape == shapeNumber, shape == shapeAddress, len(head) > 400:
-		return -6
+		return neverName
 	case slices.Contains(values, head):
 		return -2
 	case shape == shapeCode && most(func(v string) bool { return patternOf(v) == patternOf(head) }):
@@ -198,6 +206,21 @@ func nameScore(head string, values []string) int {
 		return 1 // few values that come again, and it is none of them
 	}
 	return 0
+}
+
+// leadingPairs are the first rows in two columns, if most rows are such and only later ones wider.
+func leadingPairs(rows [][]string) [][]string {
+	var pairs [][]string
+	for _, row := range rows {
+		if len(row) <= 2 || filled(row[2:]) > 0 {
+			break
+		}
+		pairs = append(pairs, row[:2])
+	}
+	if len(pairs) < 5 || len(pairs)*2 <= len(rows) {
+		return rows
+	}
+	return pairs
 }
 
 // isKeyed tells rows of a key and a value from two columns under a header: by the colons

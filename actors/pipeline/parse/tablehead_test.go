@@ -56,6 +56,7 @@ func TestValuesOfTablesStandUnderTheirOwnNamesOrNone_K4(t *testing.T) {
 		"units below":            {"Item,Weight,Price/,kg,EUR/Rye,2,3/Oats,4,5", 0, "Item: Rye; Weight kg: 2; Price EUR: 3/Item: Oats; Weight kg: 4; Price EUR: 5"},
 		"missing values first":   {"Item,Weight,Price/Rye,none,none/Oats,4,5/Bran,6,7", 0, "Item: Rye; Weight: none; Price: none/Item: Oats; Weight: 4; Price: 5/Item: Bran; Weight: 6; Price: 7"},
 		"a form":                 {"Name,Ida,<,Name,<,Bo/Street,Mill Lane,<,Street,Dam,Road", 0, "Name | Ida | Name | | Bo/Street | Mill Lane | Street | Dam | Road"},
+		"keys with a remark":     {"Stone,granite/Turns,120/Fee,$3/Loss,2%/Starts,06:30/Sacks,4,torn", 0, "Stone: granite/Turns: 120/Fee: $3/Loss: 2%/Starts: 06:30/Sacks: 4 | torn"},
 		"two tables":             {"Item,Count/Pens,12/,/Staff,/Name,Age/Ida,31", 0, "Item: Pens; Count: 12/Staff/Name: Ida; Age: 31"},
 		"one table with a gap":   {"Item,Count/Pens,12/,/Ink,3/Pads,4/,/As of May,", 0, "Item: Pens; Count: 12/Item: Ink; Count: 3/Item: Pads; Count: 4/As of May"},
 	} {
