@@ -138,14 +138,16 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 		}
 		against = against || s < 0
 	}
-	if never > 1 {
-		return -1, false
+	if named := len(row) - countOf(row, func(s string) bool { return s == "" }); never > 1 || named*2 <= filled(slices.MaxFunc(below, byFilled)) {
+		return -1, false // values, or a line above a wider table
 	}
 	if !allDifferent(row) && countOf(below[0], isNumeric) == 0 && slices.Contains(row, spanned) {
 		return -1, false // the fields of a form, side by side
 	}
 	return score, !against && score >= filled(row)+len(row)/4
 }
+
+func byFilled(a, b []string) int { return filled(a) - filled(b) }
 
 // periodScore weighs a year or a date as the name of a column. It takes several of them,
 // over other things or in steps of one year.
