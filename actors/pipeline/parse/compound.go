@@ -38,6 +38,8 @@ func (j *job) detectCompound() (kind, error) {
 	switch {
 	case c.has("encryptedpackage"):
 		return kindUnknown, passwordNeeded()
+	case c.has("drmcontent"): // the other streams hold a notice, not the document
+		return kindUnknown, c.refuse()
 	case c.has("worddocument"):
 		return kindDOC, nil
 	case c.has("workbook"), c.has("book"):
