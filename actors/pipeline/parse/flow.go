@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -10,6 +11,7 @@ import (
 type flow struct {
 	b      *builder
 	boxes  *builder // text boxes that wait for the end of the paragraph or table that holds them
+	nested int      // bytes of tables that lie in cells
 	tables []*flowTable
 	aside  bool   // not the body: its headings open no sections
 	intro  string // stands before the first text
@@ -17,20 +19,21 @@ type flow struct {
 }
 
 // flowCellCost is what a cell, or an entry of a table of styles or fonts, counts against the limit of text.
-const flowCellCost = 16
+const flowCellCost = 32
 
 type flowPara struct {
-	text  string
-	label string // number or bullet
-	style string // name, in lower case
-	level int    // of a heading
-	depth int    // in tables
+	text   string
+	label  string // number or bullet
+	style  string // name, in lower case
+	level  int    // of a heading
+	depth  int    // in tables
+	stress officeStress
 }
 
 type flowTable struct {
 	rows  []flowRow
-	cells []string // of the open row
-	text  []string // of the open cell
+	cells []officeCell // of the open row
+	open  officeCell
 }
 
 // flowRow is a row with the edges of its cells, which alone tell which are wider than one column.
@@ -41,7 +44,7 @@ type flowRow struct {
 }
 
 type flowCell struct {
-	text   string
+	officeCell
 	right  int
 	beside bool // goes on with the cell to its left
 	under  bool // goes on with the cell above it
@@ -55,23 +58,31 @@ func (f *flow) paragraph(p flowPara) error {
 	if strings.ContainsFunc(p.label, isWordRune) { // no bullet
 		out.label = collapse(p.label)
 	}
-	if p.depth > 0 {
-		if t, text := f.tables[p.depth-1], collapse(out.label+" "+out.text); text != "" {
-			t.text = append(t.text, text)
-		}
-		return nil
-	}
 	if f.intro != "" && hasText(out.text) {
 		out.label, f.intro = collapse(f.intro+" "+out.label), ""
 	}
 	if f.aside {
 		out.level, out.text = 0, strings.Replace(out.text, "]\t", "] ", 1) // a tab follows the mark of a note
 	}
+	if p.depth > 0 {
+		cell := &f.tables[p.depth-1].open
+		if cell.stress.add(p.stress); !hasText(out.text) {
+			out.text, out.label = out.label, "" // a column of numbers
+		}
+		return out.addTo(f.bodyOf(cell))
+	}
 	f.title.offer(out)
 	if err := out.addTo(f.b); err != nil {
 		return err
 	}
 	return f.takeBoxes()
+}
+
+func (f *flow) bodyOf(c *officeCell) *builder {
+	if c.body == nil {
+		c.body = f.b.job.newBuilder()
+	}
+	return c.body
 }
 
 func isWordRune(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) }
@@ -124,7 +135,9 @@ func (f *flow) endCell(p flowPara) error {
 	return nil
 }
 
-func (t *flowTable) endCell() { t.cells, t.text = append(t.cells, strings.Join(t.text, " ")), nil }
+func (t *flowTable) endCell() { t.cells, t.open = append(t.cells, t.open), officeCell{} }
+
+func (c flowCell) empty() bool { return c.body == nil || len(c.body.blocks) == 0 }
 
 func (f *flow) endRow(depth int, layout flowRow) error {
 	if err := f.reach(max(depth, 1)); err != nil {
@@ -135,17 +148,17 @@ func (f *flow) endRow(depth int, layout flowRow) error {
 }
 
 func (t *flowTable) endRow(layout flowRow) {
-	if len(t.text) > 0 {
+	if !(flowCell{officeCell: t.open}).empty() {
 		t.endCell()
 	}
 	row, right := flowRow{left: layout.left, head: layout.head}, layout.left
-	for i, text := range t.cells {
+	for i, cell := range t.cells {
 		c := flowCell{right: right + 1}
 		if i < len(layout.cells) {
 			c = layout.cells[i]
 		}
-		c.text, right = text, c.right
-		if n := len(row.cells); c.beside && n > 0 && text == "" {
+		c.officeCell, right = cell, c.right
+		if n := len(row.cells); c.beside && n > 0 && c.empty() {
 			row.cells[n-1].right = c.right
 			continue
 		}
@@ -156,43 +169,35 @@ func (t *flowTable) endRow(layout flowRow) {
 	}
 }
 
-// closeTable makes a block of the innermost table; a table inside a cell is its text.
+// closeTable makes a block of the innermost table.
 func (f *flow) closeTable() error {
 	t := f.tables[len(f.tables)-1]
 	f.tables = f.tables[:len(f.tables)-1]
 	t.endRow(flowRow{})
-	if len(f.tables) > 0 {
-		outer := f.tables[len(f.tables)-1]
-		for _, row := range t.rows {
-			for _, c := range row.cells {
-				if c.text != "" {
-					outer.text = append(outer.text, c.text)
-				}
-			}
-		}
-		return nil
+	if len(f.tables) == 0 {
+		return f.layOut(t).addTo(f.b)
 	}
-	heads := 0
-	for heads < len(t.rows) && t.rows[heads].head {
-		heads++
+	b := f.bodyOf(&f.tables[len(f.tables)-1].open)
+	before := b.text.Len()
+	err := f.layOut(t).addTo(b)
+	if f.nested += b.text.Len() - before; f.nested > b.job.lim.TextBytes {
+		return textTooLarge(b.job.lim)
 	}
-	if heads == len(t.rows) {
-		heads = 0 // a mark that all rows took over from the first
-	}
-	return f.b.table(t.layOut().rows, heads)
+	return err
 }
 
 // layOut takes the columns from the row with most cells, and gives each cell of another row those
 // that lie between its edges. Edges that people dragged differ a little from row to row.
-func (t *flowTable) layOut() *grid {
+func (f *flow) layOut(t *flowTable) *officeTable {
 	var widest flowRow
 	for _, row := range t.rows {
 		if len(row.cells) > len(widest.cells) {
 			widest = row
 		}
 	}
-	g := &grid{}
-	for y, row := range t.rows {
+	g := &officeTable{}
+	allHeads := !slices.ContainsFunc(t.rows, func(row flowRow) bool { return !row.head }) // taken over from the first
+	for _, row := range t.rows {
 		spare, at := min(len(widest.cells)-len(row.cells), maxAcross), 0
 		// covers tells whether an edge lies beyond the middle of the next column.
 		covers := func(edge int) bool {
@@ -211,12 +216,13 @@ func (t *flowTable) layOut() *grid {
 			for at++; covers(c.right); at++ {
 				spare--
 			}
-			if c.under && c.text == "" && y > 0 && from < len(g.rows[y-1]) && g.rows[y-1][from] != spanned {
-				c.text = g.rows[y-1][from]
+			if c.under && c.empty() {
+				g.goOn(at - from)
+			} else {
+				g.add(officeCell{body: f.bodyOf(&c.officeCell), across: at - from, stress: c.stress})
 			}
-			g.cell(c.text, at-from, 1)
 		}
-		g.endRow()
+		g.finishRow(row.head && !allHeads)
 	}
 	return g
 }

@@ -84,6 +84,7 @@ func TestDOCFieldsGiveWhatTheyShow_K4(t *testing.T) {
 func TestDOCThatCannotBeReadSaysWhy_K4(t *testing.T) {
 	wantReason(t, FromBytes("locked.doc", "", makeWord97(0x100, "a\r", narrowPiece(0, 2))), ReasonEncrypted)
 	wantReason(t, FromBytes("no-pieces.doc", "", makeWord97(0, "")), ReasonMalformed)
+	wantReason(t, FromBytes("managed.doc", "", makeOLE(entry{"WordDocument", word6Stream(0x409, "A notice\r")}, entry{"\tDRMContent", ""})), ReasonEncrypted)
 	same := make([][2]int, 500)
 	for i := range same {
 		same[i] = narrowPiece(0, 3000)

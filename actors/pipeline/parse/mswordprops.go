@@ -12,7 +12,7 @@ const (
 	sprmInnerCellEnd, sprmInnerRowEnd, sprmElsewhere             = 0x244B, 0x244C, 0x6646
 	sprmCells, sprmHeadRow, sprmMergeDown, sprmMergeAcross       = 0xD608, 0x3404, 0xD62B, 0x5624
 	sprmDeleted, sprmHidden, sprmSymbol, sprmFont                = 0x0800, 0x083C, 0x6A09, 0x4A4F
-	sprmPlace, sprmTitlePage, sprmTabs                           = 0x6A03, 0x300A, 0xC615
+	sprmPlace, sprmTitlePage, sprmTabs, sprmBold                 = 0x6A03, 0x300A, 0xC615, 0x0835
 	sprmOldNumber, sprmOldLevel, sprmOldSymbol                   = 12, 13, 74
 )
 
@@ -28,9 +28,9 @@ type docPara struct {
 }
 
 type docRun struct {
-	deleted, hidden bool
-	font, place     int
-	symbol          rune
+	bold, deleted, hidden bool
+	font, place           int
+	symbol                rune
 }
 
 type docStyle struct {
@@ -107,6 +107,8 @@ func shortProperty(code int) int {
 		return sprmDropCap
 	case 65:
 		return sprmDeleted
+	case 85:
+		return sprmBold
 	case 92:
 		return sprmHidden
 	case 93:
@@ -197,6 +199,8 @@ func (d *docReader) runOf(lists ...octets) docRun {
 			switch on := v.u8(0)&1 != 0; code {
 			case sprmDeleted:
 				r.deleted = on
+			case sprmBold:
+				r.bold = on
 			case sprmHidden:
 				r.hidden = on
 			case sprmFont:

@@ -21,6 +21,7 @@ type docStory struct {
 	flow   *flow
 	mark   string // of the note that this is
 	text   strings.Builder
+	stress officeStress
 	raw    []byte // of an old file, not yet decoded
 	half   rune   // the first of two surrogates
 	fields []*docField
@@ -110,6 +111,9 @@ func (s *docStory) character(c rune) error {
 		s.write(string(s.run.symbol))
 	case isGlyphCode(c) || glyphs != glyphsLetters && s.coding == 0:
 		s.write(string(glyphs.show(c)))
+	case s.old && c > 0xFF && c < 0x3000: // a Western character in an East Asian file
+		s.flush()
+		s.write(string(charmap.Windows1252.DecodeByte(byte(c))))
 	case s.old: // one byte, or the two of an East Asian code page
 		if c >= 0x3000 {
 			s.raw = append(s.raw, byte(c>>8))
@@ -147,6 +151,7 @@ func (s *docStory) write(text string) {
 	case s.run.hidden:
 		s.passed.hidden = s.passed.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
+		s.stress.count(text, s.run.bold)
 		if s.text.WriteString(text); len(s.fields) > 0 {
 			s.fields[len(s.fields)-1].shown = true
 		}
@@ -275,11 +280,12 @@ func (s *docStory) endParagraph(c rune) error {
 	if !cellEnd && (s.run.deleted || s.coding > 0 || p.dropCap || s.run.hidden && s.text.Len() == 0) {
 		return nil // the text goes on in the next paragraph
 	}
-	out := flowPara{text: s.text.String(), style: p.style, level: p.level, depth: p.depth}
+	out := flowPara{text: s.text.String(), style: p.style, level: p.level, depth: p.depth, stress: s.stress}
 	if !s.run.deleted {
 		out.label = s.label(p)
 	}
 	s.text.Reset()
+	s.stress = officeStress{}
 	if s.spent += len(out.text) + len(out.label) + 1; s.spent > s.job.lim.TextBytes {
 		return textTooLarge(s.job.lim)
 	}

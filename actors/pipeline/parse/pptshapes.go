@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -42,8 +43,8 @@ func (s *pptSheet) group(g artRecord, depth int) error {
 		if s.titles {
 			return nil
 		}
-		if rows := s.cells(g); rows != nil {
-			return s.b.table(rows, 0)
+		if cells := pptCells(g); cells != nil {
+			return s.table(cells)
 		}
 	}
 	for r := range g.children() {
@@ -145,42 +146,57 @@ func (s *pptSheet) emit(t pptText) error {
 	return nil
 }
 
-// cells lays out a table, which is a group of rectangles and of lines between them. It is nil for
-// a group that is no grid.
-func (s *pptSheet) cells(g artRecord) [][]string {
-	var cells []artRecord
+// pptCell is a cell with the columns and rows that it begins at and ends before.
+type pptCell struct {
+	shape               artRecord
+	x, y, right, bottom int
+}
+
+// pptCells finds the cells of a table, which is a group of shapes and of lines between them, in
+// the order of reading. It is nil for a group that is no grid.
+func pptCells(g artRecord) (cells []pptCell) {
+	const line = 20
 	var lefts, tops []int
 	for r := range g.children() {
-		if box := r.child(artChildAnchor).body; r.kind == artShape && r.child(artShapeHead).instance == 1 && box.i32(8) > box.i32(0) && box.i32(12) > box.i32(4) {
-			cells, lefts, tops = append(cells, r), append(lefts, box.i32(0)), append(tops, box.i32(4))
+		box := r.child(artChildAnchor).body
+		c := pptCell{r, box.i32(0), box.i32(4), box.i32(8), box.i32(12)}
+		if r.kind == artShape && r.child(artShapeHead).instance != line && c.right > c.x && c.bottom > c.y {
+			cells, lefts, tops = append(cells, c), append(lefts, c.x), append(tops, c.y)
+		} else if r.kind == artGroup || len(r.child(artTextBox, pptTextWide).body)+len(r.child(artTextBox, pptTextBytes).body) > 0 {
+			return nil
 		}
 	}
 	lefts, tops = pptEdges(lefts), pptEdges(tops)
-	if len(cells) == 0 || len(lefts) > maxAcross || len(lefts)*len(tops) > 16*len(cells) {
+	if len(lefts) > maxAcross || len(lefts)*len(tops) > 16*len(cells) {
 		return nil
 	}
-	rows := make([][]string, len(tops))
-	for y := range rows {
-		rows[y] = make([]string, len(lefts))
+	for i := range cells {
+		c := &cells[i]
+		c.x, c.right = pptSpan(lefts, c.x, c.right)
+		c.y, c.bottom = pptSpan(tops, c.y, c.bottom)
 	}
-	for _, cell := range cells {
-		box, text := cell.child(artChildAnchor).body, s.plain(s.textOf(cell))
-		x, right := pptSpan(lefts, box.i32(0), box.i32(8))
-		y, bottom := pptSpan(tops, box.i32(4), box.i32(12))
-		if hasText(rows[y][x]) || rows[y][x] == spanned { // under a merged cell
-			if hasText(text) {
-				return nil
+	slices.SortStableFunc(cells, func(a, b pptCell) int { return cmp.Or(a.y-b.y, a.x-b.x) })
+	return cells
+}
+
+func (s *pptSheet) table(cells []pptCell) error {
+	var t officeTable
+	for i, c := range cells {
+		cell := officeCell{body: s.job.newBuilder(), column: c.x, across: c.right - c.x, down: c.bottom - c.y}
+		for p := range s.paragraphs(s.textOf(c.shape)) {
+			cell.stress.count(p.text, p.bold)
+			if err := cmp.Or(s.spend(len(p.text)+flowCellCost), cell.body.paragraph(p.text)); err != nil {
+				return err
 			}
-			continue
 		}
-		for ; y < bottom && s.work > 0; y++ {
-			rows[y][x], s.work = text, s.work-(right-x)
-			for i := x + 1; i < right; i++ {
-				rows[y][i] = spanned
-			}
+		if t.pad(c.x); len(t.row) == c.x || len(cell.body.blocks) > 0 { // else it lies under a merged one
+			t.add(cell)
+		}
+		if i+1 == len(cells) || cells[i+1].y != c.y {
+			t.finishRow(false)
 		}
 	}
-	return rows
+	return t.addTo(s.b)
 }
 
 // pptSlack is by how much edges that are meant as one may differ, in 576ths of an inch.

@@ -32,8 +32,8 @@ func (t *pptText) take(r artRecord) {
 }
 
 type pptPara struct {
-	text   string
-	bullet bool
+	text         string
+	bullet, bold bool
 }
 
 // pptRuns reads on in the formats of paragraphs or of characters.
@@ -43,6 +43,7 @@ type pptRuns struct {
 
 	level, bullet    int // bullet: 1 has one, -1 has none, 0 as the master says
 	font, symbolFont int
+	bold             bool
 	numbering        int // which of the text's numberings holds
 }
 
@@ -69,7 +70,7 @@ func (r *pptRuns) characterAt(at int) {
 		o := r.rest
 		mask, size := o.i32(4), 8
 		r.end, r.font, r.symbolFont, r.numbering = r.end+max(o.i32(0), 0), -1, -1, 0
-		if mask&0xFFFF != 0 {
+		if r.bold = mask&o.u16(size)&1 != 0; mask&0xFFFF != 0 {
 			r.numbering, size = o.u16(size)>>10&0xF, size+2
 		}
 		if mask&font != 0 {
@@ -107,7 +108,8 @@ func (p *pptReader) paragraphs(t pptText) iter.Seq[pptPara] {
 			for to = from; to < len(units) && units[to] != '\r'; {
 				to++
 			}
-			out := pptPara{text: p.shown(t, units[:to], from, &chars)}
+			out := pptPara{bold: chars.bold}
+			out.text = p.shown(t, units[:to], from, &chars)
 			out.bullet = paras.bullet > 0 || paras.bullet == 0 && t.role != pptOther && t.role != pptNote
 			if !hasText(out.text) {
 				continue
@@ -142,7 +144,7 @@ func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) s
 		switch number, field := t.fields[i]; {
 		case number:
 			out.WriteString(strconv.Itoa(p.b.page))
-		case field:
+		case field, c == '\u00AD': // or where a word may be divided
 		case c == '\v':
 			out.WriteByte('\n')
 		case utf16.IsSurrogate(c) && i+1 < len(units):

@@ -44,7 +44,7 @@ type rtfState struct {
 
 	font, wideFont, language, standIns int
 	wide                               bool // characters of two bytes, which have a font of their own
-	deleted, hidden, notWrapped        bool
+	bold, deleted, hidden, notWrapped  bool
 	para                               rtfPara
 }
 
@@ -58,6 +58,7 @@ type rtfPara struct {
 type rtfStory struct {
 	*flow
 	text, label strings.Builder
+	stress      officeStress
 	labelled    bool
 	rows        [2]flowRow // layouts of the outermost table and of one inside of it
 	nested      int        // which of them is being given
@@ -277,6 +278,7 @@ func (r *rtfReader) write(text string) {
 		r.passed.hidden = r.passed.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
 		to = &r.story.text
+		r.story.stress.count(text, r.bold)
 		if r.field != nil && text != "" {
 			r.field.shown = true
 		}
@@ -291,7 +293,7 @@ func (r *rtfReader) write(text string) {
 func (r *rtfReader) takeParagraph() flowPara {
 	s, own := r.story, r.para
 	style := r.styleOf(own.style)
-	p := flowPara{text: s.text.String(), label: s.label.String(), style: style.name, depth: max(own.depth, 0)}
+	p := flowPara{text: s.text.String(), label: s.label.String(), style: style.name, depth: max(own.depth, 0), stress: s.stress}
 	if level := orDefault(own.level, style.level); level > 0 && level <= wordListLevels {
 		p.level = min(level, 6)
 	}
@@ -306,7 +308,7 @@ func (r *rtfReader) takeParagraph() flowPara {
 	}
 	s.text.Reset()
 	s.label.Reset()
-	s.labelled = false
+	s.labelled, s.stress = false, officeStress{}
 	return p
 }
 

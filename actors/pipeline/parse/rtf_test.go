@@ -27,7 +27,9 @@ func rtfCases() map[string][2]string {
 			`\trowd\clvmgf\cellx1000\cellx2010\cellx3000\intbl rye\cell\cell 4\cell\row` +
 			`\trowd\clvmrg\cellx1000\cellx2000\cellx3000\intbl\cell\itap2 B\nestcell 2\nestcell{\*\nesttableprops\trowd\cellx5\cellx9\nestrow}{\nonesttables\par}\itap1\cell 5\cell\row` +
 			`\trowd\cellx2000\cellx3000\intbl all\cell 9\cell\row\pard End\par`,
-			"table Kind: rye; Tons: 4⏎Kind: rye; Bin: B 2; Tons: 5⏎Kind: all; Bin: all; Tons: 9\np End"},
+			"table Kind: rye; Tons: 4⏎Kind: rye; Bin: B | 2; Tons: 5⏎Kind: all; Bin: all; Tons: 9\np End"},
+		"bold header":    {`\intbl{\b rye\cell oats\cell}\row\intbl dry\cell wet\cell\row`, "table rye: dry; oats: wet"},
+		"frame":          {`\intbl\s1 Mill\par\pard\intbl Text\cell\row`, "h1 Mill\np Text"},
 		"binary":         {`a{\pict\bin4 }}{\}b\par`, "p ab"},
 		"brace too many": {`One\par}\pard Two\par`, "p One\np Two"},
 	}

@@ -215,7 +215,9 @@ func (r *rtfReader) characterWord(w rtfWord) bool {
 	case "lang":
 		r.language = w.n
 	case "plain":
-		r.font, r.wideFont, r.wide, r.hidden, r.deleted = -1, -1, false, false, false
+		r.font, r.wideFont, r.wide, r.bold, r.hidden, r.deleted = -1, -1, false, false, false, false
+	case "b":
+		r.bold = w.on()
 	case "v":
 		r.hidden = w.on()
 	case "deleted", "mvf":
