@@ -30,6 +30,7 @@ func TestHTMLTablesAreReadAsTheyAreMarked_K4(t *testing.T) {
 		`<tr><th>Grain<th>Steps<tr><td>Rye<td><ol><li>dry<li>grind</ol>`:                                   "table Grain: Rye; Steps: 1. dry 2. grind",
 		`<thead><tr><th>Grain<th>Sacks<tfoot><tr><td>All<td>3<tbody><tr><td>Rye<td>3<tr hidden><td>x<td>4`: "table Grain: Rye; Sacks: 3⏎Grain: All; Sacks: 3",
 		`<tr><td><img src=x><td>Dear miller<tr><td><td>The rye is in.`:                                     "p Dear miller\np The rye is in.",
+		`<tr><td>Name<td>Arrival<tr><td><input value=Rye><td><input value=3>`:                              "table Name | Arrival⏎Rye | 3",
 		`<tr><td>News<td><table><tr><th>Grain<th>Sacks<tr><td>Rye<td>3</table>`:                            "p News\ntable Grain: Rye; Sacks: 3",
 	} {
 		wantOutline(t, mustParse(t, "a.html", "", []byte("<table>"+rows+"</table>")), want)

@@ -11,7 +11,7 @@ import (
 
 // A page of a site has a frame around its content: menus, side bars, a header and a footer. No rule
 // tells an address or a remark in the margin from clutter, so only what is plainly no content goes:
-// links that stand by themselves in the frame, and labels and copyright lines beside them.
+// links that stand by themselves in the frame, labels and copyright lines beside them, and advertisements.
 
 // htmlLabelBytes is the most text that is a mere label, as "Main menu" or "Follow us on".
 const htmlLabelBytes = 24
@@ -25,13 +25,14 @@ type htmlWeight struct {
 // htmlPruner takes the navigation out of a page.
 type htmlPruner struct {
 	page    htmlWeight
+	own     map[*html.Node]int  // text of the elements that have more than a label
 	main    map[*html.Node]bool // what the page marks as its content, true, and what holds that, false
 	dropped bool
 }
 
 // dropNavigation tells whether it has taken anything out.
 func dropNavigation(doc *html.Node) bool {
-	p := &htmlPruner{main: map[*html.Node]bool{}}
+	p := &htmlPruner{own: map[*html.Node]int{}, main: map[*html.Node]bool{}}
 	p.page = p.weigh(doc, false, false)
 	for n := range doc.Descendants() {
 		if n.DataAtom != atom.Main && attribute(n, "role") != "main" {
@@ -61,7 +62,7 @@ func (p *htmlPruner) find(n *html.Node, inContent bool) {
 			p.find(c, inContent || isMain)
 		case isPermalink(c):
 			p.drop(c)
-		case isCookieNotice(c) && p.isMinor(c):
+		case isAdvertisement(c) && p.isMinor(c):
 			p.drop(c)
 		case isNavigation(c, inContent) && p.isMinor(c):
 			if w := p.weigh(c, false, true); w.own <= htmlLabelBytes && !inContent && c.Parent != nil && (w.linked > 0 || isSiteMargin(c)) {
@@ -76,10 +77,7 @@ func (p *htmlPruner) find(n *html.Node, inContent bool) {
 }
 
 // isMinor is false for what holds the page itself, as a menu does whose end tag is missing.
-func (p *htmlPruner) isMinor(n *html.Node) bool {
-	own := p.weigh(n, false, false).own
-	return own <= htmlLabelBytes || own*2 < p.page.own
-}
+func (p *htmlPruner) isMinor(n *html.Node) bool { return p.own[n] == 0 || p.own[n]*2 < p.page.own }
 
 // weigh measures the text of n, and if asked to thins it: blocks of links are taken out.
 func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
@@ -99,6 +97,9 @@ func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
 		next = c.NextSibling
 		inner := p.weigh(c, linked, thin)
 		w.own, w.linked = w.own+inner.own, w.linked+inner.linked
+	}
+	if !thin && w.own > htmlLabelBytes {
+		p.own[n] = w.own
 	}
 	switch n.DataAtom {
 	case atom.H1:
@@ -172,11 +173,11 @@ func isNavigation(n *html.Node, inContent bool) bool {
 	case !isBlockElement(n.DataAtom) || n.DataAtom == atom.Section || n.DataAtom == atom.Article:
 		return false
 	case inContent:
-		return isCalled(n, "breadcrumb", "breadcrumbs", "pagination", "share", "sharing", "navbox")
+		return isCalled(n, "breadcrumb", "breadcrumbs", "pagination", "share", "sharing", "navbox", "related", "recommended", "trending", "promo")
 	}
 	return isSiteMargin(n) || n.DataAtom == atom.Aside || n.DataAtom == atom.Header || role == "banner" || role == "complementary" ||
 		isCalled(n, "nav", "navbar", "navigation", "menu", "sidebar", "footer", "header", "masthead", "breadcrumb", "breadcrumbs",
-			"pagination", "share", "sharing", "social", "related", "skip")
+			"pagination", "share", "sharing", "social", "related", "recommended", "trending", "popular", "promo", "skip")
 }
 
 // isSiteMargin tells parts in which a label is no content even without a link beside it.
@@ -184,8 +185,9 @@ func isSiteMargin(n *html.Node) bool {
 	return n.DataAtom == atom.Nav || attribute(n, "role") == "contentinfo" || n.DataAtom == atom.Footer && n.Parent.DataAtom == atom.Body
 }
 
-func isCookieNotice(n *html.Node) bool {
-	return isCalled(n, "onetrust", "cybotcookiebotdialog", "cookiebanner", "cookieconsent") ||
+// isAdvertisement tells the widgets of other companies, and notices about cookies.
+func isAdvertisement(n *html.Node) bool {
+	return n.DataAtom != atom.Section && isCalled(n, "taboola", "outbrain", "adsbygoogle", "vjs", "onetrust", "cybotcookiebotdialog", "cookiebanner", "cookieconsent") ||
 		isCalled(n, "cookie", "cookies") && isCalled(n, "banner", "consent", "bar", "popup") && n.DataAtom == atom.Div
 }
 

@@ -2,6 +2,7 @@ package parse
 
 import (
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,7 +17,8 @@ const htmlLayoutBytes = 400
 type htmlTable struct {
 	caption string
 	rows    [][]string
-	heads   int // first rows that are marked or shown as the header, or rowHeads
+	heads   int  // first rows that are marked or shown as the header, or rowHeads
+	aligned bool // it only aligns a form or a mail: unless marked, no row of it is a header
 }
 
 // dataTable reads a table of data. One that only lays out a page or a mail is none: its content is walked as any other.
@@ -56,6 +58,7 @@ func dataTable(table *html.Node) (t htmlTable, ok bool) {
 	if t.heads == 0 && keys > 0 && keys == pairs {
 		t.heads = rowHeads
 	}
+	t.aligned = isPresentation(table) || hasElements(table, 1, atom.Input, atom.Select, atom.Textarea)
 	return t, columns > 1
 }
 
@@ -64,7 +67,19 @@ func (b *builder) htmlTable(t htmlTable) error {
 	if err := b.paragraph(t.caption); err != nil {
 		return err
 	}
-	return b.table(t.rows, t.heads)
+	if !t.aligned || t.heads != 0 {
+		return b.table(t.rows, t.heads)
+	}
+	text := tableText{used: usedColumns(t.rows)}
+	if err := text.withHeader(b.job.lim, t.rows, 0, 0); err != nil {
+		return err
+	}
+	return b.tableOf(&text)
+}
+
+func isPresentation(table *html.Node) bool {
+	role := attribute(table, "role")
+	return role == "presentation" || role == "none"
 }
 
 // rowsOfTable yields the rows in the order in which they are shown, without those of tables within.
@@ -94,17 +109,17 @@ func isLayoutTable(table *html.Node) bool {
 			marked = marked || c.DataAtom == atom.Th || tr.Parent.DataAtom == atom.Thead
 		}
 	}
-	if role := attribute(table, "role"); role == "presentation" || role == "none" {
+	if isPresentation(table) {
 		return rows < 2 || holdsPages(table, false) || hasLongCell(table)
 	}
 	if marked && rows > 1 {
 		return holdsPages(table, true)
 	}
-	return holdsPages(table, false) || hasLongCell(table) || rows == 1 && hasParagraphs(table, 3)
+	return holdsPages(table, false) || hasLongCell(table) || rows == 1 && hasParagraphs(table)
 }
 
-// holdsPages tells whether the cells hold what a line of a table cannot. With heads of its own, a
-// table may have small tables in its cells, but no more levels of them.
+// holdsPages tells whether the cells hold what a line of a table cannot. A small table in a cell is
+// a value if the outer one has heads, or if it has a single cell, as a button in a mail has.
 func holdsPages(table *html.Node, marked bool) bool {
 	for n := range table.Descendants() {
 		switch n.DataAtom {
@@ -119,7 +134,7 @@ func holdsPages(table *html.Node, marked bool) bool {
 				return true
 			}
 		case atom.Table:
-			if !marked || hasMoreText(n, htmlLayoutBytes) || holdsPages(n, false) {
+			if hasElements(n, 1, atom.Table) || !marked && hasElements(n, 2, atom.Td, atom.Th) || hasMoreText(n, htmlLayoutBytes) {
 				return true
 			}
 		}
@@ -130,7 +145,7 @@ func holdsPages(table *html.Node, marked bool) bool {
 func hasLongCell(table *html.Node) bool {
 	for tr := range rowsOfTable(table) {
 		for c := range tr.ChildNodes() {
-			if hasMoreText(c, htmlLayoutBytes) && hasParagraphs(c, 3) {
+			if hasMoreText(c, htmlLayoutBytes) && hasParagraphs(c) {
 				return true
 			}
 		}
@@ -138,9 +153,12 @@ func hasLongCell(table *html.Node) bool {
 	return false
 }
 
-func hasParagraphs(n *html.Node, least int) bool {
+func hasParagraphs(n *html.Node) bool { return hasElements(n, 3, atom.P, atom.Br, atom.Li, atom.Div) }
+
+// hasElements tells whether n holds at least so many elements of these kinds.
+func hasElements(n *html.Node, least int, kinds ...atom.Atom) bool {
 	for c := range n.Descendants() {
-		if c.DataAtom == atom.P || c.DataAtom == atom.Br || c.DataAtom == atom.Li || c.DataAtom == atom.Div {
+		if slices.Contains(kinds, c.DataAtom) {
 			if least--; least == 0 {
 				return true
 			}
@@ -158,7 +176,7 @@ type htmlRowMarks struct {
 
 // tableRow reads the cells of a row.
 func tableRow(g *grid, tr *html.Node) htmlRowMarks {
-	cells, heads, bold, first := 0, 0, 0, false
+	cells, heads, bold, first, boldRow := 0, 0, 0, false, isBoldElement(tr)
 	for c := range tr.ChildNodes() {
 		if c.DataAtom != atom.Th && c.DataAtom != atom.Td || isDropped(c) {
 			continue
@@ -169,7 +187,7 @@ func tableRow(g *grid, tr *html.Node) htmlRowMarks {
 			continue
 		}
 		isHead := c.DataAtom == atom.Th
-		shown := isHead || isAllBold(c, isBoldElement(tr))
+		shown := isHead || isAllBold(c, boldRow)
 		if cells++; cells == 1 {
 			first = isHead || strings.HasSuffix(text, ":")
 		}

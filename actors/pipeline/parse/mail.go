@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"granary.dev/granary/actors/pipeline"
 )
 
-// maxMailWarnings is what a document keeps of them, less one that counts the others.
-const maxMailWarnings = 19
+// maxMailWarnings is what a document keeps of them, less one for pictures and one that counts the others.
+const maxMailWarnings = 18
 
 // mailFile is an attachment.
 type mailFile struct {
@@ -34,7 +35,8 @@ type mailWriter struct {
 	b        *builder
 	warnings []string
 	omitted  int // warnings beyond those
-	charset  string
+	pictures []string
+	charset  string // of the last body that named one
 
 	// Bytes of text and blocks that attachments may still take: the mails themselves come first.
 	roomBytes, roomBlocks int
@@ -51,7 +53,7 @@ func (j *job) parseMail() (*pipeline.Parsed, error) {
 	if isTNEF(j.head) {
 		return j.parseTNEF()
 	}
-	if isMboxLine(trimMailStart(j.head)) && bytes.Contains(j.head, []byte("\n")) {
+	if line, rest := cutMailLine(trimMailStart(j.head)); len(rest) > 0 && isMboxLine(line) && (hasTimeOfDay(line) || readMIME(rest).isMail()) {
 		return j.parseMbox()
 	}
 	data, err := j.readFirst(min(j.in.Size, j.lim.WholeBytes))
@@ -84,7 +86,7 @@ func plainMail(data []byte) []byte {
 	if !bytes.Contains(data[:min(len(data), 2000)], []byte("\n")) && bytes.Contains(data, []byte("\r")) {
 		data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 	}
-	data, _ = cutEMLXCount(trimMailStart(data))
+	data = unwrapEMLX(trimMailStart(data))
 	if line, rest := cutMailLine(data); isMboxLine(bytes.TrimPrefix(line, []byte(">"))) {
 		return rest
 	}
@@ -122,6 +124,9 @@ func (w *mailWriter) mime(root mimePart) (mailHead, error) {
 	if err := w.collect(&c, root, mimePlace{}); err != nil {
 		return mailHead{}, err
 	}
+	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !utf8.ValidString(raw) {
+		w.decode([]byte(raw), w.charset) // settles the charset for all fields, and says if that is a guess
+	}
 	head := root.head(w.charset)
 	return head, w.write(head, c)
 }
@@ -143,22 +148,13 @@ func (w *mailWriter) write(head mailHead, c mailContent) error {
 			return err
 		}
 	}
-	if len(c.pictures) > 0 {
-		w.warn("pictures in the body of the mail were not read: %s", strings.Join(c.pictures[:min(len(c.pictures), 5)], ", ")+moreThan(len(c.pictures), 5))
-	}
+	w.pictures = append(w.pictures, c.pictures...)
 	for _, f := range c.files {
 		if err := w.attach(f); err != nil {
 			return err
 		}
 	}
 	return w.job.alive()
-}
-
-func moreThan(n, named int) string {
-	if n <= named {
-		return ""
-	}
-	return fmt.Sprintf(" and %d more", n-named)
 }
 
 // attach adds an attachment. Whatever is wrong with it is a warning.
@@ -259,6 +255,13 @@ func (w *mailWriter) done(mediaType string, head mailHead) *pipeline.Parsed {
 	out := w.b.done(mediaType)
 	out.Title, out.Metadata, out.Warnings = head.subject, head.metadata(), w.warnings
 	out.Title = strings.ToValidUTF8(out.Title[:min(len(out.Title), maxMetadataValue)], "")
+	if n := len(w.pictures); n > 0 {
+		names := strings.Join(w.pictures[:min(n, 3)], ", ")
+		if n > 3 {
+			names += fmt.Sprintf(" and %d more", n-3)
+		}
+		out.Warnings = append(out.Warnings, "pictures in the body of the mail were not read: "+names)
+	}
 	if w.omitted > 0 {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%d more attachments or parts were not read, or not whole", w.omitted))
 	}

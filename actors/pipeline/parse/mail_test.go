@@ -45,7 +45,7 @@ func TestAMailGivesHeaderBodyAndAttachments_K4(t *testing.T) {
 	for _, ends := range []string{"\n", "\r\n", "\r"} {
 		p := mustParse(t, "a.eml", "", []byte(strings.ReplaceAll(src, "\n", ends)))
 		wantOutline(t, p, mailTopText+"h2 News\np The rye is in.\np Yours\nh2 sacks.csv\ntable Grain: Rye; Sacks: 3\nh2 broken.docx\nh2 Attached mail\nh3 Order\np Three sacks, please.")
-		wantMailWarnings(t, p, "logo.png", "broken.docx")
+		wantMailWarnings(t, p, "broken.docx", "logo.png")
 		if p.Title != "Rye" || p.MediaType != typeMail || p.Metadata["author"] != "mill@example.com" || p.Metadata["created"] != "2024-03-05T08:30:00Z" {
 			t.Errorf("%q %q %v", p.Title, p.MediaType, p.Metadata)
 		}
@@ -143,7 +143,7 @@ func TestMailsAreToldWhateverTheyAreCalled_K4(t *testing.T) {
 	for _, src := range []string{
 		"From: the miller\nTo: all\nDate: Monday\nSubject: Rye\n\nIt is in.", "from: a@example.com\nto: b@example.com\nsubject: Rye\ndate: 2024-03-05\nretries: 3\n",
 		"From here on, all is well.\nDate: unknown\n", "Content-Type: text/plain\n\nis a header.", "Package: mill\nVersion: 1\nMaintainer: <a@example.com>\n",
-		"From the archive, at 10:30:\nSubject: Rye\nTo: all\n", "1\n00:00:01,000 --> 00:00:02,000\nFrom: me\n",
+		"From: mill@example.com\nTo: all\nSubject: Rye\nProject: Bread\n\nA memo.", "From the archive, at 10:30:\nSubject: Rye\nTo: all\n", "1\n00:00:01,000 --> 00:00:02,000\nFrom: me\n",
 	} {
 		if looksLikeMail([]byte(src)) {
 			t.Errorf("%q is taken for a mail", src)

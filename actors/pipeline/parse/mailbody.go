@@ -48,8 +48,10 @@ func (w *mailWriter) decode(data []byte, charset string) string {
 	for _, warning := range t.warnings {
 		w.warn("%s", warning)
 	}
-	if t.charset != charsetUTF8 || w.charset == "" && !strings.Contains(strings.ToLower(charset), "ascii") {
-		w.charset = firstOf(canonicalCharset(charset), t.charset)
+	if t.charset != charsetUTF8 {
+		w.charset = t.charset
+	} else if w.charset == "" && !strings.Contains(strings.ToLower(charset), "ascii") {
+		w.charset = canonicalCharset(charset)
 	}
 	return t.text
 }

@@ -16,9 +16,9 @@ const maxMailFieldBytes = 256 << 10
 
 // looksLikeMail tells whether a text begins with the header of a mail. A memo, a form or YAML may
 // have "From:" and "Subject:" too, so it takes a field that only programs write, or an address and
-// a date as they write them.
+// no field that a mail has not.
 func looksLikeMail(head []byte) bool {
-	head, _ = cutEMLXCount(trimMailStart(head))
+	head = unwrapEMLX(trimMailStart(head))
 	envelope := isMboxLine(head)
 	dated := false
 	if envelope {
@@ -26,17 +26,21 @@ func looksLikeMail(head []byte) bool {
 		line, head = cutMailLine(head)
 		dated = hasTimeOfDay(line)
 	}
-	f := readMIME(head).fields
-	people, technical := 0, 0
+	part := readMIME(head)
+	f := part.fields
+	people, technical, foreign := 0, 0, 0
 	for name, value := range f {
 		switch {
 		case slices.Contains([]string{"from", "to", "cc", "subject", "date"}, name):
-			people++
+			if people++; strings.Contains(value, "=?") && strings.Contains(value, "?=") {
+				technical++
+			}
 		case isTechnicalMailField(name, value):
 			technical++
+		case !isKnownMailField(name) && !strings.HasPrefix(name, "x-"):
+			foreign++
 		}
 	}
-	_, err := mail.ParseDate(f["date"])
 	addressed := strings.Contains(f["from"]+f["to"], "@")
 	switch {
 	case envelope:
@@ -44,7 +48,8 @@ func looksLikeMail(head []byte) bool {
 	case f["mime-version"] != "" && strings.HasPrefix(strings.ToLower(f["content-type"]), "multipart/"):
 		return true
 	}
-	return technical >= 3 || technical >= 1 && (people >= 3 || people >= 1 && (addressed || technical >= 2)) || addressed && err == nil && people >= 3
+	return technical >= 3 || technical >= 1 && (people >= 3 || people >= 1 && (addressed || technical >= 2)) ||
+		addressed && people >= 3 && foreign == 0 && head[0] <= 'Z' && len(part.body) > 0
 }
 
 func isTechnicalMailField(name, value string) bool {
@@ -75,21 +80,21 @@ func trimMailStart(data []byte) []byte {
 	return bytes.TrimLeft(bytes.TrimPrefix(data, []byte("\xEF\xBB\xBF")), " \t\r\n")
 }
 
-// cutEMLXCount gives the mail in a file of Apple Mail, which has its length before it and a list of properties behind.
-func cutEMLXCount(data []byte) ([]byte, bool) {
+// unwrapEMLX gives the mail in a file of Apple Mail, which has its length before it and a list of properties behind.
+func unwrapEMLX(data []byte) []byte {
 	line, rest := cutMailLine(data)
 	if len(line) > 20 {
-		return data, false
+		return data
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(string(line)))
 	if err != nil || n <= 0 {
-		return data, false
+		return data
 	}
 	// The length is wrong once line ends were converted.
 	if at := bytes.LastIndex(rest, []byte("<?xml")); at >= 0 && bytes.Contains(rest[at:], []byte("<plist")) {
-		return rest[:at], true
+		return rest[:at]
 	}
-	return rest, true
+	return rest
 }
 
 // mimeValue reads a value with parameters, as Content-Type is. Quotes and semicolons may be missing,
@@ -279,7 +284,7 @@ type mailHead struct {
 
 func (p mimePart) head(charset string) mailHead {
 	field := func(name string) string { return mailField(p.fields[name], charset) }
-	h := mailHead{subject: field("subject"), from: firstOf(field("from"), field("sender")), to: field("to"), cc: field("cc"), bcc: field("bcc"), date: field("date")}
+	h := mailHead{subject: field("subject"), from: firstOf(field("from"), field("sender")), to: field("to"), cc: field("cc"), bcc: field("bcc"), date: firstOf(field("date"), field("sent"))}
 	// A zone that is given by name would be read as the machine's own or as UTC.
 	if t, err := mail.ParseDate(h.date); err == nil && hasNumericZone(h.date) {
 		h.sent = t

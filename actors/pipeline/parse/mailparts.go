@@ -43,7 +43,7 @@ func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 	case isMailBodyType(t) && name == "" && (disposition != "attachment" || at.depth == 0) || at.depth == 0 && (t == typePlain || t == typeHTML) && disposition != "attachment":
 		return w.body(c, p)
 	case strings.HasPrefix(t, "image/") && (at.resource && disposition != "attachment" || disposition == "inline" && p.fields["content-id"] != ""):
-		c.pictures = append(c.pictures, mailFileName(firstOf(name, strings.Trim(p.fields["content-id"], "<>"), t)))
+		c.pictures = append(c.pictures, mailFileName(firstOf(name, strings.Trim(p.fields["content-id"], "<>"), "one without a name")))
 	case at.resource && name == "" && (t == "text/css" || strings.HasPrefix(t, "font/")):
 	default:
 		c.files = append(c.files, w.mimeFile(p, name, at))

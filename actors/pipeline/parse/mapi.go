@@ -55,6 +55,9 @@ const (
 	mapiNamed = 1 << 31 // with the number of a property whose id each file chooses
 )
 
+// maxBodyPictures bounds how often a body is searched for the name of an attachment.
+const maxBodyPictures = 200
+
 type mapiValue struct {
 	kind uint16
 	data []byte
@@ -174,6 +177,10 @@ func (j *job) parseMAPI(m *mapiMessage, mediaType string) (*pipeline.Parsed, err
 		}
 	}
 	head := m.head()
+	if m.props[mapiSubject].kind == mapiString && m.props.number(mapiCodePage) == 0 && m.props.number(mapiLocale) == 0 &&
+		!utf8.Valid(m.props[mapiSubject].data) && mediaType == typeMSG && m.charset != charsetWindows1252 {
+		w.warn("the mail does not name the charset of its subject, which was read as %s", m.decode(m.props[mapiSubject]).charset)
+	}
 	if err := w.write(head, c); err != nil {
 		return nil, err
 	}
@@ -255,7 +262,7 @@ func (w *mailWriter) mapiAttachment(c *mailContent, m *mapiMessage, a mapiAttach
 		return nil
 	case a.load != nil && (mediaType == "multipart/signed" || strings.Contains(class, ".smime") && len(m.attachments) == 1 || strings.EqualFold(f.name, "smime.p7m")):
 		return w.mapiSigned(c, a)
-	case id != "" && len(c.pictures) < 1000 && bytes.Contains(body, []byte("cid:"+id)):
+	case id != "" && len(m.attachments) <= maxBodyPictures && bytes.Contains(body, []byte("cid:"+id)):
 		c.pictures = append(c.pictures, mailFileName(firstOf(f.name, id)))
 		return nil
 	case !strings.Contains(f.name, "."):

@@ -9,10 +9,10 @@ import (
 func (m *mapiMessage) head() mailHead {
 	arrived := readMIME([]byte(strings.TrimPrefix(m.decode(m.props[mapiHeaders]).text, "Microsoft Mail Internet Headers Version 2.0\r\n"))).head(m.charset)
 	h := mailHead{subject: firstOf(m.text(m.props, mapiSubject, mapiTopic), arrived.subject), sent: arrived.sent, more: m.details()}
-	h.from = firstOf(
-		m.person(m.props, mapiRepresented, mapiRepresentedSMTP, mapiRepresentedMail),
-		m.person(m.props, mapiSender, mapiSenderSMTP, mapiSenderMail),
-	)
+	h.from = m.person(m.props, mapiRepresented, mapiRepresentedSMTP, mapiRepresentedMail)
+	if sender := m.person(m.props, mapiSender, mapiSenderSMTP, mapiSenderMail); strings.HasPrefix(sender, h.from) {
+		h.from = sender // the same one, of whom more may be known
+	}
 	if !strings.Contains(h.from, "@") {
 		h.from = firstOf(arrived.from, h.from)
 	}
