@@ -11,6 +11,10 @@ func inRows(lines []pdfLine) []pdfLine {
 	if !areFigures(lines) {
 		return lines
 	}
+	written := gatherRows(lines)
+	if areTables(written) {
+		return lines // and a chart beside them stays apart
+	}
 	var rows []pdfLine
 	var cells [][]pdfCell
 	for _, l := range slices.SortedStableFunc(slices.Values(lines), func(a, b pdfLine) int { return cmp.Compare(b.base, a.base) }) {
@@ -21,7 +25,7 @@ func inRows(lines []pdfLine) []pdfLine {
 			rows, cells = append(rows, l), append(cells, slices.Clone(l.parts()))
 		}
 	}
-	written, upwards, wide := gatherRows(lines), 0, 0
+	upwards, wide := 0, 0
 	for i := 1; i < len(written); i++ {
 		if written[i].base > written[i-1].base {
 			upwards++
@@ -35,12 +39,24 @@ func inRows(lines []pdfLine) []pdfLine {
 			wide++
 		}
 	}
-	// Short columns look like one row of high cells.
-	high := slices.ContainsFunc(written, func(r pdfRow) bool { return r.to-r.from >= 3*len(r.cells) && 2*(r.to-r.from) > len(lines) })
-	if scattered := high || 2*len(written) > 3*len(rows) || 3*upwards > len(written); !scattered || 2*wide < len(rows) {
+	if scattered := 2*len(lines) > 3*len(rows) || 3*upwards > len(written); !scattered || 2*wide < len(rows) {
 		return lines
 	}
 	return rows
+}
+
+// areTables tells whether a good part of the cells make tables as they are.
+func areTables(rows []pdfRow) bool {
+	all, inTables, end := 0, 0, 0
+	for i, r := range rows {
+		if i >= end {
+			end = i + tableLength(rows[i:])
+		}
+		if all += len(r.cells); i < end {
+			inTables += len(r.cells)
+		}
+	}
+	return inTables*3 > all
 }
 
 // areFigures tells a page whose text is mostly in short cells, many of them numbers.

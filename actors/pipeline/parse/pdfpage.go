@@ -3,6 +3,7 @@ package parse
 import (
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -125,17 +126,43 @@ func (p *pdfPage) lines() []pdfLine {
 		if r != '\n' && r != pdfDivided && i < len(p.chars)-1 {
 			continue
 		}
-		if l, turn := p.line(from, i+1); l.text != "" {
-			if n := len(out); n == 0 || !out[n-1].goesOn(l) {
+		for _, to := range p.lineEnds(from, i+1) {
+			l, turn := p.line(from, to)
+			if n := len(out); l.text != "" && (n == 0 || !out[n-1].goesOn(l)) {
 				out = append(out, l)
 			}
-			if len(l.text) > longest {
+			if from = to; len(l.text) > longest {
 				longest, p.turn = len(l.text), turn
 			}
 		}
-		from = i + 1
 	}
 	return out
+}
+
+// lineEnds parts the characters [from, to) where they jump to another height: pdfium takes single
+// digits below one another for a line that runs downwards, which only Chinese and Japanese do.
+func (p *pdfPage) lineEnds(from, to int) []int {
+	const firstIdeograph = 0x2E80
+	words, _ := p.wordsIn(from, to)
+	if len(words) == 0 || slices.Max(p.chars[from:to]) >= firstIdeograph {
+		return []int{to}
+	}
+	jumps := func(a, b pdfLine) bool { return max(a.base-b.base, b.base-a.base) > 0.8*max(a.size, b.size) }
+	before, _ := p.typeOf(words[0][0])
+	if last, _ := p.typeOf(words[len(words)-1][1] - 1); !jumps(before, last) {
+		return []int{to}
+	}
+	var ends []int
+	for _, w := range words {
+		for i := w[0]; i < w[1]; i++ {
+			at, _ := p.typeOf(i)
+			if jumps(before, at) {
+				ends = append(ends, i)
+			}
+			before = at
+		}
+	}
+	return append(ends, to)
 }
 
 // goesOn adds next to the line if it is more of it: pdfium ends a line at raised or lowered signs.
