@@ -62,7 +62,10 @@ func (f *flow) paragraph(p flowPara) error {
 		out.label, f.intro = collapse(f.intro+" "+out.label), ""
 	}
 	if f.aside {
-		out.level, out.text = 0, strings.Replace(out.text, "]\t", "] ", 1) // a tab follows the mark of a note
+		out.level = 0
+		if mark, rest, ok := strings.Cut(out.text, "]"); ok && len(mark) < 8 && strings.HasPrefix(mark, "[") {
+			out.text = mark + "] " + strings.TrimLeft(rest, " \t") // a tab follows the mark of a note, or nothing
+		}
 	}
 	if p.depth > 0 {
 		cell := &f.tables[p.depth-1].open

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/zlib"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -63,7 +64,7 @@ func (j *job) parsePPT() (*pipeline.Parsed, error) {
 		}
 	}
 	out := p.b.done(typePPT)
-	out.Metadata, out.Title, out.Warnings = j.ole.summary(), p.title, append(p.warnings, p.passed.warnings(out.Text != "")...)
+	out.Metadata, out.Title, out.Warnings = j.ole.summary(), p.title, slices.Concat(p.warnings, p.passed.warnings(out.Text != ""))
 	// These are what the program writes when nobody did.
 	if t := out.Metadata["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" && t != "No Slide Title" {
 		out.Title = t
