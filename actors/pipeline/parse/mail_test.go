@@ -59,6 +59,7 @@ func TestFieldsOfMailsAreDecoded_K4(t *testing.T) {
 		"M\xB3yn":                                         "Młyn",
 		"Mühle =? ja":                                     "Mühle =? ja",
 		"=?iso-2022-jp?B?GyRCP2U8VhsoQg==?=":              "水車",
+		"=?utf-8? Q?=3D=3Futf-8=3FQ=3FRye=3F=3D?=":        "Rye",
 		"=?utf-7?Q?M+APw-hle?=":                           "Mühle",
 	} {
 		if p := mustParse(t, "a.eml", "", []byte("Subject: "+field+"\nContent-Type: text/plain; charset=iso-8859-2\n\nx")); p.Title != want {

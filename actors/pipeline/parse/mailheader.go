@@ -170,6 +170,10 @@ func joinMIMEParam(params map[string]string, name string) string {
 // mailField decodes the encoded words of a field (RFC 2047). What stands there unencoded and is no
 // UTF-8 is taken to be in the charset of the body.
 func mailField(field, charset string) string {
+	return decodeMailWords(decodeMailWords(field, charset), charset) // some programs encode what is encoded already
+}
+
+func decodeMailWords(field, charset string) string {
 	var out strings.Builder
 	var held []byte // a character may be divided between two words
 	heldCharset := ""
@@ -209,12 +213,12 @@ func mailField(field, charset string) string {
 // cutEncodedWord reads what follows "=?".
 func cutEncodedWord(s string) (charset string, data []byte, rest string, ok bool) {
 	f := strings.SplitN(s[:min(len(s), 64)], "?", 3)
-	if len(f) < 3 || len(f[1]) != 1 {
+	if len(f) < 3 || len(strings.TrimSpace(f[1])) != 1 {
 		return "", nil, "", false
 	}
-	text, rest, _ := strings.Cut(s[len(f[0])+3:], "?=")
+	text, rest, _ := strings.Cut(s[len(f[0])+len(f[1])+2:], "?=")
 	charset, _, _ = strings.Cut(strings.ToLower(f[0]), "*")
-	switch f[1] {
+	switch strings.TrimSpace(f[1]) {
 	case "b", "B":
 		data, _ = decodeMailBase64([]byte(strings.Join(strings.Fields(text), "")))
 	case "q", "Q":

@@ -177,8 +177,8 @@ func (j *job) parseMAPI(m *mapiMessage, mediaType string) (*pipeline.Parsed, err
 		}
 	}
 	head := m.head()
-	if m.props[mapiSubject].kind == mapiString && m.props.number(mapiCodePage) == 0 && m.props.number(mapiLocale) == 0 &&
-		!utf8.Valid(m.props[mapiSubject].data) && mediaType == typeMSG && m.charset != charsetWindows1252 {
+	if m.props[mapiSubject].kind == mapiString && m.props.number(mapiCodePage) == 0 && mediaType == typeMSG &&
+		!utf8.Valid(m.props[mapiSubject].data) && m.charset != firstOf(mapiCharset(codePageOfLocale(m.props.number(mapiLocale))), charsetWindows1252) {
 		w.warn("the mail does not name the charset of its subject, which was read as %s", m.decode(m.props[mapiSubject]).charset)
 	}
 	if err := w.write(head, c); err != nil {
