@@ -28,7 +28,7 @@ func (r *asciiDocReader) read(line string) {
 		r.source = r.source || source && line[0] != '='
 	case source && r.open.Len() == 0:
 		r.code(line + "\n" + r.while(func(l string) bool { return l != "" }))
-	case strings.Contains("*.-", line[:1]) && strings.HasPrefix(line[run:], " ") && (r.open.Len() == 0 || r.kind == pipeline.BlockListItem):
+	case strings.ContainsAny(line[:1], "*.-") && strings.HasPrefix(line[run:], " ") && (r.open.Len() == 0 || r.kind == pipeline.BlockListItem):
 		r.item(line[run:])
 	default:
 		r.prose(line)
@@ -61,12 +61,12 @@ func (r *asciiDocReader) delimited(line string) bool {
 		r.flush()
 	case len(line) < 4 || markupRun(line) < len(line):
 		return false
-	case strings.Contains("-.+", line[:1]):
+	case strings.ContainsAny(line[:1], "-.+"):
 		r.code(r.until(closes))
 	case line[0] == '/':
 		r.until(closes)
 		r.comments = true
-	case strings.Contains("=*_", line[:1]):
+	case strings.ContainsAny(line[:1], "=*_"):
 		r.flush()
 		r.quoted = r.quoted != (line[0] == '_')
 	default:
@@ -87,7 +87,7 @@ func (r *asciiDocReader) cells(text string) {
 	width, cells := strings.Count(first, "|"), strings.Split(text, "|")
 	joins := func(cell string) bool { // "2+" or "3*" stands before the next bar
 		n := len(cell)
-		return n > 1 && strings.Contains("+*", cell[n-1:]) && cell[n-2] >= '0' && cell[n-2] <= '9'
+		return n > 1 && strings.ContainsAny(cell[n-1:], "+*") && cell[n-2] >= '0' && cell[n-2] <= '9'
 	}
 	if width < 2 || cells[0] != "" || (len(cells)-1)%width != 0 || slices.ContainsFunc(cells, joins) {
 		r.asWritten(strings.ReplaceAll(text, "¦", "|"))
@@ -129,7 +129,7 @@ func (r *asciiDocReader) blockStart(line string) bool {
 			r.flush()
 		}
 	case (unicode.IsLetter(first) || unicode.IsDigit(first)) && len(next) > 1 && markupRun(next) == len(next) &&
-		strings.Contains("=-~^+", next[:1]) && max(len(next)-utf8.RuneCountInString(line), utf8.RuneCountInString(line)-len(next)) < 2:
+		strings.ContainsAny(next[:1], "=-~^+") && max(len(next)-utf8.RuneCountInString(line), utf8.RuneCountInString(line)-len(next)) < 2:
 		r.heading(strings.Index("=-~^+", r.next()[:1])+1, line) // the older form, underlined
 	default:
 		return false

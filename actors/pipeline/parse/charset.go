@@ -305,7 +305,7 @@ func withoutColours(s string) string {
 		if out.WriteString(before); !found {
 			return out.String()
 		}
-		if s = strings.TrimLeft(code, "0123456789;?"); s != "" && strings.Contains("mKJABCDGHhl", s[:1]) {
+		if s = strings.TrimLeft(code, "0123456789;?"); s != "" && strings.ContainsAny(s[:1], "mKJABCDGHhl") {
 			s = s[1:]
 		} else {
 			out.WriteByte('[')

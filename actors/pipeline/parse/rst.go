@@ -88,5 +88,5 @@ func (r *rstReader) title(line string) bool {
 }
 
 func isRSTAdornment(line string) bool {
-	return line != "" && markupRun(line) == len(line) && strings.Contains("!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~", line[:1])
+	return line != "" && markupRun(line) == len(line) && strings.ContainsAny(line[:1], "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~")
 }

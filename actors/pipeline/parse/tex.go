@@ -164,7 +164,7 @@ func (r *texReader) uncommented(line string) string {
 // texVerbLen is the length of the \verb|…| that s begins with, 0 if there is none.
 func texVerbLen(s string) int {
 	const n = len(`\verb|`)
-	if len(s) <= n || !strings.HasPrefix(s, `\verb`) || !strings.Contains(`|+!"'/=#@:;`, s[n-1:n]) {
+	if len(s) <= n || !strings.HasPrefix(s, `\verb`) || !strings.ContainsAny(s[n-1:n], `|+!"'/=#@:;`) {
 		return 0
 	}
 	if end := strings.IndexByte(s[n:min(len(s), maxTeXArgument)], s[n-1]); end >= 0 {
