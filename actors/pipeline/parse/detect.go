@@ -63,8 +63,7 @@ func (j *job) isPDF() bool {
 // detectText tells the formats of text apart.
 func (j *job) detectText() kind {
 	k, text := j.declaredKind(), foldHead(j.head)
-	switch {
-	case k != kindUnknown && !k.isBinary():
+	if k != kindUnknown && !k.isBinary() {
 		if (k == kindJSON || k == kindCSV) && looksLikeHTML(text) {
 			return kindHTML // typically an error page saved under the name of the data
 		}

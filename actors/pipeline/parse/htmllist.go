@@ -51,7 +51,7 @@ func htmlListStyle(n *html.Node, inherited string) string {
 			return "I"
 		}
 	}
-	if t := attribute(n, "type"); len(t) == 1 && strings.Contains("1aAiI", t) {
+	if t := attribute(n, "type"); len(t) == 1 && strings.ContainsAny(t, "1aAiI") {
 		return t
 	}
 	return inherited

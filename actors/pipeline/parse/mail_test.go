@@ -142,7 +142,7 @@ func TestMailsAreToldWhateverTheyAreCalled_K4(t *testing.T) {
 		wantOutline(t, mustParse(t, name, "", []byte(src)), mailTopText+"p It is in.")
 	}
 	for _, src := range []string{
-		"From: the miller\nTo: all\nDate: Monday\nSubject: Rye\n\nIt is in.", "from: a@example.com\nto: b@example.com\nsubject: Rye\ndate: 2024-03-05\nretries: 3\n",
+		"From: the miller\nTo: all\nDate: Monday\nSubject: Rye\n\nIt is in.", "to: a@example.com\nfrom: b@example.com\nsubject: Rye\ndate: 2024-03-05\nretries: 3\n",
 		"From here on, all is well.\nDate: unknown\n", "Content-Type: text/plain\n\nis a header.", "Package: mill\nVersion: 1\nMaintainer: <a@example.com>\n",
 		"From: mill@example.com\nTo: all\nSubject: Rye\nProject: Bread\n\nA memo.", "From the archive, at 10:30:\nSubject: Rye\nTo: all\n", "1\n00:00:01,000 --> 00:00:02,000\nFrom: me\n",
 	} {
