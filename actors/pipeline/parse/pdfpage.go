@@ -216,11 +216,10 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 	l, turn := p.typeOf(typical)
 	l.bold = p.isBold(typical) && p.isBold(spans[0][0]) && p.isBold(spans[len(spans)-1][0])
 	l.level = p.taggedLevel(typical)
-	words := make([]pdfCell, len(spans))
-	for i, w := range spans {
-		first, last := p.box(w[0], turn), p.box(w[1]-1, turn)
-		words[i] = pdfCell{strings.ReplaceAll(string(p.chars[w[0]:w[1]]), "\x00", ""), min(first.left, last.left), max(first.right, last.right)}
-		p.countMapped((w[0]+w[1])/2, words[i].text)
+	words := make([]pdfCell, 0, len(spans))
+	for _, w := range spans {
+		words = p.appendWord(words, w[0], w[1], turn, l.size)
+		p.countMapped((w[0]+w[1])/2, words[len(words)-1].text)
 	}
 	right, left := countDirections(p.chars[from:to])
 	if l.rtl = right > left || p.rtl && (right > 0 || left == 0); right > 0 {
@@ -229,6 +228,28 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 		l.setCells(cellsOfWords(words, l.size))
 	}
 	return l, turn
+}
+
+// appendWord adds the characters [from, to). Where they are too wide for one word, pdfium has
+// overlooked a gap, as it does between cells of one digit.
+func (p *pdfPage) appendWord(words []pdfCell, from, to int, turn pdfTurn, size float32) []pdfCell {
+	word := func(from, to int) pdfCell {
+		first, last := p.box(from, turn), p.box(to-1, turn)
+		return pdfCell{strings.ReplaceAll(string(p.chars[from:to]), "\x00", ""), min(first.left, last.left), max(first.right, last.right)}
+	}
+	whole := word(from, to)
+	if whole.right-whole.left <= size*0.7*float32(to-from) || size <= 0 {
+		return append(words, whole)
+	}
+	before := p.box(from, turn)
+	for i := from + 1; i < to; i++ {
+		at := p.box(i, turn)
+		if at.left-before.right > size*cellGap && p.chars[i] != 0 {
+			words, from = append(words, word(from, i)), i
+		}
+		before = at
+	}
+	return append(words, word(from, to))
 }
 
 func (p *pdfPage) countMapped(i int, word string) {

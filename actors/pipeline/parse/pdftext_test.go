@@ -180,6 +180,10 @@ func wantPDFColumnsInRows(t *testing.T, rows []string) {
 	wantPDF(t, pdfSample{pages: []string{content}}, "table@1 "+strings.Join(rows, "⏎"))
 }
 
+func TestPDFDigitsThatAreSpacedIntoCellsAreNoNumber_K4(t *testing.T) {
+	wantPDF(t, pdfSample{pages: []string{"40 Tc " + pdfLines(300, "30", "21")}}, "table@1 3 | 0⏎2 | 1")
+}
+
 func TestPDFHeadingsInTheSizeOfTheBody_K4(t *testing.T) {
 	const body = "The stones are dressed once in every year."
 	wantPDF(t, pdfSample{pages: []string{pdfLines(350, "*Stones", body, "2.1 Dressing", body, "", "*Never touch them while they turn.", "", body)}},
