@@ -55,7 +55,7 @@ type ending struct {
 	state     granaryv1.DocumentState
 	unchanged bool // its URL delivered what was there already
 	err       *granaryv1.DocumentError
-	warnings  []string // what was left out of it, or guessed
+	warnings  []string                       // what was left out of it, or guessed
 	msg       *granaryv1.WatchEventsResponse // that says so; nil when the document does
 }
 
