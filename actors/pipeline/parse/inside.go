@@ -25,6 +25,7 @@ func (j *job) parseInside(name, mediaType string, data []byte) (*pipeline.Parsed
 	if err != nil {
 		return nil, err
 	}
+	defer func() { j.uneven = j.uneven || inner.uneven }()
 	return inner.run(k)
 }
 
@@ -35,8 +36,12 @@ func (b *builder) include(p *pipeline.Parsed, lower int) error {
 		if level > 0 {
 			level = min(level+lower, 6)
 		}
+		n := len(b.blocks)
 		if err := b.add(block.Kind, level, p.Text[block.Start:block.End]); err != nil {
 			return err
+		}
+		if block.Header > 0 && len(b.blocks) > n && b.blocks[n].End-b.blocks[n].Start == block.End-block.Start {
+			b.blocks[n].Header = b.blocks[n].Start + block.Header - block.Start
 		}
 	}
 	return nil

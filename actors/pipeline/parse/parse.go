@@ -106,6 +106,9 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 		}
 		return nil, err
 	}
+	if j.uneven {
+		out.Warnings = append(out.Warnings, unevenTable)
+	}
 	if len(out.Blocks) == 0 && len(out.Warnings) == 0 {
 		out.Warnings = append(out.Warnings, "the file has no text")
 	}
@@ -121,6 +124,8 @@ type job struct {
 	zip  *archive  // set by detect for archives
 	ole  *compound // set by detect for compound files
 	head []byte    // first bytes of the source
+
+	uneven bool // a table's rows did not fit its header
 
 	depth  int    // 0 for the source, 1 for a file inside of it, and so on
 	inside *int64 // bytes of all files inside of the source that were parsed so far

@@ -22,9 +22,11 @@ const repeatBytes = 80
 // After an empty row another table may begin, with a header of its own.
 type tableText struct {
 	strings.Builder
-	list     bool   // of a format whose first row names the columns unless it looks like values
-	guessed  bool   // a header was taken for no better reason than that
-	overlong int    // rows with values to the right of the header
+	list     bool // of a format whose first row names the columns unless it looks like values
+	guessed  bool // a header was taken for no better reason than that
+	overlong int  // rows with values to the right of the header
+	uneven   bool // rows did not fit their header
+	fit      tableFit
 	used     []bool // the columns that have text, if all rows are known beforehand
 
 	held    [][]string // first rows, until they tell where the header is
@@ -152,7 +154,8 @@ func (t *tableText) endHeader() {
 		}
 	}
 	t.line(joinFilled(rest))
-	t.header = nil
+	t.uneven = t.uneven || t.fit.uneven(t.header)
+	t.header, t.fit = nil, tableFit{}
 }
 
 func (t *tableText) line(text string) {
@@ -226,6 +229,7 @@ func (t *tableText) namedRow(lim Limits, cells []string) error {
 	if len(cells) > len(t.header) && filled(cells[len(t.header):]) > 0 {
 		t.overlong++
 	}
+	t.fit.see(t.header, cells)
 	before := "\n"
 	if t.Len() == 0 {
 		before = ""
@@ -280,6 +284,7 @@ func (b *builder) tableOf(t *tableText) error {
 		}
 	}
 	t.endHeader()
+	b.job.uneven = b.job.uneven || t.uneven
 	n := len(b.blocks)
 	if err := b.add(pipeline.BlockTable, 0, t.String()); err != nil || len(b.blocks) == n {
 		return err
