@@ -22,6 +22,7 @@ type pdfPage struct {
 	tags  map[int]int // levels of headings by the id of their marked content
 	rtl   bool        // most of its letters are written from right to left
 	turn  pdfTurn     // of its longest line
+	rules []pdfBox    // upright lines
 
 	// All words, those whose font does not say what they are, and those of these that look like none.
 	words, unmapped, odd int
@@ -73,6 +74,7 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 		return nil, err
 	}
 	p.readTags()
+	p.readRules()
 	if lines, err = d.completed(p, i+1, inRows(p.lines())); err != nil {
 		return nil, err
 	}
@@ -225,7 +227,7 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 	if l.rtl = right > left || p.rtl && (right > 0 || left == 0); right > 0 {
 		l.setCells(cellsOfGlyphs(p.glyphs(from, to, turn), l.size, l.rtl))
 	} else {
-		l.setCells(cellsOfWords(words, l.size))
+		l.setCells(p.ruledCells(words, l, turn))
 	}
 	return l, turn
 }

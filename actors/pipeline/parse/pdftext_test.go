@@ -228,3 +228,14 @@ func FuzzPDFContent(f *testing.F) {
 		checkAnyAnswer(t, "a.pdf", pdfSample{letters: "של\u05B8", pages: []string{content, content}}.bytes())
 	})
 }
+
+func TestPDFRulesPartCellsThatStandClose_K4(t *testing.T) {
+	page := pdfAt("F1", 20, 300, "Boat") + pdfAt("F1", 45, 300, "Feet") + pdfAt("F1", 70, 300, "Fee") +
+		pdfAt("F1", 20, 286, "Yawl") + pdfAt("F1", 45, 286, "3000") + pdfAt("F1", 70, 286, "free")
+	for _, x := range []float64{18, 43, 68.5, 92} {
+		page += fmt.Sprintf("%g 282 0.5 30 re f\n", x)
+	}
+	if got := mustParse(t, "a.pdf", "", pdfSample{pages: []string{page}}.bytes()).Text; got != "Boat | Feet | Fee\nYawl | 3000 | free" {
+		t.Errorf("got %q", got)
+	}
+}
