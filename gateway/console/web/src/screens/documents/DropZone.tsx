@@ -29,7 +29,7 @@ export function DropZone({ onPick, slim, children }: Props): ReactNode {
         <div>
           <Text fw={600}>{over ? "Drop to add" : "Drop files or folders here"}</Text>
           <Text size="sm" c="dimmed">
-            PDF, Word, PowerPoint, Excel, HTML, Markdown or text
+            PDF, office files, mail, web pages, Markdown or text
           </Text>
         </div>
         <Group gap="xs" justify={slim ? "start" : "center"}>
