@@ -12,8 +12,9 @@
 //     and only white space lies outside of them;
 //   - for plain text, Markdown and source code Text is the source itself: when
 //     the source is clean UTF-8, offsets into Text are offsets into the source
-//     (after a byte order mark, if there is one). In Markdown a block includes
-//     its markers ("## ", "- ", "> ", the fences of code).
+//     (after a byte order mark, if there is one; a lone carriage return becomes
+//     a line feed). In Markdown a block includes its markers
+//     ("## ", "- ", "> ", the fences of code).
 //
 // A goroutine cannot be killed and memory of a goroutine cannot be capped, so
 // servers do not call this package: they go through package sandbox, which
