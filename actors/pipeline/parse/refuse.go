@@ -47,6 +47,7 @@ func foreignKinds() []foreign {
 		{"an Access database", adviceTable, 4, []string{"Standard Jet DB", "Standard ACE DB"}, ""},
 		{"a table in Parquet or Arrow", adviceTable, 0, []string{"PAR1\x15", "ARROW1\x00"}, ".parquet"},
 		{"a dBase or Lotus table", adviceTable, 0, nil, ".dbf .wk1 .wk3 .wk4 .123"},
+		{"a picture that is cut off or damaged", "save it again", 0, []string{"\x89PNG", "\xFF\xD8\xFF"}, ""},
 		{"a picture in HEIC or AVIF", advicePicture, 4, []string{"ftyphei", "ftypmif1", "ftypavi"}, ""},
 		{"a picture", advicePicture, 0, []string{"8BPS\x00", "\x00\x00\x00\x0CjP  ", "\xD7\xCD\xC6\x9A"}, ".ico .emf .wmf .jxl .raw"},
 		{"a video or sound recording", adviceTranscribe, 4, []string{"ftypisom", "ftypmp4", "ftypM4", "ftypqt"}, ".mp4 .m4a .m4v .mov .wmv .wma .mpg"},

@@ -16,6 +16,7 @@ func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
 		{"mail.pst", "!BDN" + noise, "export its mails"},
 		{"talk.mp3", noise, "transcript"},
 		{"photo.jpg", "\x00\x00\x00\x18ftypheic" + noise, "HEIC"},
+		{"stub.png", "\x89PNG\r\n\x1A\n\x00\x00", "cut off"},
 		{"letter.doc", "\xDB\xA5" + noise, "Word 2"},
 		{"letter.docx", noise, "not what its name or type says"},
 		{"plan.pages", string(makeZip(t, entry{"Index/Document.iwa", "x"})), "Pages"},
