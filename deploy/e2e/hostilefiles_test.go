@@ -18,6 +18,7 @@ const (
 	unsupported  = "UNSUPPORTED_TYPE"
 	tooDeep      = "TOO_DEEP"
 	archiveLarge = "ARCHIVE_TOO_LARGE"
+	tooLarge     = "TOO_LARGE"
 	textLarge    = "TEXT_TOO_LARGE"
 	manyPages    = "TOO_MANY_PAGES"
 	encrypted    = "ENCRYPTED"
@@ -207,7 +208,7 @@ func deep() []hostile {
 
 // baits cost quadratic time, or worse, in parsers that are not careful.
 func baits(size int) (out []hostile) {
-	fine := []string{ready, readyEmpty, malformed, tooDeep, textLarge}
+	fine := []string{ready, readyEmpty, malformed, tooDeep, textLarge, tooLarge}
 	for name, piece := range map[string]string{
 		"brackets.md": "[", "emphasis.md": "*a_", "backticks.md": "`a", "links.md": "[a](", "quotes.md": "> > > a\n", "refs.md": "[a]: <\n",
 		"pipes.md": "|", "entities.md": "&", "html.md": "<a ", "comments.md": "<!--", "autolinks.md": "<http:", "table.md": "|a|b\n|-|-\n",
