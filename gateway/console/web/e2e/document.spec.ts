@@ -80,11 +80,13 @@ test("J1: a citation in a PDF is marked on its page", async ({ page, admin, open
   expect(Math.abs(points.bottom - (60 + 20 * 28))).toBeLessThan(6);
   await looksRight(page, "document-pdf");
 
-  await pane(page, "Chunks").getByRole("button").last().click();
+  // Chunks of the first release go over pages, and so may any link.
+  const from = /from=\d+/.exec(page.url())?.[0] ?? "";
+  await open((await cite(admin, "silos.pdf", line(2, 0))).replace(/from=\d+/, from));
   await page.getByRole("button", { name: "The marked text continues on the next page" }).click();
   await expect(pane(page, "Page")).toContainText(line(2, 0));
   await expect(page.locator("mark").first()).toBeInViewport();
-  await expect(selected(page)).toContainText("page 2");
+  await expect(page.getByLabel("Go to page")).toHaveValue("3");
   await page.goBack();
 
   await tabTo(page.getByRole("button", { name: "Next page", exact: true }), "Enter");
