@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -259,6 +260,22 @@ func stopsWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	c.Settle(others(c, n2)...)
 }
 
+// writeWhileCut writes through the owner. What a gateway knows of its caller is good for less than
+// a second, and the tenant may be on the other side: when that second is over, it asks and is cut off again.
+func writeWhileCut(t *testing.T, kb string, owner, other *nodetest.Member) error {
+	for try := 1; ; try++ {
+		err := write(t, owner.Clients, kb, "own", "", 5*time.Second)
+		if err == nil || try == 6 || !strings.Contains(err.Error(), "who may call") {
+			return err
+		}
+		owner.Actors.Mend()
+		other.Actors.Mend()
+		readAnswered(t, owner.Clients, kb)
+		owner.Actors.Cut()
+		other.Actors.Cut()
+	}
+}
+
 // withoutPeers cuts the calls between two nodes that both have the store.
 func withoutPeers(t *testing.T, c *nodetest.Cluster) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
@@ -269,7 +286,7 @@ func withoutPeers(t *testing.T, c *nodetest.Cluster) {
 	n1.Actors.Cut()
 	n2.Actors.Cut()
 	for kb, way := range map[string][2]*nodetest.Member{kb1: {n1, n2}, kb2: {n2, n1}} {
-		if err := write(t, way[0].Clients, kb, "own", "", 5*time.Second); err != nil {
+		if err := writeWhileCut(t, kb, way[0], way[1]); err != nil {
 			t.Errorf("%s on its node: %v", kb, err)
 		}
 		if got, err := read(t, way[1].Clients, kb, 300*time.Millisecond); !refused(err) {
