@@ -26,7 +26,7 @@ func (j *job) parseCSV(t decoded) (*pipeline.Parsed, error) {
 		sep = sniffSeparator(text, usual)
 	}
 	r := csvReader{rest: text, sep: sep}
-	table := tableText{list: true}
+	table := tableText{list: true, delimited: true}
 	for r.rest != "" {
 		if r.rows%aliveEvery == 0 {
 			if err := j.alive(); err != nil {
@@ -54,7 +54,6 @@ func (j *job) parseCSV(t decoded) (*pipeline.Parsed, error) {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("a quotation mark in row %d is not closed and was read as text; values of that row may stand under the wrong column", r.unclosed))
 	}
 	if table.overlong > 0 {
-		j.uneven = false // this says it better
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%d rows have more fields than the header has names, so values may stand under the wrong column; put values that hold %q in quotation marks", table.overlong, sep))
 	}
 	return out, nil

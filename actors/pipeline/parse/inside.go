@@ -9,14 +9,18 @@ import (
 // maxInside is how deep files may lie in one another: a sheet in a letter in a forwarded mail.
 const maxInside = 8
 
+func tooDeepInside() error {
+	return failf(ReasonTooDeep, "files lie more than %d deep in one another", maxInside)
+}
+
 // parseInside parses a file that lies in the source, such as an attachment or a body in HTML.
 // All of them together count against the limit of what a source unpacks to.
 func (j *job) parseInside(name, mediaType string, data []byte) (*pipeline.Parsed, error) {
 	if j.depth >= maxInside {
-		return nil, failf(ReasonTooDeep, "files lie more than %d deep in one another", maxInside)
+		return nil, tooDeepInside()
 	}
-	if *j.inside += int64(len(data)); *j.inside > j.lim.ArchiveTotalBytes {
-		return nil, failf(ReasonArchiveTooLarge, "the files in this one have more than %d bytes", j.lim.ArchiveTotalBytes)
+	if err := j.countInside(int64(len(data))); err != nil {
+		return nil, err
 	}
 	inner := *j
 	inner.in.Name, inner.in.MediaType, inner.in.Data, inner.in.Size = name, mediaType, bytes.NewReader(data), int64(len(data))
@@ -25,7 +29,6 @@ func (j *job) parseInside(name, mediaType string, data []byte) (*pipeline.Parsed
 	if err != nil {
 		return nil, err
 	}
-	defer func() { j.uneven = j.uneven || inner.uneven }()
 	return inner.run(k)
 }
 

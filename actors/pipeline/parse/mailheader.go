@@ -236,14 +236,6 @@ func decodeMailText(raw []byte, charset string) decoded {
 		raw, charset = fromUTF7(raw), charsetUTF8
 	case "us-ascii", "ascii":
 		charset = "" // said by default, whatever the text is
-	case "cp932", "ms932":
-		charset = "shift_jis"
-	case "cp936", "ms936":
-		charset = "gbk"
-	case "cp949", "ms949":
-		charset = "euc-kr"
-	case "cp950":
-		charset = "big5"
 	case "utf-16le", "utf-16be":
 		if out, err := encodingOf(charset).NewDecoder().Bytes(raw); err == nil {
 			raw, charset = out, charsetUTF8

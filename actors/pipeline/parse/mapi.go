@@ -251,7 +251,7 @@ func (w *mailWriter) mapiAttachment(c *mailContent, m *mapiMessage, a mapiAttach
 				return nil, err
 			}
 			if w.job.depth >= maxInside {
-				return nil, failf(ReasonTooDeep, "files lie more than %d deep in one another", maxInside)
+				return nil, tooDeepInside()
 			}
 			j := *w.job
 			j.depth, inner.charset = j.depth+1, m.charset

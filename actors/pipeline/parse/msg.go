@@ -78,7 +78,7 @@ func (r *msgReader) readNames(f *msgFolder) error {
 // message reads a message whose stream of fixed properties has a header of so many bytes.
 func (r *msgReader) message(f *msgFolder, header, depth int) (*mapiMessage, error) {
 	if depth > maxInside {
-		return nil, failf(ReasonTooDeep, "files lie more than %d deep in one another", maxInside)
+		return nil, tooDeepInside()
 	}
 	props, err := r.properties(f, header)
 	if err != nil {

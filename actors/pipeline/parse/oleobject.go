@@ -56,7 +56,7 @@ func (j *job) parseObjectFile(data []byte) (*pipeline.Parsed, error) {
 // parseObject parses an object by its streams: it is an old office file, or wraps a file of any kind.
 func (j *job) parseObject(streams map[string]*mscfb.File) (*pipeline.Parsed, error) {
 	if j.depth >= maxInside {
-		return nil, failf(ReasonTooDeep, "files lie more than %d deep in one another", maxInside)
+		return nil, tooDeepInside()
 	}
 	inner := *j
 	c := &compound{job: &inner, streams: streams}

@@ -91,7 +91,7 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 	if in.Size > in.Limits.SourceBytes {
 		return nil, failf(ReasonTooLarge, "the file has %d bytes, at most %d are read", in.Size, in.Limits.SourceBytes)
 	}
-	j := &job{ctx: ctx, in: in, lim: in.Limits, pdf: &p.pdf, inside: new(int64)}
+	j := &job{ctx: ctx, in: in, lim: in.Limits, pdf: &p.pdf, inside: new(int64), uneven: new(bool)}
 	if err := j.alive(); err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 		}
 		return nil, err
 	}
-	if j.uneven {
+	if *j.uneven {
 		out.Warnings = append(out.Warnings, unevenTable)
 	}
 	if len(out.Blocks) == 0 && len(out.Warnings) == 0 {
@@ -126,10 +126,9 @@ type job struct {
 	ole  *compound // set by detect for compound files
 	head []byte    // first bytes of the source
 
-	uneven bool // a table's rows did not fit its header
-
 	depth  int    // 0 for the source, 1 for a file inside of it, and so on
 	inside *int64 // bytes of all files inside of the source that were parsed so far
+	uneven *bool  // the rows of a table did not fit its header, in the source or a file inside of it
 }
 
 // alive returns the error of a finished context.

@@ -144,7 +144,7 @@ func biff8Sample() []byte {
 }
 
 func readTestBIFF(t *testing.T, stream []byte) (*pipeline.Parsed, error) {
-	w, err := (&job{ctx: t.Context(), lim: DefaultLimits()}).readBIFF(stream)
+	w, err := (&job{ctx: t.Context(), lim: DefaultLimits(), uneven: new(bool)}).readBIFF(stream)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +219,7 @@ const sheetMLSample = `<?xml version="1.0"?><Workbook xmlns="urn:schemas-microso
 <Row><Cell ss:Index="3"><Data ss:Type="DateTime">2024-02-01T00:00:00.000</Data><Comment><Data>Ask first.</Data></Comment></Cell></Row></Table></Worksheet></Workbook>`
 
 func readTestSheetML(t *testing.T, text string) (*pipeline.Parsed, error) {
-	return (&job{ctx: t.Context(), lim: DefaultLimits()}).parseSpreadsheetML(decoded{text: text})
+	return (&job{ctx: t.Context(), lim: DefaultLimits(), uneven: new(bool)}).parseSpreadsheetML(decoded{text: text})
 }
 
 func TestXMLSpreadsheetGivesItsCells_K4(t *testing.T) {

@@ -22,12 +22,13 @@ const repeatBytes = 80
 // After an empty row another table may begin, with a header of its own.
 type tableText struct {
 	strings.Builder
-	list     bool // of a format whose first row names the columns unless it looks like values
-	guessed  bool // a header was taken for no better reason than that
-	overlong int  // rows with values to the right of the header
-	uneven   bool // rows did not fit their header
-	fit      tableFit
-	used     []bool // the columns that have text, if all rows are known beforehand
+	list      bool // of a format whose first row names the columns unless it looks like values
+	delimited bool // its reader warns of overlong rows, which says more than that they are uneven
+	guessed   bool // a header was taken for no better reason than that
+	overlong  int  // rows with values to the right of the header
+	uneven    bool // rows did not fit their header
+	fit       tableFit
+	used      []bool // the columns that have text, if all rows are known beforehand
 
 	held    [][]string // first rows, until they tell where the header is
 	decided bool
@@ -284,7 +285,9 @@ func (b *builder) tableOf(t *tableText) error {
 		}
 	}
 	t.endHeader()
-	b.job.uneven = b.job.uneven || t.uneven
+	if t.uneven && (!t.delimited || t.overlong == 0) {
+		*b.job.uneven = true
+	}
 	n := len(b.blocks)
 	if err := b.add(pipeline.BlockTable, 0, t.String()); err != nil || len(b.blocks) == n {
 		return err

@@ -94,7 +94,7 @@ func TestC4_MarkdownTablesTellTheirHeader(t *testing.T) {
 func TestC4_HostileSpansMakeFewCells(t *testing.T) {
 	table := `<table><tr>` + strings.Repeat(`<td colspan=1000 rowspan=60000>a</td>`, 50) + `</tr>` + strings.Repeat(`<tr><td colspan=200>b</td></tr>`, 50_000) + `</table>`
 	var g grid
-	doc, err := (&job{ctx: t.Context(), lim: DefaultLimits()}).parseDOM(table)
+	doc, err := (&job{ctx: t.Context(), lim: DefaultLimits(), uneven: new(bool)}).parseDOM(table)
 	if err != nil {
 		t.Fatal(err)
 	}

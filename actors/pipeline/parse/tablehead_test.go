@@ -13,7 +13,7 @@ func tableFrom(t *testing.T, rows string, heads int) string {
 	for row := range strings.SplitSeq(rows, "/") {
 		cells = append(cells, strings.Split(strings.ReplaceAll(row, "<", spanned), ","))
 	}
-	b := (&job{ctx: t.Context(), lim: DefaultLimits()}).newBuilder()
+	b := (&job{ctx: t.Context(), lim: DefaultLimits(), uneven: new(bool)}).newBuilder()
 	if err := b.table(cells, heads); err != nil {
 		t.Fatal(err)
 	}
