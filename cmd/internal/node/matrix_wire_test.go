@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -16,7 +15,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
@@ -26,11 +24,10 @@ import (
 // wire speaks the protocols of the API byte by byte: what a client library would
 // hide is what the isolation matrix compares.
 type wire struct {
-	t      *testing.T
-	base   string
-	http1  *http.Client
-	http2  *http.Client
-	window time.Duration // how long an endless stream is listened to
+	t     *testing.T
+	base  string
+	http1 *http.Client
+	http2 *http.Client
 }
 
 // protocols a method can be called by.
@@ -46,7 +43,7 @@ func newWire(t *testing.T, base string) *wire {
 	h2.Protocols.SetUnencryptedHTTP2(true)
 	h1 := &http.Transport{}
 	t.Cleanup(func() { h1.CloseIdleConnections(); h2.CloseIdleConnections() })
-	return &wire{t: t, base: base, http1: &http.Client{Transport: h1}, http2: &http.Client{Transport: h2}, window: 300 * time.Millisecond}
+	return &wire{t: t, base: base, http1: &http.Client{Transport: h1}, http2: &http.Client{Transport: h2}}
 }
 
 // protocolsOf lists the ways a method can be called.
@@ -68,13 +65,7 @@ type answer struct {
 // or none.
 func (w *wire) call(m protoreflect.MethodDescriptor, way, authorization string, messages ...proto.Message) answer {
 	w.t.Helper()
-	ctx := w.t.Context()
-	if m.IsStreamingServer() {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, w.window)
-		defer cancel()
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.base+"/"+string(m.Parent().FullName())+"/"+string(m.Name()), nil)
+	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodPost, w.base+"/"+string(m.Parent().FullName())+"/"+string(m.Name()), nil)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -89,17 +80,34 @@ func (w *wire) call(m protoreflect.MethodDescriptor, way, authorization string, 
 	}
 	res, err := client.Do(req)
 	if err != nil {
-		if errors.Is(err, context.DeadlineExceeded) {
-			return answer{text: "an open stream"}
-		}
 		w.t.Fatalf("%s over %s: %v", m.FullName(), way, err)
 	}
 	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(res.Body)
-	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	read := io.ReadAll
+	if m.Name() == "WatchEvents" {
+		read = untilAMessage
+	}
+	body, err := read(res.Body)
+	if err != nil {
 		w.t.Fatalf("%s over %s: %v", m.FullName(), way, err)
 	}
 	return answer{code: codeOf(w.t, way, m, res, body), text: transcript(res, body)}
+}
+
+// untilAMessage reads a stream that has no end of its own: up to its first message,
+// or all of it if it is refused.
+func untilAMessage(r io.Reader) ([]byte, error) {
+	var head [5]byte
+	if n, err := io.ReadFull(r, head[:]); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return head[:n], nil
+	} else if err != nil {
+		return nil, err
+	}
+	if message := head[0] <= 1; message {
+		r = io.LimitReader(r, int64(binary.BigEndian.Uint32(head[1:])))
+	}
+	rest, err := io.ReadAll(r)
+	return append(head[:], rest...), err
 }
 
 // fill makes the body and headers of a request.
