@@ -110,7 +110,7 @@ rm -rf "$scratch"
 # Packages that start no goroutine, and import none of ours that does, have no races. The
 # detector would make them five to eight times slower for nothing.
 calm=(
-	./actors/search/codes ./actors/search/simd
+	./actors/search/codes ./actors/search/english ./actors/search/simd
 	./actors/journal ./actors/kb ./actors/pipeline/chunk ./actors/pipeline/embed/uselite ./actors/pipeline/parse
 	./cluster/protocol ./cluster/protocol/sim ./cluster/scaling ./cluster/scaling/backtest ./gateway/archive
 )

@@ -5,7 +5,7 @@ import (
 	"github.com/blevesearch/snowballstem/arabic"
 	"github.com/blevesearch/snowballstem/danish"
 	"github.com/blevesearch/snowballstem/dutch"
-	"github.com/blevesearch/snowballstem/english"
+	snowball "github.com/blevesearch/snowballstem/english"
 	"github.com/blevesearch/snowballstem/finnish"
 	"github.com/blevesearch/snowballstem/french"
 	"github.com/blevesearch/snowballstem/german"
@@ -18,6 +18,8 @@ import (
 	"github.com/blevesearch/snowballstem/spanish"
 	"github.com/blevesearch/snowballstem/swedish"
 	"github.com/blevesearch/snowballstem/turkish"
+
+	"granary.dev/granary/actors/search/english"
 )
 
 // stemFunc returns the Snowball stemmer of an ISO 639-1 language, nil when there
@@ -31,7 +33,7 @@ func stemFunc(language string) func(*snowballstem.Env) bool {
 	case "de":
 		return german.Stem
 	case "en":
-		return english.Stem
+		return snowball.Stem
 	case "es":
 		return spanish.Stem
 	case "fi":
@@ -64,11 +66,11 @@ func stemFunc(language string) func(*snowballstem.Env) bool {
 type stemmer struct {
 	language string
 	fn       func(*snowballstem.Env) bool
-	env      *snowballstem.Env
+	env      snowballstem.Env
 }
 
 func newStemmer(language string) *stemmer {
-	return &stemmer{language: language, fn: stemFunc(language), env: snowballstem.NewEnv("")}
+	return &stemmer{language: language, fn: stemFunc(language)}
 }
 
 // stem returns the stem of a lower-case word, or the word.
@@ -76,8 +78,13 @@ func (s *stemmer) stem(word string) string {
 	if s.fn == nil || len(word) < 3 {
 		return word
 	}
+	if s.language == "en" {
+		if stem, plain := english.Stem(word); plain {
+			return stem
+		}
+	}
 	s.env.SetCurrent(word)
-	s.fn(s.env)
+	s.fn(&s.env)
 	if stem := s.env.Current(); stem != "" {
 		return stem
 	}
