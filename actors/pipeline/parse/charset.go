@@ -37,7 +37,10 @@ func decodeText(raw []byte, declared string) decoded {
 	raw = trimBOM(raw, name)
 	d := decoded{charset: name, warnings: warnings}
 	if name == charsetUTF8 {
-		d.text = string(raw)
+		var warning string
+		if d.text, warning = undoubled(string(raw), declared); warning != "" {
+			d.warnings = append(d.warnings, warning)
+		}
 	} else if out, err := encodingOf(name).NewDecoder().Bytes(raw); err == nil {
 		d.text = string(out)
 	} else {

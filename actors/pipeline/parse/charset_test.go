@@ -113,3 +113,36 @@ func FuzzCharset(f *testing.F) {
 		}
 	})
 }
+
+func TestTextThatWasSavedAgainInAWrongCharsetIsTurnedBackOrTold_K4(t *testing.T) {
+	twice := func(charset, text string) []byte {
+		out, err := encodingOf(charsetWindows1252).NewDecoder().Bytes(inCharset(t, charset, text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out
+	}
+	const russian, chinese = "Мельник везёт муку в город.", "磨坊每天早上八點開門。"
+	for name, c := range map[string]struct {
+		raw                     []byte
+		declared, want, warning string
+	}{
+		"UTF-8":          {twice(charsetUTF8, "Der Müller"), "", "Der Müller", "turned back and read as utf-8"},
+		"its signs":      {twice(charsetUTF8, "The miller’s flour"), "", "The miller’s flour", "turned back"},
+		"declared":       {twice("big5", chinese), "big5", chinese, "turned back and read as big5"},
+		"not declared":   {twice("windows-1251", russian), "", string(twice("windows-1251", russian)), "looks like windows-1251"},
+		"Portuguese":     {[]byte("A estação, a ação, a nação, a lição e a moção."), "windows-1251", "", ""},
+		"French":         {[]byte("Il dit «CAFÉ» et part."), "", "", ""},
+		"an alphabet":    {[]byte("àÀâÂäÄçÇéÉèÈêÊëËîÎïÏôÔùÙûÛüÜ"), "", "", ""},
+		"about mistakes": {[]byte("Müller becomes MÃ¼ller."), "", "", ""},
+	} {
+		d := decodeText(c.raw, c.declared)
+		if got := strings.Join(d.warnings, "; "); d.text != firstOf(c.want, string(c.raw)) || !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
+			t.Errorf("%s: %q, %q", name, d.text, got)
+		}
+	}
+	mail := "From: mill@example.com\nSubject: " + string(twice("big5", chinese)) + "\nContent-Type: text/plain; charset=big5\n\nSee above.\n"
+	if p := mustParse(t, "a.eml", "", []byte(mail)); p.Title != chinese || len(p.Warnings) != 1 {
+		t.Errorf("a subject: %q, %q", p.Title, p.Warnings)
+	}
+}

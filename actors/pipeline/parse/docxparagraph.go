@@ -113,7 +113,10 @@ func (d *docxReader) inline(w *xmlWalk, e xml.StartElement, p *docxParagraph) er
 	case "del", "moveFrom":
 		d.warn(warnOfficeChanges)
 		return nil
-	case "sdtPr", "sdtEndPr", "rt": // rt tells how a word is spoken, and would cut it in two
+	case "rt": // tells how a word is spoken, and would cut it in two
+		d.warn(warnOfficeRuby)
+		return nil
+	case "sdtPr", "sdtEndPr":
 		return nil
 	case "AlternateContent":
 		return d.alternatives(w, func() error { return d.inlines(w, p) })

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"granary.dev/granary/actors/pipeline"
 )
@@ -124,7 +123,7 @@ func (w *mailWriter) mime(root mimePart) (mailHead, error) {
 	if err := w.collect(&c, root, mimePlace{}); err != nil {
 		return mailHead{}, err
 	}
-	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !utf8.ValidString(raw) {
+	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !isSevenBit([]byte(raw)) {
 		w.decode([]byte(raw), w.charset) // settles the charset for all fields, and says if that is a guess
 	}
 	head := root.head(w.charset)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 	"unicode/utf16"
-	"unicode/utf8"
 )
 
 // maxMailFieldBytes holds some thousand recipients.
@@ -184,7 +183,7 @@ func decodeMailWords(field, charset string) string {
 		held = nil
 	}
 	field = field[:min(len(field), maxMailFieldBytes)]
-	if !utf8.ValidString(field) || strings.Contains(field, "\x1B$") {
+	if !isSevenBit([]byte(field)) || strings.Contains(field, "\x1B$") {
 		field = decodeMailText([]byte(field), charset).text
 	}
 	for field != "" {

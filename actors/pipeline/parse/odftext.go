@@ -184,7 +184,10 @@ func (r *odfReader) inline(w *xmlWalk, e xml.StartElement, p *odfParagraph, styl
 			r.warn(warnOfficeHidden)
 			return nil
 		}
-	case "ruby-text", "script", "event-listeners", "title", "desc":
+	case "ruby-text":
+		r.warn(warnOfficeRuby)
+		return nil
+	case "script", "event-listeners", "title", "desc":
 		if e.Name.Local != "title" || !strings.Contains(e.Name.Space, "text") { // text:title is a field
 			return nil
 		}

@@ -26,6 +26,7 @@ const (
 	maxOfficeWarnings = 20
 
 	warnOfficeHidden  = "hidden text was left out"
+	warnOfficeRuby    = "readings above letters (ruby) were left out"
 	warnOfficeChanges = "tracked changes were read as if all were accepted"
 )
 

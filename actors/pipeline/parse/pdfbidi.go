@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/klippa-app/go-pdfium/requests"
 	"golang.org/x/text/unicode/bidi"
@@ -32,13 +33,17 @@ func bidiClass(r rune) bidi.Class {
 	return bidi.R
 }
 
+func isRightToLeft(r rune) bool {
+	const first = 0x590
+	return r >= first && bidiClass(r) == bidi.R
+}
+
 // countDirections counts the letters that are written from right to left, and the others.
 func countDirections(text []rune) (right, left int) {
-	const firstRightToLeft = 0x590
 	for _, r := range text {
 		switch {
 		case !unicode.IsLetter(r):
-		case r >= firstRightToLeft && bidiClass(r) == bidi.R:
+		case isRightToLeft(r):
 			right++
 		default:
 			left++
@@ -53,6 +58,11 @@ func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 	for i := from; i < to; i++ {
 		r := p.chars[i]
 		if r == 0 || unicode.Is(unicode.Cf, r) && r != pdfDivided && r != '\u200C' || isSpace(r) && p.isGenerated(i) {
+			continue
+		}
+		// Programs that shape text give a word to one glyph, and no letter to its others.
+		if !isSpace(r) && (r >= utf8.RuneSelf || unicode.IsControl(r)) && !isRightToLeft(r) && p.isUnmapped(i) {
+			p.lost = true
 			continue
 		}
 		box := p.box(i, turn)

@@ -26,6 +26,7 @@ type pdfPage struct {
 
 	// All words, those whose font does not say what they are, and those of these that look like none.
 	words, unmapped, odd int
+	lost                 bool // such glyphs were left out of lines from the right
 }
 
 // pdfLine is one line of a page, or a row of a table with all lines of its cells.
@@ -256,12 +257,17 @@ func (p *pdfPage) appendWord(words []pdfCell, from, to int, turn pdfTurn, size f
 
 func (p *pdfPage) countMapped(i int, word string) {
 	p.words++
-	e, err := p.inst.FPDFText_HasUnicodeMapError(&requests.FPDFText_HasUnicodeMapError{TextPage: p.text, Index: i})
-	if err == nil && e.HasUnicodeMapError {
+	if p.isUnmapped(i) {
 		if p.unmapped++; !looksLikeWord(word) {
 			p.odd++
 		}
 	}
+}
+
+// isUnmapped tells that the font does not say what a character is: pdfium gives its code.
+func (p *pdfPage) isUnmapped(i int) bool {
+	e, err := p.inst.FPDFText_HasUnicodeMapError(&requests.FPDFText_HasUnicodeMapError{TextPage: p.text, Index: i})
+	return err == nil && e.HasUnicodeMapError
 }
 
 // typeOf tells the baseline, size and direction of a character.

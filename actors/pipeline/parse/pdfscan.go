@@ -104,7 +104,7 @@ func (p *pdfPage) garbage() float64 {
 	switch {
 	case all >= 2*enough && (accented > all*0.6 || signs > all*0.3):
 		return max(share, mostlyGarbage)
-	case unknown >= enough || p.odd >= enough && p.odd*2 > p.unmapped:
+	case p.lost || unknown >= enough || p.odd >= enough && p.odd*2 > p.unmapped:
 		return max(share, someGarbage)
 	}
 	return share

@@ -8,7 +8,7 @@ import (
 )
 
 // pdfSample is a PDF of one page or more with the fonts F1, Helvetica, FB, its bold face, and FU,
-// whose codes from 0x41 on stand for letters. Further objects have the numbers from 20 on.
+// whose codes from 0x41 on stand for letters. Further objects have the numbers from 20 on; the first may be the font FS.
 type pdfSample struct {
 	pages         []string
 	catalog, page string // further entries
@@ -33,7 +33,7 @@ func (s pdfSample) bytes() []byte {
 	p.object("<< /Type /Font /Subtype /Type1 /BaseFont /Courier /ToUnicode 6 0 R >>")
 	p.stream(fmt.Sprintf("begincmap 1 begincodespacerange <00> <FF> endcodespacerange %d beginbfchar\n%sendbfchar endcmap", runeCount(s.letters), codes))
 	for i, c := range s.pages {
-		p.object(fmt.Sprintf("<< /Type /Page /Parent 2 0 R /MediaBox [0 0 400 400] /Contents %d 0 R %s /Resources << /Font << /F1 3 0 R /FB 4 0 R /FU 5 0 R >> >> >>", 8+2*i, s.page))
+		p.object(fmt.Sprintf("<< /Type /Page /Parent 2 0 R /MediaBox [0 0 400 400] /Contents %d 0 R %s /Resources << /Font << /F1 3 0 R /FB 4 0 R /FU 5 0 R /FS 20 0 R >> >> >>", 8+2*i, s.page))
 		p.stream(c)
 	}
 	for len(p.offsets) < 19 {
@@ -218,6 +218,19 @@ func TestPDFSaysWhichPagesLackTheirTextAndWhy_K4(t *testing.T) {
 		if p.Text != c.text || len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], c.want) {
 			t.Errorf("%q with %q, want %q with %q", p.Text, p.Warnings, c.text, c.want)
 		}
+	}
+}
+
+// Programs that shape text may leave glyphs without letters, whose codes are not to be taken for any.
+func TestPDFGlyphsWithoutLettersInLinesFromTheRightAreTold_K4(t *testing.T) {
+	const codes = "begincmap 1 begincodespacerange <0000> <FFFF> endcodespacerange 3 beginbfchar <03F2> <> <03A3> <05D7> <03A4> <05DE> endbfchar endcmap"
+	s := pdfSample{pages: []string{pdfLines(300, "Grain is dry.") + "BT /FS 10 Tf 20 200 Td <03F203A303A4> Tj ET"}, objects: []string{
+		"<< /Type /Font /Subtype /Type0 /BaseFont /Courier /Encoding /Identity-H /ToUnicode 21 0 R /DescendantFonts [<< /Type /Font " +
+			"/Subtype /CIDFontType2 /BaseFont /Courier /CIDSystemInfo << /Registry (Adobe) /Ordering (Identity) /Supplement 0 >> >>] >>",
+		fmt.Sprintf("<< /Length %d >>\nstream\n%s\nendstream", len(codes), codes)}}
+	p := mustParse(t, "a.pdf", "", s.bytes())
+	if !strings.HasSuffix(p.Text, "\nמח") || len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], "the fonts on page 1 do not tell") {
+		t.Errorf("%q with %q", p.Text, p.Warnings)
 	}
 }
 
