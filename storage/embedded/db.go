@@ -18,10 +18,11 @@ const (
 	pageSize = 8192
 	// logLimit is what the log file is cut back to after a burst, in bytes.
 	logLimit = 64 << 20
-	// writerCache and readerCache are page caches per connection, in KiB. The
-	// readers' are small: the kernel caches the file for all of them.
-	writerCache = 64 << 10
-	readerCache = 8 << 10
+	// writerCache and readerCache are page caches per connection, in KiB. They are small: the
+	// kernel caches the file for all of them, and each commit walks through the writer's and
+	// empties those of the readers.
+	writerCache = 8 << 10
+	readerCache = 2 << 10
 	// readers is the number of connections for reading; reads are short.
 	readers = 8
 	// busyMillis is how long SQLite waits for a lock of an outside tool.

@@ -19,8 +19,10 @@ import (
 // packMin is the size from which packing a state is tried, in bytes.
 const packMin = 512
 
-// maxPackers is how many values are compressed at a time; each packer keeps some megabytes.
-const maxPackers = 4
+const (
+	maxPackers = 4         // values that are compressed at a time
+	packWindow = 256 << 10 // how far a packer looks back; it keeps some megabyte for that
+)
 
 // Codec packs states and writes vectors; safe for concurrent use.
 type Codec struct {
@@ -32,6 +34,7 @@ type Codec struct {
 // New makes a codec; Close ends it.
 func New() (*Codec, error) {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)), zstd.WithEncoderLevel(zstd.SpeedFastest),
+		zstd.WithWindowSize(packWindow),
 		zstd.WithAllLitEntropyCompression(true), // short texts repeat little
 		zstd.WithEncoderCRC(false))              // what is stored has a checksum or a seal
 	if err != nil {
