@@ -54,13 +54,21 @@ func (g *kbGrain) saveIndex(timeout time.Duration, done func()) {
 	s := &indexSave{ix: w.index, purges: w.snapshots.erased || w.erasingDocs, hurried: g.stopping, waiting: []func(){done}}
 	s.ctx, s.cancel = context.WithTimeout(w.ctx, timeout)
 	w.snapshots.saving, w.snapshots.erased = s, false
-	if !s.purges {
+	idx := s.ix.idx
+	// While documents come, or nobody has time, segments stay as they are.
+	tidies := !g.stopping && len(w.children) == 0 && idx.Untidy()
+	if !s.purges && !tidies {
 		g.writeIndex(s)
 		return
 	}
-	idx := s.ix.idx
 	go func() {
-		err := idx.Purge(s.ctx)
+		var err error
+		if tidies {
+			err = idx.Tidy(s.ctx)
+		}
+		if err == nil && s.purges {
+			err = idx.Purge(s.ctx)
+		}
 		g.tell(&backgroundMsg{of: w, done: func() {
 			if err == nil && (w.index != s.ix || !s.ix.ready) {
 				err = errors.New("the index is being loaded again")

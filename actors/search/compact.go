@@ -35,7 +35,11 @@ func (x *Index) due() []segView {
 	if v.Err() != nil {
 		return nil
 	}
-	return pickMerge(v.segs, x.options.Memory.mergeBudget())
+	budget := x.options.Memory.mergeBudget()
+	if picked := pickMerge(v.segs, budget); picked != nil || x.rest.Load() != resting {
+		return picked
+	}
+	return pickTidy(v.segs, budget)
 }
 
 // pickMerge applies the policy. budget is in bytes, without the planes.

@@ -1,6 +1,8 @@
 package search
 
 import (
+	"encoding/binary"
+	"math/bits"
 	"unicode"
 	"unicode/utf8"
 )
@@ -41,10 +43,7 @@ func (t *tokenizer) word(text string, start int) int {
 // perhaps behind a capital one, and then white space, perhaps behind a full stop or comma.
 // Else it returns 0. The first letter is of ASCII.
 func simpleWord(text string, start int) int {
-	end := start + 1
-	for end < len(text) && text[end]-'a' < 26 {
-		end++
-	}
+	end := smallLetters(text, start+1)
 	space := end
 	if end < len(text) && (text[end] == '.' || text[end] == ',') {
 		space++
@@ -53,6 +52,23 @@ func simpleWord(text string, start int) int {
 		return 0
 	}
 	return end
+}
+
+// smallLetters returns where the small letters of ASCII end that begin at i. It looks at eight at
+// a time, since a processor cannot guess how long a word is.
+func smallLetters(text string, i int) int {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for ; i+8 <= len(text); i += 8 {
+		x := binary.LittleEndian.Uint64([]byte(text[i : i+8]))
+		low := x &^ highs
+		if others := (x | ^(low + (0x80-'a')*ones) | (low + (0x7f-'z')*ones)) & highs; others != 0 {
+			return i + bits.TrailingZeros64(others)/8
+		}
+	}
+	for i < len(text) && text[i]-'a' < 26 {
+		i++
+	}
+	return i
 }
 
 // read appends the parts of the letters and digits at start, more than one where

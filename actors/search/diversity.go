@@ -79,8 +79,7 @@ func (v *vectorSet) between(a, b uint32) (float64, bool) {
 	if !ok || !both {
 		return 0, false
 	}
-	stride := v.stride()
-	values := make([]int16, stride)
+	values := make([]int16, v.stride())
 	for k, x := range v.high.rows(i, i+1, nil) {
 		values[k] = int16(x)
 	}

@@ -46,19 +46,19 @@ func (s *stemmer) terms(word string, stem bool) []string {
 	return out
 }
 
-// forms returns the terms that a word of a query is found by.
-func (s *stemmer) forms(word string, stem bool) []form {
+// addForms adds the terms that a word of a query is found by.
+func (s *stemmer) addForms(to []form, word string, stem bool) []form {
 	bare := unaccented(word)
 	if bare == word {
 		root := s.root(word, stem)
-		return []form{{root, 1}, {string(markFolded) + root, foldedShare}}
+		return addForm(addForm(to, form{root, 1}), form{string(markFolded) + root, foldedShare})
 	}
 	folded := unaccented(s.root(word, stem))
-	out := []form{{s.spelled(word, stem), 1 - foldedShare}, {string(markFolded) + folded, foldedShare}, {folded, foldedShare}}
-	for _, plain := range []string{s.root(bare, stem), s.root(unaccented(spelledOut(word, s.language)), stem)} {
-		out = addForm(out, form{plain, foldedShare})
+	to = addForm(to, form{s.spelled(word, stem), 1 - foldedShare})
+	for _, term := range []string{string(markFolded) + folded, folded, s.root(bare, stem), s.root(unaccented(spelledOut(word, s.language)), stem)} {
+		to = addForm(to, form{term, foldedShare})
 	}
-	return out
+	return to
 }
 
 // addForm adds f unless its term is there.

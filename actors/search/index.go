@@ -37,7 +37,8 @@ type Index struct {
 	stop    context.CancelFunc
 	merges  sync.WaitGroup
 	options Options
-	member  *member // of options.Memory
+	member  *member      // of options.Memory
+	rest    atomic.Int32 // how long no document has come or gone, see [Index.tick]
 }
 
 // New returns an empty index at revision 0. It starts no goroutine.
@@ -92,6 +93,9 @@ func (x *Index) Apply(b Batch) error {
 	for _, s := range b.Attach {
 		e.attach(s)
 	}
+	if len(b.Add)+len(b.Attach)+len(b.Remove) > 0 {
+		x.rest.Store(stirred)
+	}
 	x.publish(e.segs, b.Revision)
 	return nil
 }
@@ -111,6 +115,7 @@ func (x *Index) Renew(by *Index) error {
 	}
 	next := *by.View()
 	x.view.Store(&next)
+	x.rest.Store(stirred)
 	x.account()
 	return nil
 }

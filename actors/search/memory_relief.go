@@ -22,8 +22,9 @@ const (
 	worthReturning = 32 << 20
 )
 
-// Run keeps the indexes within the cap until ctx ends, and then closes their files. shrink is
-// called when much work has come to rest, for others to give memory back, too; it may be nil.
+// Run keeps the indexes within the cap, and has those at rest tidied, until ctx ends, and then closes
+// their files. shrink is called when much work has come to rest, for others to give memory back,
+// too; it may be nil.
 func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 	defer m.scratch.closeAll()
 	tick := time.NewTicker(time.Second)
@@ -38,6 +39,9 @@ func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 			time.Sleep(reliefRest) // while nothing helps, each change of an index calls
 		case <-tick.C:
 			m.relieve(ctx)
+			for _, r := range m.residents() {
+				r.tick()
+			}
 			if above++; m.excess() <= 0 {
 				above = 0
 			}

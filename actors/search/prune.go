@@ -196,11 +196,31 @@ func (v *View) cutAt(near []scored, floor float32, limit int) []scored {
 	if len(best)+len(equal) <= limit {
 		return append(best, equal...)
 	}
-	first := newTopK(v, limit-len(best), floor)
-	for _, s := range equal {
-		first.offer(s)
+	for _, p := range v.firstPlaces(equal, limit-len(best)) {
+		best = append(best, scored{score: floor, chunk: p.chunk})
 	}
-	return append(best, first.items...)
+	return best
+}
+
+// firstPlaces returns the first n of chunks in the view's order. Most are told by one comparison.
+func (v *View) firstPlaces(chunks []scored, n int) []place {
+	first := make([]place, 0, 2*n)
+	var last place // of the n first so far
+	cut := func() {
+		slices.SortFunc(first, place.compare)
+		first = first[:min(n, len(first))]
+	}
+	for _, s := range chunks {
+		if p := v.placeOf(s.chunk); last.document == "" || p.compare(last) < 0 {
+			first = append(first, p)
+		}
+		if len(first) == 2*n {
+			cut()
+			last = first[n-1]
+		}
+	}
+	cut()
+	return first
 }
 
 // highest is a heap of the highest scores, which begins full of zeros. Unlike [topK] it need not

@@ -89,11 +89,7 @@ func (r *run) do(ctx context.Context) error {
 			return err
 		}
 	}
-	limit := r.query.Candidates
-	if r.query.Mode == ModeKeyword && r.query.Diversity == 0 {
-		limit = r.query.TopN // nothing can change the order
-	}
-	words, err := r.words.best(ctx, r.allowed, limit)
+	words, err := r.bestByWords(ctx)
 	if err != nil {
 		return err
 	}
@@ -116,6 +112,34 @@ func (r *run) do(ctx context.Context) error {
 	step(&plan.FuseTime)
 	r.explain()
 	return nil
+}
+
+// bestByWords returns the candidates by words. Where these alone decide, no hit comes from behind
+// the best chunks of as many documents as hits are wanted, so a few candidates are mostly enough.
+func (r *run) bestByWords(ctx context.Context) ([]scored, error) {
+	q := &r.query
+	if q.Mode == ModeKeyword && q.Diversity == 0 {
+		return r.words.best(ctx, r.allowed, q.TopN)
+	}
+	if few := fewCandidates * q.TopN; q.Mode == ModeKeyword && !q.Explain && 2*few <= q.Candidates {
+		best, err := r.words.best(ctx, r.allowed, few)
+		if err != nil || len(best) < few || r.view.documentsOf(best, q.TopN) == q.TopN {
+			return best, err
+		}
+	}
+	return r.words.best(ctx, r.allowed, q.Candidates)
+}
+
+// fewCandidates for each hit are mostly of enough documents.
+const fewCandidates = 3
+
+// documentsOf counts the documents of chunks, up to most.
+func (v *View) documentsOf(chunks []scored, most int) int {
+	seen := make(map[string]bool, most)
+	for i := 0; i < len(chunks) && len(seen) < most; i++ {
+		seen[v.placeOf(chunks[i].chunk).document] = true
+	}
+	return len(seen)
 }
 
 // analyze returns the words of the question, and leaves them for the highlighter if they suit it.

@@ -161,3 +161,38 @@ func TestC5_TheGuideLeadsToThePlaceOfATerm(t *testing.T) {
 		terms = slices.Compact(slices.Sorted(slices.Values(append(terms, some()))))
 	}
 }
+
+// With explain, all candidates are taken.
+func TestC5_FewCandidatesByWordsGiveTheHitsOfAll(t *testing.T) {
+	r := rand.New(rand.NewPCG(4, 1))
+	v, fewer := skewedView(t, r), 0
+	for range 200 {
+		q := Query{Text: skewedText(r, 1+r.IntN(4)), Mode: ModeKeyword, TopN: 1 + r.IntN(16), Diversity: 0.5}
+		few, err := v.Search(t.Context(), q)
+		q.Explain = true
+		all, errAll := v.Search(t.Context(), q)
+		if err != nil || errAll != nil || !slices.Equal(few.Hits, all.Hits) || few.Doubtful != all.Doubtful {
+			t.Fatalf("%q: %v, %v; want %v, %v", q.Text, few.Hits, err, all.Hits, errAll)
+		}
+		if few.Candidates < all.Candidates {
+			fewer++
+		}
+	}
+	if fewer < 50 || fewer == 200 {
+		t.Errorf("%d questions of 200 had fewer candidates", fewer)
+	}
+}
+
+func TestC5_SmallLettersEndAtEveryOtherByte(t *testing.T) {
+	for c := range 256 {
+		for n := range 20 {
+			text, want := strings.Repeat("az", 10)[:n]+string([]byte{byte(c)})+" and more", n
+			if c >= 'a' && c <= 'z' {
+				want++
+			}
+			if got := smallLetters(text, 0); got != want {
+				t.Fatalf("%q: %d, want %d", text, got, want)
+			}
+		}
+	}
+}

@@ -20,6 +20,7 @@ const (
 type queryTerm struct {
 	word  string // lower case
 	forms []form // distinct
+	stem  bool   // a plain word
 	again int    // how often the query repeats it
 	begin bool   // a single character of a dense script: the terms that begin with it count, too
 	code  bool   // letters and digits, or several numbers: who types that wants just that
@@ -50,19 +51,20 @@ func analyzeQuery(text string, languages []string) []queryTerm {
 	}
 	q.end()
 	if len(q.words) == 0 {
-		return q.stops
+		return q.formed(q.stops)
 	}
-	return q.words
+	return q.formed(q.words)
 }
 
 // analyzeAll returns all words of text in order.
 func analyzeAll(text string, languages []string) []queryTerm {
-	return readQuery(text, languages, true).words
+	q := readQuery(text, languages, true)
+	return q.formed(q.words)
 }
 
 func readQuery(text string, languages []string, all bool) *queryReader {
 	text = norm.NFC.String(cutText(text, MaxQueryBytes))
-	q := &queryReader{all: all, seen: make(map[string]int), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
+	q := &queryReader{all: all, seen: make(map[string]int), words: make([]queryTerm, 0, 8), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
 	plain := len(languages) == 0
 	for _, l := range languages {
 		if stemFunc(l) == nil {
@@ -84,8 +86,7 @@ func (q *queryReader) token(t token) {
 	if t.tail && !q.all || t.name && !q.names || len(q.words) >= maxQueryWords {
 		return
 	}
-	w := queryTerm{word: string(t.text), part: t.part, whole: !t.counted,
-		joint: !t.counted && t.stem}
+	w := queryTerm{word: string(t.text), part: t.part, whole: !t.counted, joint: !t.counted && t.stem}
 	switch {
 	case t.dense:
 		_, first := utf8.DecodeRuneInString(w.word)
@@ -97,17 +98,7 @@ func (q *queryReader) token(t token) {
 		w.forms = []form{{w.word, 1}}
 		w.word = strings.ToUpper(w.word[1:])
 	default:
-		for _, s := range q.stemmers {
-			for _, f := range s.forms(w.word, t.stem) {
-				w.forms = addForm(w.forms, f)
-			}
-		}
-	}
-	w.code = !t.dense && !t.name && isCode(t.text, w.whole)
-	if t.part {
-		for i := range w.forms {
-			w.forms[i].share *= partShare
-		}
+		w.code, w.stem = isCode(t.text, w.whole), t.stem
 	}
 	if q.all {
 		q.words = append(q.words, w)
@@ -122,6 +113,23 @@ func (q *queryReader) token(t token) {
 	} else if len(q.stops) < maxQueryTerms {
 		q.stops = append(q.stops, w)
 	}
+}
+
+// formed gives words their forms. It comes last, so that no word is stemmed in vain.
+func (q *queryReader) formed(words []queryTerm) []queryTerm {
+	for i := range words {
+		w := &words[i]
+		if w.forms == nil {
+			w.forms = make([]form, 0, 2*len(q.stemmers))
+			for _, s := range q.stemmers {
+				w.forms = s.addForms(w.forms, w.word, w.stem)
+			}
+		}
+		for j := 0; j < len(w.forms) && w.part; j++ {
+			w.forms[j].share *= partShare
+		}
+	}
+	return words
 }
 
 func isCode(word []byte, whole bool) bool {

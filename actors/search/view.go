@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -175,16 +176,24 @@ func (v *View) arrange() {
 	slices.Sort(v.languages)
 }
 
-// order compares the places of two chunks: by document and then by ordinal, which is the
-// same however the index is cut into segments.
-func (v *View) order(a, b uint32) int {
-	s, t := v.segmentOf(a), v.segmentOf(b)
-	da, db := s.seg.docOf(a-s.base), t.seg.docOf(b-t.base)
-	if s == t && da == db {
-		return cmp.Compare(a, b)
-	}
-	return cmp.Compare(s.seg.docs[da].id, t.seg.docs[db].id)
+// place is where a chunk stands: by document and then by ordinal, which is the same however the
+// index is cut into segments.
+type place struct {
+	document string
+	chunk    uint32
 }
+
+func (v *View) placeOf(chunk uint32) place {
+	s := v.segmentOf(chunk)
+	return place{s.seg.docs[s.seg.docOf(chunk-s.base)].id, chunk}
+}
+
+func (p place) compare(o place) int {
+	return cmp.Or(strings.Compare(p.document, o.document), cmp.Compare(p.chunk, o.chunk))
+}
+
+// order compares the places of two chunks.
+func (v *View) order(a, b uint32) int { return v.placeOf(a).compare(v.placeOf(b)) }
 
 // segmentOf returns the segment that holds a chunk of the view.
 func (v *View) segmentOf(chunk uint32) *segView { return &v.segs[v.segmentAt(chunk)] }
