@@ -164,7 +164,7 @@ func (q *query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 		return nil, err
 	}
 	key := q.key()
-	if out := q.answered(key); out != nil {
+	if out := q.answered(ctx, key); out != nil {
 		return out, nil
 	}
 	ranked := q.ranked(key)
@@ -179,7 +179,7 @@ func (q *query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 		return nil, ctx.Err()
 	}
 	q.told.Wait += time.Since(turn)
-	if q.language = q.request.GetLanguage(); q.language == "" && (q.eff.Mode != kb.ModeKeyword || q.request.GetExplain()) {
+	if q.language = q.request.GetLanguage(); q.language == "" && q.needsLanguage() {
 		q.language = q.view().Language(q.request.GetQuery()) // for models: words are searched in all languages of the index
 	}
 	vectors, err := q.embed(ctx)
@@ -216,8 +216,15 @@ func (q *query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 	if q.request.GetExplain() {
 		out.Explain = q.explain(res)
 	}
-	q.share(ranked, res, q.keep(key, out, res.Hits))
+	q.share(ranked, q.keep(key, out, res, false))
 	return out, nil
+}
+
+// needsLanguage tells whether anybody would read the language of the question. A service is not told.
+func (q *query) needsLanguage() bool {
+	model := q.deps.Embedder.Model()
+	own := model == embed.BuiltinModel || model == embed.FormerModel || q.deps.Second != nil
+	return q.request.GetExplain() || own && q.eff.Mode != kb.ModeKeyword
 }
 
 // show reads what was found, and marks what answers the question.

@@ -1,7 +1,7 @@
 package actors
 
 import (
-	"sync"
+	"context"
 
 	"google.golang.org/protobuf/proto"
 
@@ -17,15 +17,18 @@ import (
 
 // answer is what is kept of a search. All who ask share it: it is read only.
 //
-// Most questions are asked once. So it stays encoded until it is asked for, and the garbage
-// collector need not walk through hundreds of objects for each.
+// Most questions are asked once. So at first only what was found is kept, and the response when
+// it is made of that for the second who asks.
 type answer struct {
-	response func() *granaryv1.SearchResponse
-	hits     []search.Hit // whose documents it shows
+	found    *ranking
+	response *granaryv1.SearchResponse // nil: it was asked once
 }
 
-// hitBytes is about what a hit takes beside its texts.
-const hitBytes = 1024
+// About what a hit takes in a ranking, and beside its texts in a response.
+const (
+	rankedBytes = 256
+	hitBytes    = 1024
+)
 
 // key is of what an answer is made from; nil when it is not kept.
 func (q *query) key() []string {
@@ -45,32 +48,48 @@ func (q *query) key() []string {
 }
 
 // answered gives the answer that somebody got a moment ago, if it is still the right one.
-func (q *query) answered(key []string) *granaryv1.SearchResponse {
+func (q *query) answered(ctx context.Context, key []string) *granaryv1.SearchResponse {
 	if key == nil {
 		return nil
 	}
 	a, ok := cache.Find(q.answers, func(a *answer) bool {
-		for _, h := range a.hits {
+		for _, h := range a.found.Hits {
 			if d, _ := q.live(h); d == nil {
 				return false
 			}
 		}
 		return true
 	}, key...)
-	if !ok {
+	switch {
+	case !ok:
 		return nil
+	case a.response != nil:
+		return a.response
 	}
-	return a.response()
+	return q.again(ctx, key, a.found)
 }
 
-// keep keeps an answer for the next who asks, unless it would be a better one then. It gives
-// the hits that the answer shows; nil when it is not kept.
-func (q *query) keep(key []string, out *granaryv1.SearchResponse, found []search.Hit) []search.Hit {
+// again answers by what was found before; nil when not all of it is there any more.
+func (q *query) again(ctx context.Context, key []string, r *ranking) *granaryv1.SearchResponse {
+	res := search.Result{Hits: r.Hits, Weights: r.Weights, Doubtful: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
+	hits, moved, err := q.show(ctx, res)
+	if err != nil || moved || q.partial || len(hits) != len(r.Hits) || q.gone() {
+		q.partial = false
+		return nil // the search itself says what is wrong
+	}
+	out := q.respond(res, hits)
+	q.keep(key, out, res, true)
+	return out
+}
+
+// keep keeps an answer for the next who asks, unless it would be a better one then; whole: with
+// its response. It gives what the answer shows; nil when it is not kept.
+func (q *query) keep(key []string, out *granaryv1.SearchResponse, res search.Result, whole bool) *ranking {
 	if key == nil || q.fallback != "" || q.unordered || q.partial {
 		return nil
 	}
 	shown := make([]search.Hit, 0, len(out.GetHits()))
-	for _, h := range found {
+	for _, h := range res.Hits {
 		if d, _ := q.live(h); d != nil {
 			shown = append(shown, h)
 		}
@@ -78,17 +97,11 @@ func (q *query) keep(key []string, out *granaryv1.SearchResponse, found []search
 	if len(shown) != len(out.GetHits()) { // something has changed just now
 		return nil
 	}
-	encoded, err := proto.Marshal(out)
-	if err != nil {
-		return nil
+	a := &answer{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.Doubtful, NoPhrase: res.Plan.NoPhrase}}
+	size := rankedBytes*(1+len(shown)) + 64*len(res.Weights)
+	if whole {
+		a.response, size = out, size+proto.Size(out)+hitBytes*(1+len(shown))
 	}
-	response := sync.OnceValue(func() *granaryv1.SearchResponse {
-		r := new(granaryv1.SearchResponse)
-		if proto.Unmarshal(encoded, r) != nil {
-			return nil // and the search is made anew
-		}
-		return r
-	})
-	q.answers.Keep(&answer{response, shown}, len(encoded)+hitBytes*(1+len(shown)), key...)
-	return shown
+	q.answers.Keep(a, size, key...)
+	return a.found
 }

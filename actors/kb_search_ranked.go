@@ -52,7 +52,7 @@ func (c *core) calm() string {
 // that of the answer.
 func (q *query) ranked(key []string) *cache.Asked[*ranking] {
 	view := q.view()
-	if key == nil || q.state == "" || view.Dated() || !q.reranks() && view.Chunks() < rankedFrom {
+	if key == nil || q.state == "" || !q.deps.Cache.Shares() || view.Dated() || !q.reranks() && view.Chunks() < rankedFrom {
 		return nil
 	}
 	applied, err := proto.MarshalOptions{Deterministic: true}.Marshal(effectiveProto(q.eff, 0, 0))
@@ -73,20 +73,12 @@ func (q *query) byRanking(ctx context.Context, key []string, asked *cache.Asked[
 	if !ok {
 		return nil
 	}
-	res := search.Result{Hits: r.Hits, Weights: r.Weights, Doubtful: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
-	hits, moved, err := q.show(ctx, res)
-	if err != nil || moved || q.partial || len(hits) != len(r.Hits) || q.gone() {
-		q.partial = false
-		return nil // the search itself says what is wrong
-	}
-	out := q.respond(res, hits)
-	q.keep(key, out, res.Hits)
-	return out
+	return q.again(ctx, key, r)
 }
 
 // share tells others what was found, unless something has changed meanwhile.
-func (q *query) share(asked *cache.Asked[*ranking], res search.Result, shown []search.Hit) {
-	if shown != nil && int64(res.Revision) == q.revision {
-		asked.Remember(&ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.Doubtful, NoPhrase: res.Plan.NoPhrase})
+func (q *query) share(asked *cache.Asked[*ranking], found *ranking) {
+	if found != nil && int64(found.Revision) == q.revision {
+		asked.Remember(found)
 	}
 }

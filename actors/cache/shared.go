@@ -56,6 +56,9 @@ func (c *Cache) Share(s Shared) (end func()) {
 	}
 }
 
+// Shares tells whether the cache has a second level now.
+func (c *Cache) Shares() bool { return c != nil && c.second.Load() != nil }
+
 // settle waits until nothing is on its way that began before.
 func (s *second) settle() {
 	if s != nil {
