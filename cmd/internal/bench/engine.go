@@ -99,12 +99,13 @@ type engineRun struct {
 	server *engineServer
 	model  string
 	chunks int
+	plain  bool // questions have real words only
 }
 
 func (b *engineBench) on(model, settings string, chunks int) engineRun {
 	s := &engineServer{granary: b.granary, settings: settings + "\n" + b.settings + "\n", memory: b.memory * 1e6}
 	s.dir = filepath.Join(b.data, fmt.Sprintf("%s-%d-%d-%d", model, chunks, b.perDoc, b.sentences))
-	return engineRun{b, s, model, chunks}
+	return engineRun{engineBench: b, server: s, model: model, chunks: chunks}
 }
 
 func (r engineRun) row(what, figure, peer, ratio string) {

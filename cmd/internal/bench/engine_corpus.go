@@ -24,6 +24,7 @@ const (
 // a topic, and its first two syllables name field and topic. It is safe for concurrent use.
 type corpus struct {
 	general   []string // by rank
+	real      int      // of them, the first
 	syllables []string
 	perDoc    int // passages
 	sentences int // of a passage; up to 8 are one chunk, by the default settings
@@ -31,6 +32,7 @@ type corpus struct {
 
 func newCorpus(perDoc, sentences int) *corpus {
 	c := &corpus{general: strings.Fields(words), perDoc: perDoc, sentences: sentences}
+	c.real = len(c.general)
 	for _, w := range c.general {
 		if len(w) >= syllable && !slices.Contains(c.syllables, w[:syllable]) {
 			c.syllables = append(c.syllables, w[:syllable])
@@ -104,6 +106,16 @@ func (c *corpus) question(n, chunks int) string {
 	out := []string{"how does the", c.topicWord(r, topic), c.general[firstFrequent+r.IntN(frequent)], c.topicWord(r, topic)}
 	for range 3 {
 		out = append(out, c.general[zipf(r, len(c.general))])
+	}
+	return strings.Join(out, " ")
+}
+
+// plainQuestion has nine real words. A model cuts made-up ones into several tokens each.
+func (c *corpus) plainQuestion(n int) string {
+	r := rand.New(rand.NewPCG(uint64(n), 5))
+	out := []string{"how does the"}
+	for range 6 {
+		out = append(out, c.general[r.IntN(c.real)])
 	}
 	return strings.Join(out, " ")
 }

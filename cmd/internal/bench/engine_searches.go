@@ -55,7 +55,12 @@ func underLoad(connections, n int, cpu func() (time.Duration, error), call func(
 
 // request asks a new question, for ten hits.
 func (r engineRun) request(mode granaryv1.SearchMode) *granaryv1.SearchRequest {
-	return &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: r.corpus.question(int(r.asked.Add(1)), r.chunks),
+	n := int(r.asked.Add(1))
+	query := r.corpus.question(n, r.chunks)
+	if r.plain {
+		query = r.corpus.plainQuestion(n)
+	}
+	return &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: query,
 		Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))}}
 }
 
@@ -139,10 +144,15 @@ func (r engineRun) measureRates(ctx context.Context) error {
 		return err
 	}
 	for _, c := range []struct {
-		mode granaryv1.SearchMode
-		n    int
-		goal float64
-	}{{byWords, 4 * r.questions, 3000}, {byBoth, r.questions, 500}} {
+		mode  granaryv1.SearchMode
+		n     int
+		goal  float64
+		words string
+	}{{byWords, 4 * r.questions, 3000, ""}, {byBoth, r.questions, 500, ""}, {byBoth, r.questions, 500, ", of real words"}} {
+		if c.words != "" && r.model == "given" {
+			break // the service takes any words alike
+		}
+		r.plain = c.words != ""
 		binary, err := r.together(ctx, c.mode, asProtobuf, c.n)
 		if err != nil {
 			return err
@@ -151,7 +161,7 @@ func (r engineRun) measureRates(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.row(fmt.Sprintf("%d connections, new questions %s", engineConnections, modeNames[c.mode]), fmt.Sprintf("protobuf %s; JSON with gzip %s", binary, text),
+		r.row(fmt.Sprintf("%d connections, new questions %s%s", engineConnections, modeNames[c.mode], c.words), fmt.Sprintf("protobuf %s; JSON with gzip %s", binary, text),
 			"GetKnowledgeBase "+bare.String(), fmt.Sprintf("%s and %s the goal of %.0f/s", times(binary.rate, c.goal), times(text.rate, c.goal), c.goal))
 	}
 	return r.steps(ctx, byBoth)
