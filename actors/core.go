@@ -90,6 +90,7 @@ type core struct {
 	phase    phase
 	owned    bool // fence is valid; a grain never written to owns nothing yet
 	wakeSet  bool // a wake-up row exists
+	wakeTold bool // only by the word of the waker
 	stopping bool // drain asked for
 
 	fence     journal.Fence

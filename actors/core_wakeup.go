@@ -10,7 +10,7 @@ import (
 // that time brings.
 func (c *core) setWakeup(b *journal.Batch, owes bool) {
 	set, due := c.wakeup(owes)
-	if set == c.wakeSet && due.Equal(c.wakeDue) {
+	if set == c.wakeSet && due.Equal(c.wakeDue) && !c.wakeTold {
 		return
 	}
 	switch {
@@ -21,7 +21,7 @@ func (c *core) setWakeup(b *journal.Batch, owes bool) {
 	default:
 		b.SetWakeups = append(b.SetWakeups, journal.Wakeup{Key: wakeKey, Due: due})
 	}
-	c.wakeSet, c.wakeDue = set, due
+	c.wakeSet, c.wakeDue, c.wakeTold = set, due, false
 }
 
 const (
@@ -37,8 +37,9 @@ func (c *core) wakeup(owes bool) (set bool, due time.Time) {
 	return owes || !due.IsZero(), due
 }
 
-// wokenUp notes that a row is there that this activation did not know of.
-func (c *core) wokenUp() { c.wakeSet, c.wakeDue = true, time.Time{} }
+// wokenUp notes that there may be a row that this activation did not know of. It may also be one that
+// was removed since the waker looked, so the next commit writes the row or removes it in any case.
+func (c *core) wokenUp() { c.wakeSet, c.wakeDue, c.wakeTold = true, time.Time{}, true }
 
 // dropWakeup takes the row of work away that is done, unless the next commit does.
 func (c *core) dropWakeup() {

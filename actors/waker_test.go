@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // rowStore has wake-ups only.
@@ -278,5 +280,33 @@ func TestRowsOfOthersHideNothing_INV10(t *testing.T) {
 		if b.count("mine") != 2 || len(b.rung) != 1 {
 			t.Errorf("%d were woken", len(b.rung))
 		}
+	})
+}
+
+// INV10: the waker may tell of a row that was removed since it looked. The next work needs one all the same.
+func TestALateWakeCallCostsNoWorkItsRow_INV10(t *testing.T) {
+	bubble(t, setup{}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		synctest.Wait()
+		committing, parsing := w.faults.hold("Append", ofKB), w.faults.hold("Parse", nil)
+		changed := c.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+			KnowledgeBase: &granaryv1.KnowledgeBase{Config: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: ptr[int32](3)}}},
+			UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"config.retrieval"}}}}})
+		<-committing.entered // so the grain does not come to rest, where it would remove the row once more
+		woken := c.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Wake{Wake: &nodev1.Wake{Keys: []string{"work"}}}})
+		synctest.Wait()
+		added := c.ask(c.addCall("doc", page("alpha", 1)))
+		synctest.Wait()
+		committing.release()
+		if err := errors.Join((<-changed).err, (<-woken).err, (<-added).err); err != nil {
+			t.Fatal(err)
+		}
+		<-parsing.entered
+		rows, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
+		if err != nil || len(rows) != 1 {
+			t.Errorf("a document waits, and the rows are %v, %v", rows, err)
+		}
+		parsing.release()
+		c.ready("doc")
 	})
 }
