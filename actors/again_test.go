@@ -120,7 +120,9 @@ func (c *client) wantSameAgain(after string, m *granaryv1.SearchRequest) (known 
 		return r.GetSearch()
 	}
 	for range 20 {
-		before, first, again, now := ask(true), ask(false), ask(false), ask(true)
+		before, first := ask(true), ask(false)
+		synctest.Wait() // nobody waits for what is shared
+		again, now := ask(false), ask(true)
 		if before.GetRevision() != now.GetRevision() || !proto.Equal(before, now) {
 			continue // something was committed meanwhile
 		}

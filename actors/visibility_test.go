@@ -300,6 +300,7 @@ func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
 func TestCorruptJournalIsInternal(t *testing.T) {
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
+		time.Sleep(time.Minute) // work that is left over would wake it before the call does
 		w.restart()
 		w.faults.failOnce("LoadSnapshot", ofKB, fmt.Errorf("%w: bits", journal.ErrCorrupt), false)
 		var e *kb.Error

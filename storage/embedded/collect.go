@@ -38,6 +38,7 @@ func (s *Store) collectLoop(ctx context.Context, every time.Duration) {
 
 // restUntil gives room back whenever the store rests, until a tick; false when ctx ends.
 func (s *Store) restUntil(ctx context.Context, tick <-chan time.Time) bool {
+	rested := int64(-1) // transactions when it last did
 	for {
 		before := s.writer.groups.Load()
 		select {
@@ -47,11 +48,14 @@ func (s *Store) restUntil(ctx context.Context, tick <-chan time.Time) bool {
 			return true
 		case <-time.After(restLook):
 		}
-		if s.writer.groups.Load()-before > restGroups {
+		now := s.writer.groups.Load()
+		if now-before > restGroups || now == rested {
 			continue
 		}
 		if err := s.rest(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn("room that was freed cannot be given back", "error", err)
+		} else if !s.Full() && !s.longLog() {
+			rested = now
 		}
 	}
 }

@@ -53,10 +53,15 @@ func (s *Store) rest(ctx context.Context) error {
 	if err := s.shrink(ctx); err != nil {
 		return err
 	}
-	if log, err := os.Stat(s.writer.path + "-wal"); err == nil && log.Size() > restLog {
+	if s.longLog() {
 		return s.writer.folder.cut(ctx)
 	}
 	return nil
+}
+
+func (s *Store) longLog() bool {
+	log, err := os.Stat(s.writer.path + "-wal")
+	return err == nil && log.Size() > restLog
 }
 
 // shrinkLast is for what grains replaced as they stopped.
