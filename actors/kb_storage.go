@@ -21,6 +21,10 @@ type kbStorage struct {
 	held  int64
 	seq   int64 // of this activation's requests
 	freed int64 // bytes that decisions not yet committed give up: they may still be there
+
+	// The tenant recalls no more than it believes to be unused.
+	told   int64 // what it last heard to be used
+	untold bool  // less is used than it may believe
 }
 
 // storageWaiter is somebody who waits for more bytes to be granted.
@@ -65,6 +69,7 @@ func (g *kbGrain) freed(done []*write) {
 	}
 	g.storage.freed -= n
 	if n > 0 {
+		g.storage.untold = g.storage.untold || !g.storage.known || g.stored() < g.storage.told
 		g.spareStorage()
 	}
 }
@@ -109,15 +114,21 @@ func (g *kbGrain) askStorage() {
 	g.leaseStorage(need, wish)
 }
 
-// spareStorage tells the tenant of bytes that are not needed, when that is worth a message.
+// spareStorage tells the tenant that less is used than it believes, and gives back bytes that are
+// not needed, when they are worth a message.
 func (g *kbGrain) spareStorage() {
 	w := g.work
-	if w == nil || w.settings == nil || w.askingStorage || !g.storage.known || g.stopping || g.kb.Phase() != kb.PhaseActive {
+	if w == nil || w.askingStorage || g.stopping || g.kb.Phase() != kb.PhaseActive {
 		return
 	}
-	block := kb.StorageBlock(w.settings.limits.StorageBytes)
-	if keep := g.stored() + block; g.storage.held > keep+block {
-		g.storage.held = keep
+	tell := g.storage.untold
+	if g.storage.known && w.settings != nil {
+		block := kb.StorageBlock(w.settings.limits.StorageBytes)
+		if keep := g.stored() + block; g.storage.held > keep+block {
+			g.storage.held, tell = keep, true
+		}
+	}
+	if tell {
 		w.askingStorage, w.storageAsked = true, 0
 		g.leaseStorage(0, 0)
 	}
@@ -142,6 +153,7 @@ func (g *kbGrain) storageWord() *nodev1.LeaseStorage {
 	if g.storage.known {
 		q.Held = g.storage.held
 	}
+	g.storage.told, g.storage.untold = q.GetUsed(), false
 	return q
 }
 
@@ -163,7 +175,7 @@ func (g *kbGrain) receiveStorage(m *storageMsg) {
 	case m.err != nil:
 		g.log().Warn("no storage granted", "error", m.err)
 		err := kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the tenant's storage cannot be asked for; try again").After(time.Second)
-		w.askingStorage = false
+		w.askingStorage, g.storage.untold = false, true
 		for _, s := range waiting {
 			s.then(err)
 		}
@@ -189,7 +201,9 @@ func (g *kbGrain) receiveStorage(m *storageMsg) {
 		s.then(nil)
 	}
 	w.askingStorage = false
-	g.askStorage()
+	if g.askStorage(); g.storage.untold {
+		g.spareStorage()
+	}
 	g.leaveWhenDrained()
 }
 

@@ -265,6 +265,40 @@ func storageChaos(t *testing.T, w *world, r *rand.Rand) {
 	w.wantNoDrift()
 }
 
+// B4: the tenant recalls only from who it believes to have bytes to spare, so it hears of all that are freed.
+func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
+	for name, c := range map[string]struct {
+		bytes int64
+		anew  bool
+	}{"a few": {1000, false}, "by a new activation": {starterBytes / 2, true}} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, setup{}, func(t *testing.T, w *world) {
+				a, b := w.created("a"), w.created("b")
+				if err := errors.Join(a.addSized("goes", c.bytes), a.addSized("stays", starterBytes-c.bytes)); err != nil {
+					t.Fatal(err)
+				}
+				a.settle("goes")
+				a.settle("stays")
+				if err := b.addSized("one", c.bytes); !kb.Is(err, kb.ReasonStorageLimit) {
+					t.Fatalf("while all is used: %v", err)
+				}
+				if c.anew {
+					w.faults.failOnce("Append", ofKB, journal.ErrUnavailable, false)
+					_ = a.remove("goes") // ends the activation
+				}
+				if err := a.remove("goes"); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute)
+				if err := b.addSized("one", c.bytes); err != nil {
+					t.Error(err)
+				}
+				w.wantNoDrift()
+			})
+		})
+	}
+}
+
 // B4: a deleted knowledge base gives its bytes back, and its grant goes.
 func TestDeletedKnowledgeBaseReturnsItsStorage_B4(t *testing.T) {
 	bubble(t, setup{}, func(t *testing.T, w *world) {

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -80,7 +81,9 @@ func (g *tenantGrain) leaseStorage(c call, q *nodev1.LeaseStorage) {
 		g.answer(c, tenantError(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the knowledge base is not registered yet; try again").After(time.Second)))
 		return
 	}
-	if !s.grants.Take(kb.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
+	_, holds := s.grants.Of(q.GetId())
+	late := !holds && q.GetUsed() > 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) // behind the last word of one that is erased
+	if late || !s.grants.Take(kb.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
 		had, _ := s.grants.Of(q.GetId())
 		g.answer(c, storageReply(had, nil))
 		return
@@ -171,6 +174,9 @@ func (g *tenantGrain) recall(a *storageAsk) {
 	}
 	s.parked, s.pending = append(s.parked, a), true
 	holders, _ := s.grants.Slack("")
+	if a.recount { // also those whose word of less got lost
+		holders = slices.DeleteFunc(s.grants.Holders(), func(id string) bool { return id == fileHolder })
+	}
 	most := make(map[string]int64, len(holders))
 	for _, id := range holders {
 		had, _ := s.grants.Of(id)
