@@ -60,7 +60,7 @@ type word struct {
 	r1, r2  int // where the regions begin in which endings may go
 }
 
-const vowels = 1<<('a'-'a') | 1<<('e'-'a') | 1<<('i'-'a') | 1<<('o'-'a') | 1<<('u'-'a') | 1<<('y'-'a')
+const vowels = 1 | 1<<('e'-'a') | 1<<('i'-'a') | 1<<('o'-'a') | 1<<('u'-'a') | 1<<('y'-'a')
 
 func (w *word) vowel(i int) bool { return uint32(vowels)>>(w.letters[i]-'a')&1 != 0 }
 
