@@ -57,8 +57,8 @@ func send(t *testing.T, codec connect.Codec, compressor connect.Compressor, m *v
 func TestAnswersGivenAgainAreEncodedOnce_D1(t *testing.T) {
 	a := newAgain()
 	compressor := newFastGzip(a)
+	first, second := answerOf("wheat"), answerOf("barley") // for all codecs: what a collection frees is not counted
 	for _, codec := range strictCodecs(a) {
-		first, second := answerOf("wheat"), answerOf("barley")
 		var all sync.WaitGroup
 		for range 4 {
 			all.Go(func() {
@@ -73,12 +73,12 @@ func TestAnswersGivenAgainAreEncodedOnce_D1(t *testing.T) {
 		if one, other := send(t, codec, compressor, first), send(t, codec, compressor, first); !bytes.Equal(one, other) || a.bytes.Load() != before {
 			t.Errorf("%s: an answer that is given again is encoded anew", codec.Name())
 		}
-		runtime.KeepAlive(first)
-		runtime.KeepAlive(second)
 	}
 	if a.bytes.Load() == 0 {
 		t.Error("nothing is kept")
 	}
+	runtime.KeepAlive(first)
+	runtime.KeepAlive(second)
 	for a.bytes.Load() != 0 { // what is kept ends with the answers
 		runtime.GC()
 		time.Sleep(time.Millisecond)

@@ -27,6 +27,9 @@ type balancer struct {
 // probeEvery is a load balancer's usual pace, or a little above.
 const probeEvery = 250 * time.Millisecond
 
+// behindBalancer has a node that stops wait for the balancer, as it does by itself on other addresses than loopback.
+const behindBalancer = "stop_wait: 2s"
+
 func newBalancer(c *cluster) *balancer {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &balancer{ready: make([]atomic.Bool, len(c.members)), stop: cancel}
@@ -265,7 +268,7 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	if longForm() {
 		rounds, kbs, think = 5, 8, 50*time.Millisecond
 	}
-	c := newCluster(t, clusterOptions{nodes: 3, seed: seedOf(t), fsync: longForm()})
+	c := newCluster(t, clusterOptions{nodes: 3, seed: seedOf(t), fsync: longForm(), config: behindBalancer})
 	stalls := watchStalls(t)
 	front := newBalancer(c)
 	defer front.end()

@@ -40,7 +40,7 @@ func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	c := newCluster(t, clusterOptions{nodes: 4, seed: seedOf(t)})
+	c := newCluster(t, clusterOptions{nodes: 4, seed: seedOf(t), config: behindBalancer})
 	stalls := watchStalls(t)
 	front := newBalancer(c)
 	defer front.end()
