@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -282,7 +281,7 @@ func (r *run) compare(a, b *candidate) int {
 	}
 	r.locate(a)
 	r.locate(b)
-	return cmp.Or(strings.Compare(a.doc.id, b.doc.id), cmp.Compare(a.chunk, b.chunk))
+	return place{a.doc.id, a.chunk}.compare(place{b.doc.id, b.chunk})
 }
 
 // order lists the candidates, best first.

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// While documents come, merges leave some twenty segments, so that each chunk is rewritten seldom.
+// While documents come, merges leave many segments, so that each chunk is rewritten seldom.
 // But a search looks for each word in each of them, and each has its own dictionary. So an index at
 // rest is tidied, until each segment is tidyRatio times as large as all smaller ones together.
 const (
@@ -49,21 +49,26 @@ func (x *Index) Tidy(ctx context.Context) error {
 
 // pickTidy returns the small segments that should be one, nil if there are none. budget is as in [pickMerge].
 func pickTidy(segs []segView, budget int64) []segView {
+	all := 0
+	for i := range segs {
+		all += segs[i].seg.Chunks()
+	}
+	if all < tidyFrom {
+		return nil
+	}
 	bySize := slices.SortedStableFunc(slices.Values(segs), func(a, b segView) int { return cmp.Compare(a.seg.Chunks(), b.seg.Chunks()) })
-	n, chunks, bytes, all := 0, 0, int64(0), 0
-	for i := range bySize {
+	n, smaller, bytes := 0, 0, int64(0)
+	for i := range min(len(bySize), mergeAtMost) {
 		s := bySize[i].seg
-		all += s.Chunks()
-		if i >= mergeAtMost || all > largeSegment || bytes+s.fixed > budget {
-			bytes = budget
-			continue
+		if bytes += s.fixed; bytes > budget || smaller+s.Chunks() > largeSegment {
+			break
 		}
-		if i > 0 && s.Chunks() <= max(tidyRatio*chunks, smallSegment) {
+		if i > 0 && s.Chunks() <= max(tidyRatio*smaller, smallSegment) {
 			n = i + 1
 		}
-		chunks, bytes = all, bytes+s.fixed
+		smaller += s.Chunks()
 	}
-	if n == 0 || all < tidyFrom {
+	if n == 0 {
 		return nil
 	}
 	picked := bySize[:n]

@@ -239,7 +239,7 @@ func micros(t time.Time) int64 { return t.UnixMicro() }
 
 func fromMicros(us int64) time.Time { return time.UnixMicro(us).UTC() }
 
-// Shrink empties the caches of pages, which bulk work leaves full: some 50 MB that Go's
+// Shrink empties the caches of pages, which bulk work leaves full, and which Go's
 // collector does not see. The kernel still caches the file.
 func (s *Store) Shrink(ctx context.Context) {
 	s.read.db.SetMaxIdleConns(0)

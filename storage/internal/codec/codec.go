@@ -21,7 +21,7 @@ const packMin = 512
 
 const (
 	maxPackers = 4         // values that are compressed at a time
-	packWindow = 256 << 10 // how far a packer looks back; it keeps some megabyte for that
+	packWindow = 256 << 10 // how far a packer looks back; its memory follows this
 )
 
 // Codec packs states and writes vectors; safe for concurrent use.
