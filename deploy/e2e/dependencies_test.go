@@ -153,7 +153,8 @@ type addedAndAsked struct {
 
 	mu        sync.Mutex
 	known     []int        // documents that searches have found
-	deleted   map[int]bool // since then
+	doomed    map[int]bool // their deletion was asked for: a search may miss them
+	deleted   map[int]bool // their deletion was acknowledged: no search may show them
 	added     int
 	asked     map[string]int // searches by how they were answered
 	longest   time.Duration  // of a search
@@ -195,8 +196,11 @@ func (a *addedAndAsked) add(ctx context.Context) {
 	}
 }
 
-// drop deletes a document. From here on no search may show it.
+// drop deletes a document. It is gone at some moment between the call and its answer.
 func (a *addedAndAsked) drop(i int) {
+	a.mu.Lock()
+	a.doomed[i] = true
+	a.mu.Unlock()
 	if _, err := a.c.docs.DeleteDocument(a.t.Context(), &granaryv1.DeleteDocumentRequest{Name: a.name(i)}); err != nil {
 		a.t.Errorf("document %d not deleted: %v", i, err)
 		return
@@ -255,7 +259,7 @@ func (a *addedAndAsked) ask(ctx context.Context, r *rand.Rand) {
 			return
 		}
 		a.mu.Lock()
-		after := a.deleted[i]
+		after := a.doomed[i]
 		a.mu.Unlock()
 		switch shown := a.shows(res, i); {
 		case before && shown:
@@ -282,7 +286,8 @@ func TestServicesThatComeAndGoCostNoAnswer_E3_E4(t *testing.T) {
 	config, services, embedder := startServices(t)
 	s := start(t, t.TempDir(), freePort(t), "--config", config)
 	defer s.kill()
-	a := &addedAndAsked{t: t, c: s.clients(), kb: "knowledgeBases/sacks", deleted: make(map[int]bool), asked: make(map[string]int)}
+	a := &addedAndAsked{t: t, c: s.clients(), kb: "knowledgeBases/sacks",
+		doomed: make(map[int]bool), deleted: make(map[int]bool), asked: make(map[string]int)}
 	if _, err := a.c.kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "sacks"}); err != nil {
 		t.Fatal(err)
 	}
