@@ -47,26 +47,26 @@ func done(ctx actor.Context) *actor.Future {
 }
 
 func TestCallsOfAStoppedGrainAreAnsweredWithin50ms(t *testing.T) {
-	var lives atomic.Int32
-	n := startNode(t, cluster.Config{Kinds: kinds(counter(&lives))})
-	forgotten := make(chan error, 1)
-	go func() {
-		_, err := n.Ask(context.Background(), kb("a"), text("forget"))
-		forgotten <- err
-	}()
-	for len(n.Activations()) == 0 || n.Activations()[0].Pending == 0 {
-		time.Sleep(time.Millisecond) // no signal: the node alone knows that the call is parked
-	}
-	start := time.Now()
-	if _, err := n.Ask(context.Background(), kb("a"), text("stop")); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-forgotten; !errors.Is(err, cluster.ErrDeadLetter) {
-		t.Errorf("Ask() error = %v, want ErrDeadLetter", err)
-	}
-	if took := time.Since(start); took > 50*time.Millisecond {
-		t.Errorf("the answer took %v", took)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var lives atomic.Int32
+		n := startNode(t, cluster.Config{Kinds: kinds(counter(&lives))})
+		forgotten := make(chan error, 1)
+		go func() {
+			_, err := n.Ask(context.Background(), kb("a"), text("forget"))
+			forgotten <- err
+		}()
+		synctest.Wait() // the call is parked
+		start := time.Now()
+		if _, err := n.Ask(context.Background(), kb("a"), text("stop")); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-forgotten; !errors.Is(err, cluster.ErrDeadLetter) {
+			t.Errorf("Ask() error = %v, want ErrDeadLetter", err)
+		}
+		if took := time.Since(start); took > 50*time.Millisecond {
+			t.Errorf("the answer took %v", took)
+		}
+	})
 }
 
 func TestACallThatWasTakenIsRepeatedOnlyWhenSafe(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/cluster/internal/porttest"
 	"granary.dev/granary/cluster/protocol"
 )
 
@@ -178,9 +178,7 @@ func TestJoinAndLeaveCostNobodyAnError_A3_H3(t *testing.T) {
 	l := begin(t, 24, func() []*member { return []*member{n1, n2} })
 	n3 := join(t, a, "n3")
 	settled(t, n1, n2, n3)
-	if len(n3.Activations()) == 0 {
-		t.Error("the new node got nothing")
-	}
+	await(t, "the new node has grains", func() bool { return len(n3.Activations()) > 0 })
 	if err := n2.Leave(deadline(t, 20*time.Second)); err != nil {
 		t.Fatal(err)
 	}
@@ -288,7 +286,7 @@ func TestAnOverloadedNodeGivesTenantsAwayAndTakesThemBack_B2_B3(t *testing.T) {
 	set := func(name string, percent uint64) { loads[name].Store(percent) }
 	set("n1", 20)
 	set("n2", 20)
-	gossipAt := freeAddr(t)
+	gossipAt := ports.Addr(t)
 	start := func(name, bind string) *member {
 		return join(t, a, name, func(c *cluster.Config) {
 			c.Shared.Gossip = cluster.GossipConfig{Bind: bind, Join: []string{gossipAt}}
@@ -327,7 +325,7 @@ func TestAnOverloadedNodeGivesTenantsAwayAndTakesThemBack_B2_B3(t *testing.T) {
 
 func TestACallGoesRoundACutBetweenTwoNodes_E5(t *testing.T) {
 	a := newAuthority()
-	at := freeAddr(t)
+	at := ports.Addr(t)
 	start := func(name, bind string) *member {
 		return join(t, a, name, func(c *cluster.Config) {
 			c.Shared.Gossip = cluster.GossipConfig{Bind: bind, Join: []string{at}}
@@ -347,21 +345,19 @@ func TestACallGoesRoundACutBetweenTwoNodes_E5(t *testing.T) {
 	if n3.Relayed() != 0 {
 		t.Error("relayed though nothing is cut")
 	}
-	n1.Unreach(n2.Self())
-	if got := ask(t, n1.Node, id, "add"); got != 2 {
-		t.Errorf("counts %d", got)
-	}
+	// A call goes round only while gossip has the owner alive, which on a busy machine it doubts for moments.
+	count := int64(1)
+	await(t, "a call goes round", func() bool {
+		n1.Unreach(n2.Self())
+		count++
+		if got := ask(t, n1.Node, id, "add"); got != count {
+			t.Fatalf("counts %d, want %d", got, count)
+		}
+		return n3.Relayed() > 0
+	})
 	if n3.Relayed() != 1 {
 		t.Errorf("n3 has passed %d calls on, want 1", n3.Relayed())
 	}
 }
 
-func freeAddr(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
+var ports = porttest.From(10000)

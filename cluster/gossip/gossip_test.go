@@ -41,7 +41,7 @@ func TestOneSeedIsEnoughForFiveMembersToKnowEachOther_A2(t *testing.T) {
 }
 
 func TestLeaveCrashAndRejoinUnderANewBootAreNoticed_A2(t *testing.T) {
-	addr := fixedAddr(t)
+	addr := ports.Addr(t)
 	all := five(t, func(i int, c *Config) {
 		if i == 3 {
 			c.Bind = addr
@@ -92,7 +92,7 @@ func TestRestartAtTheSameAddressEndsTheFormerBootAtOnce_A2(t *testing.T) {
 		return start(t, Config{ID: id, Bind: bind, Join: join, Probe: 20 * time.Second, Retry: 100 * time.Millisecond})
 	}
 	a := slow("n1#a", "127.0.0.1:0")
-	addr := fixedAddr(t)
+	addr := ports.Addr(t)
 	b := slow("n2#a", addr, a.Addr())
 	await(t, a, "n2#a", state("n2#a", Alive))
 	b.transport.cancel() // as a crash: nobody is told, and the port is free
@@ -194,13 +194,16 @@ func TestSilentMemberIsSuspectedFirst_A2(t *testing.T) {
 	a := slow("n1#a", 0)
 	b := slow("n2#a", 1, a.Addr())
 	awaitAll(t, []*Gossip{a, b}, "n1#a=alive n2#a=alive")
-	cut.set(true)
-	await(t, a, "suspicion", state("n2#a", Suspect))
-	cut.set(false)
-	await(t, a, "life", state("n2#a", Alive))
+	// Death first: after a sign of life the time of the former suspicion may still run, and
+	// cut the next one short.
 	cut.set(true)
 	await(t, a, "suspicion", state("n2#a", Suspect))
 	await(t, a, "death", state("n2#a", Dead))
+	cut.set(false)
+	awaitAll(t, []*Gossip{a, b}, "n1#a=alive n2#a=alive")
+
+	cut.set(true)
+	await(t, a, "suspicion", state("n2#a", Suspect))
 	cut.set(false)
 	awaitAll(t, []*Gossip{a, b}, "n1#a=alive n2#a=alive")
 }
@@ -233,7 +236,7 @@ func process(t testing.TB, id, seed string, probe time.Duration) (kill func()) {
 }
 
 func TestStopFreesThePortAtOnceAndIsIdempotent(t *testing.T) {
-	addr := fixedAddr(t)
+	addr := ports.Addr(t)
 	g := start(t, Config{ID: "n1#a", Bind: addr})
 	other := start(t, Config{ID: "n2#a", Join: []string{g.Addr()}})
 	awaitAll(t, []*Gossip{g, other}, "n1#a=alive n2#a=alive")

@@ -31,7 +31,8 @@ func TestWhoHasNoKeyIsKeptOut_A2(t *testing.T) {
 			t.Errorf("%s was let in by %s", stranger.cfg.ID, addr)
 		}
 	}
-	if got := states(a.Members()) + "|" + states(plain.Members()) + "|" + states(wrong.Members()); got != "n1#a=alive n2#a=alive|p1#a=alive|w1#a=alive" {
+	awaitAll(t, []*Gossip{a}, "n1#a=alive n2#a=alive") // n2 may be suspected for a moment; a stranger would stay listed
+	if got := states(plain.Members()) + "|" + states(wrong.Members()); got != "p1#a=alive|w1#a=alive" {
 		t.Error(got)
 	}
 }
@@ -108,37 +109,26 @@ func TestJunkAtThePortDoesNoHarm_A2(t *testing.T) {
 // sniff gives packets that a member sends.
 func sniff(t *testing.T, keys [][]byte) [][]byte {
 	t.Helper()
-	var mu sync.Mutex
-	var seen [][]byte
 	l, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		buf := make([]byte, 65536)
-		for {
-			n, _, err := l.ReadFrom(buf)
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			seen = append(seen, bytes.Clone(buf[:n]))
-			mu.Unlock()
-		}
-	}()
+	defer l.Close()
 	a := start(t, Config{ID: "s1#a", Keys: keys, Logger: quiet()})
 	b := start(t, Config{ID: "s2#a", Keys: keys, Join: []string{a.Addr()}, Logger: quiet(), Reach: func(string) bool { return true }})
 	await(t, b, "its peer", state("s1#a", Alive))
 	b.cfg.Logger.Debug("sniffing")
 	_, _ = b.lib.Ping("s1#a", l.LocalAddr())
 	_ = b.lib.SendToAddress(memberlist.Address{Addr: l.LocalAddr().String()}, []byte("user message"))
-	_ = l.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
-	<-done
-	_ = l.Close()
-	if len(seen) == 0 {
-		t.Fatal("no packet seen")
+	_ = l.SetReadDeadline(time.Now().Add(30 * time.Second))
+	var seen [][]byte
+	for range 2 { // the ping and the message
+		buf := make([]byte, maxPacket)
+		n, _, err := l.ReadFrom(buf)
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen = append(seen, buf[:n])
 	}
 	return seen
 }

@@ -2,11 +2,9 @@ package gossip
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"os/signal"
 	"slices"
@@ -17,6 +15,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"granary.dev/granary/cluster/internal/porttest"
 )
 
 // envChild makes the test binary a member instead: "id seed probe".
@@ -95,7 +95,8 @@ func (w testWriter) Write(p []byte) (int, error) {
 // await waits until g's members are as wanted.
 func await(t testing.TB, g *Gossip, what string, ok func([]Member) bool) []Member {
 	t.Helper()
-	patience := time.NewTimer(30 * time.Second)
+	// What is missed once is made up for after these pauses only.
+	patience := time.NewTimer(aliasPause + 4*exchangeEvery)
 	defer patience.Stop()
 	for {
 		m := g.Members()
@@ -150,7 +151,8 @@ func five(t testing.TB, each func(i int, c *Config)) []*Gossip {
 	t.Helper()
 	var all []*Gossip
 	for i := range 5 {
-		c := Config{ID: fmt.Sprintf("n%d#a", i+1)}
+		// The dead are tried again: at their address must not be a member of another test by then.
+		c := Config{ID: fmt.Sprintf("n%d#a", i+1), Bind: ports.Addr(t)}
 		if i > 0 {
 			c.Join = []string{all[0].Addr()}
 		}
@@ -192,19 +194,5 @@ func (n *network) place(g *Gossip, side int) {
 	n.side[g.Addr()] = side
 }
 
-// fixedAddr gives an address to bind again and again: connections that others
-// open from ports of the kernel's choice, and their remains, do not get in the way.
-func fixedAddr(t testing.TB) string {
-	t.Helper()
-	for range 100 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 20000+rand.IntN(10000))
-		if tcp, udp, err := listen(t.Context(), addr); err == nil {
-			if err := errors.Join(tcp.Close(), udp.Close()); err != nil {
-				t.Fatal(err)
-			}
-			return addr
-		}
-	}
-	t.Fatal("no free port")
-	return ""
-}
+// ports are to be bound again and again, or to stay empty when their member is gone.
+var ports = porttest.From(12000)
