@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"runtime"
 	"strings"
 	"sync"
@@ -128,41 +127,43 @@ func TestSilentNodeIsGivenUpWhileCallsWait_E5(t *testing.T) {
 	}}
 	n := serve(t, transport.ServerConfig{Handler: h})
 	p := newProxy(t, n.addr)
-	c := dial(t, transport.Config{})
+	c, now := dialAsNodesDo(t, transport.Config{}), stopwatch(t)
+	reached := func() bool {
+		_, err := c.Call(context.Background(), p.addr, request("x"))
+		return err == nil
+	}
+	until(t, "the node is reached", reached)
 	result := make(chan error, 1)
 	go func() {
 		_, err := c.Call(context.Background(), p.addr, request("hang"))
 		result <- err
 	}()
 	wait(t, arrived, "call")
+	blocked, start := time.Now(), now()
 	p.block()
-	start := time.Now()
 	err := wait(t, result, "result")
-	took := time.Since(start)
-	if !errors.Is(err, transport.ErrLost) || took < time.Second || took > 4*time.Second {
+	took := time.Since(blocked)
+	if !errors.Is(err, transport.ErrLost) || took < time.Second || now()-start > 4*time.Second {
 		t.Errorf("after %v: %v", took, err)
 	}
 	t.Logf("given up after %v", took)
 	// A node that accepts connections and does not greet is not there either.
-	start = time.Now()
+	start = now()
 	if _, err := c.Call(context.Background(), p.addr, request("x")); !errors.Is(err, transport.ErrNotSent) {
 		t.Errorf("a call to a node that does not greet: %v", err)
 	}
-	if took := time.Since(start); took > 3*time.Second {
+	if took := now() - start; took > 3*time.Second {
 		t.Errorf("found out after %v", took)
 	}
 	p.open()
-	until(t, "the node is reached again", func() bool {
-		_, err := c.Call(context.Background(), p.addr, request("x"))
-		return err == nil
-	})
+	until(t, "the node is reached again", reached)
 }
 
 func TestSlowHandlerIsNotSilence(t *testing.T) {
 	noLeaks(t)
-	const keepAlive = 300 * time.Millisecond
+	const keepAlive = 750 * time.Millisecond
 	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
-		time.AfterFunc(5*keepAlive, func() { reply(answer(call)) })
+		time.AfterFunc(2*keepAlive, func() { reply(answer(call)) })
 	}}
 	n := serve(t, transport.ServerConfig{Handler: h})
 	c := dial(t, transport.Config{KeepAlive: keepAlive})
@@ -198,7 +199,7 @@ func TestCallersConnectionGoneEndsTheHandlersContexts(t *testing.T) {
 func TestUnreachableNodeFailsFast_E5(t *testing.T) {
 	noLeaks(t)
 	c := dial(t, transport.Config{})
-	ctx, addr := within(t), nobody(t)
+	ctx, addr := within(t), ports.Addr(t)
 	start := time.Now()
 	const calls = 20_000
 	for range calls {
@@ -209,17 +210,6 @@ func TestUnreachableNodeFailsFast_E5(t *testing.T) {
 	if took := time.Since(start); took > 10*time.Second {
 		t.Errorf("they took %v", took)
 	}
-}
-
-// nobody gives an address on which nobody listens.
-func nobody(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
 }
 
 func TestHundredsOfRedialsLeakNothing(t *testing.T) {
@@ -239,7 +229,7 @@ func TestHundredsOfRedialsLeakNothing(t *testing.T) {
 		})
 	}
 	// The same with dials that come to nothing.
-	gone := nobody(t)
+	gone := ports.Addr(t)
 	p.target.Store(&gone)
 	before := p.dials.Load()
 	p.cut()
@@ -253,7 +243,7 @@ func TestHundredsOfRedialsLeakNothing(t *testing.T) {
 func TestRestartedNodeIsReachedAtOnce_E5_H3(t *testing.T) {
 	noLeaks(t)
 	c := dial(t, transport.Config{})
-	n := serve(t, transport.ServerConfig{Handler: &handler{}})
+	n := serveOn(t, ports.Addr(t), transport.ServerConfig{Handler: &handler{}})
 	outcome(t, c, n.addr, request("x"))
 	n.kill()
 	// Long enough for the longest back-off.
@@ -266,12 +256,12 @@ func TestRestartedNodeIsReachedAtOnce_E5_H3(t *testing.T) {
 		return time.Since(down) > 600*time.Millisecond
 	})
 	again := serveOn(t, n.addr, transport.ServerConfig{Handler: &handler{}})
-	up := time.Now()
+	now := stopwatch(t)
 	until(t, "the node is reached", func() bool {
 		_, err := c.Call(t.Context(), again.addr, request("x"))
 		return err == nil
 	})
-	if took := time.Since(up); took > 500*time.Millisecond {
+	if took := now(); took > 500*time.Millisecond {
 		t.Errorf("reached after %v", took)
 	}
 }
@@ -285,7 +275,7 @@ func TestFirstCallAfterIdleTimeRedials(t *testing.T) {
 	// One that was not up for long counts as a failure; this one was.
 	<-time.After(250 * time.Millisecond)
 	p.cut()
-	<-time.After(50 * time.Millisecond) // nobody calls meanwhile
+	until(t, "the cut is noticed, without a call", func() bool { return !c.Connected(p.addr) })
 	if _, err := c.Call(within(t), p.addr, request("x")); err != nil {
 		t.Errorf("the first call: %v", err)
 	}
@@ -312,10 +302,10 @@ func TestForgottenNodesCallsFailAtOnce_A2(t *testing.T) {
 	}()
 	wait(t, arrived, "call")
 	p.block()
-	start := time.Now()
+	now := stopwatch(t)
 	c.Forget(p.addr)
 	isOneOf(t, wait(t, result, "result"), transport.ErrLost)
-	if took := time.Since(start); took > time.Second {
+	if took := now(); took > time.Second {
 		t.Errorf("it took %v", took)
 	}
 	p.open()

@@ -83,7 +83,8 @@ func TestExpiredCallsNeverReachTheHandler_E5(t *testing.T) {
 		t.Errorf("a call whose time was over: %v", got[1])
 	}
 	// One whose time is over while its parts come.
-	replies(t, s, 0, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 2, RemainingMicros: 1000, Request: []byte("a"), Rest: 2}}})
+	// It runs from when the server has it, which the refusal of the call behind it tells.
+	replies(t, s, 1, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 2, RemainingMicros: 1000, Request: []byte("a"), Rest: 2}, {Id: 4, RemainingMicros: -1}}})
 	<-time.After(5 * time.Millisecond)
 	got = replies(t, s, 1, &nodev1.CallBatch{Parts: []*nodev1.Part{{Id: 2, Data: []byte("bc")}}})
 	if got[2].GetOutcome() != nodev1.Outcome_OUTCOME_EXPIRED {

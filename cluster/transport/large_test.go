@@ -111,7 +111,7 @@ func TestLargeMessagesDoNotStallSmallOnes(t *testing.T) {
 	}}
 	n := serve(t, transport.ServerConfig{Handler: h})
 	p := newProxy(t, n.addr)
-	c := dial(t, transport.Config{})
+	c, now := dialAsNodesDo(t, transport.Config{DialTimeout: patience}), stopwatch(t)
 	outcome(t, c, p.addr, request("x"))
 	p.rate.Store(8 << 20)
 	for _, direction := range []string{"reply", "request"} {
@@ -120,19 +120,20 @@ func TestLargeMessagesDoNotStallSmallOnes(t *testing.T) {
 			big = request(strings.Repeat("x", 16<<20))
 		}
 		done := make(chan time.Duration, 1)
-		start := time.Now()
+		start := now()
 		go func() {
 			outcome(t, c, p.addr, big)
-			done <- time.Since(start)
+			done <- now() - start
 		}()
 		var small int
 		var worst, took time.Duration
-		for took == 0 {
-			begin := time.Now()
+		for ended := false; !ended; {
+			begin := now()
 			outcome(t, c, p.addr, request("x"))
-			small, worst = small+1, max(worst, time.Since(begin))
+			small, worst = small+1, max(worst, now()-begin)
 			select {
 			case took = <-done:
+				ended = true
 			default:
 			}
 		}

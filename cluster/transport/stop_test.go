@@ -111,7 +111,7 @@ func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 		had.add(call)
 		go reply(answer(call))
 	}}
-	n := serve(t, transport.ServerConfig{Handler: h})
+	n := serveOn(t, ports.Addr(t), transport.ServerConfig{Handler: h})
 	addr := n.addr
 	c := dial(t, transport.Config{})
 	c.SetBackoff(time.Millisecond)

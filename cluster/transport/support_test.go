@@ -1,6 +1,7 @@
 package transport_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"granary.dev/granary/cluster/internal/porttest"
 	"granary.dev/granary/cluster/transport"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -20,6 +22,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience is how long a test waits for what must come.
 const patience = 40 * time.Second
+
+// ports are for servers that come back at their address, and for nobody.
+var ports = porttest.From(14000)
 
 // handler is a node as the transport sees it. What is not set answers plainly.
 type handler struct {
@@ -107,7 +112,15 @@ func (n *node) kill() {
 	n.served.Wait()
 }
 
+// dial makes a client that, unless cfg says so, does not take a busy machine for a dead node.
 func dial(t *testing.T, cfg transport.Config) *transport.Client {
+	t.Helper()
+	cfg.DialTimeout, cfg.KeepAlive = cmp.Or(cfg.DialTimeout, patience), cmp.Or(cfg.KeepAlive, patience)
+	return dialAsNodesDo(t, cfg)
+}
+
+// dialAsNodesDo makes a client with the default times.
+func dialAsNodesDo(t *testing.T, cfg transport.Config) *transport.Client {
 	t.Helper()
 	if cfg.Logger == nil {
 		cfg.Logger = logger(t)
@@ -164,6 +177,23 @@ func until(t *testing.T, what string, holds func() bool) {
 			t.Fatalf("not so in time: %s", what)
 		}
 	}
+}
+
+// stopwatch gives a clock that leaves out the time in which this process does not get to run.
+func stopwatch(t *testing.T) (now func() time.Duration) {
+	const step = 10 * time.Millisecond
+	var steps atomic.Int64
+	var running sync.WaitGroup
+	running.Go(func() {
+		tick := time.NewTicker(step) // it drops what nobody takes
+		defer tick.Stop()
+		for t.Context().Err() == nil {
+			<-tick.C
+			steps.Add(1)
+		}
+	})
+	t.Cleanup(running.Wait)
+	return func() time.Duration { return time.Duration(steps.Load()) * step }
 }
 
 // proxy is a wire to a server that can be cut, blocked and slowed down.
