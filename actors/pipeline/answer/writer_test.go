@@ -39,8 +39,14 @@ func writer(t *testing.T, s *answertest.Server, change ...func(*Config)) *Writer
 
 // write returns the answer with the numbers of its passages.
 func write(ctx context.Context, w *Writer, q Question) (string, End, error) {
+	return writeAnd(ctx, w, q, func() {})
+}
+
+// writeAnd is write that calls told with each statement.
+func writeAnd(ctx context.Context, w *Writer, q Question, told func()) (string, End, error) {
 	var b strings.Builder
 	end, err := w.Write(ctx, q, func(s Statement) error {
+		told()
 		b.WriteString(strings.TrimSpace(s.Text) + fmt.Sprint(s.Passages))
 		return nil
 	})
@@ -152,11 +158,16 @@ func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
 			"ANSWERS_BAD_RESPONSE", true},
 	} {
 		s.Behave(c.serve)
-		got, _, err := write(t.Context(), writer(t, s, func(c *Config) {
+		w := writer(t, s)
+		hurry := func() {
 			if strings.HasPrefix(name, "silence") {
-				c.Silence = 100 * time.Millisecond
+				w.config.Silence = 100 * time.Millisecond
 			}
-		}), hours)
+		}
+		if !c.told { // else from the first statement on, which may take its time
+			hurry()
+		}
+		got, _, err := writeAnd(t.Context(), w, hours, hurry)
 		if pipeline.ReasonOf(err) != c.reason || (got == "It opens at 8.[2]") != c.told {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}

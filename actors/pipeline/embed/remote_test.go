@@ -30,7 +30,7 @@ func serve(t *testing.T, handler http.HandlerFunc) *Remote {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	o, err := NewRemote(RemoteConfig{
-		BaseURL: server.URL + "/v1/", APIKey: testKey, Model: "test-model", Dims: 3, Batch: 2, Timeout: 5 * time.Second,
+		BaseURL: server.URL + "/v1/", APIKey: testKey, Model: "test-model", Dims: 3, Batch: 2, Timeout: time.Minute,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -172,20 +172,20 @@ func TestRemoteTimeoutAndCancellationDiffer(t *testing.T) {
 	arrived := make(chan struct{}, 1)
 	o := serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		// The server notices a client that leaves only once the body is read.
-		_, _ = io.Copy(io.Discard, r.Body)
-		arrived <- struct{}{}
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "given up") {
+			arrived <- struct{}{} // the other question may time out before it is here
+		}
 		<-r.Context().Done()
 	})
 	o.config.Timeout = 20 * time.Millisecond
 	if _, err := o.Query(t.Context(), Input{Text: "x"}); pipeline.ReasonOf(err) != ReasonTimeout {
 		t.Errorf("timeout: %v", err)
 	}
-	<-arrived
 	o.outage.Works()
 	o.config.Timeout = time.Minute
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-arrived; cancel() }()
-	_, err := o.Query(ctx, Input{Text: "x"})
+	_, err := o.Query(ctx, Input{Text: "given up"})
 	if _, ok := errors.AsType[*pipeline.Error](err); ok || !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
@@ -213,17 +213,18 @@ func TestQuestionsLeaveASlowServiceAlone_E1(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 10 {
+	for i := range 10 {
 		o.config.Timeout = 20 * time.Millisecond
 		_, err := o.Query(t.Context(), Input{Text: "question"})
-		if pipeline.ReasonOf(err) != ReasonTimeout {
-			t.Errorf("%v", err)
+		if pipeline.ReasonOf(err) != ReasonTimeout || breaker.Refused(err) != (i >= 5) {
+			t.Errorf("question %d: %v", i+1, err)
 		}
 		o.outage.Works() // as if a passage had been embedded meanwhile
-		o.config.Timeout = 5 * time.Second
+		o.config.Timeout = time.Minute
 		passage()
 	}
-	if n := questions.Load(); n != 5 || !set.States()[0].Since.Before(time.Now()) || set.States()[0].Kind != ReasonTimeout {
+	// A question may time out before the service has it.
+	if n := questions.Load(); n > 5 || !set.States()[0].Since.Before(time.Now()) || set.States()[0].Kind != ReasonTimeout {
 		t.Errorf("asked %d questions, %+v", n, set.States())
 	}
 }

@@ -32,7 +32,9 @@ func TestTimeForOCRIsBesideThatOfTheParserAndBounded_K4(t *testing.T) {
 	resume()
 
 	const limit = 2 * time.Second
-	p := newPool(t, "parse-worker", Config{WallTime: limit})
+	p := newPool(t, "parse-worker", Config{})
+	wantText(t, p, "a.txt", "text") // the start of a worker counts for its first job
+	p.cfg.WallTime = limit
 	out, err := askForPicture(t.Context(), p, func(context.Context) ([]parse.Recognized, error) {
 		time.Sleep(limit + 5*watchEvery) // the time itself is what is tested
 		return []parse.Recognized{{Text: "Grain is dry"}}, nil

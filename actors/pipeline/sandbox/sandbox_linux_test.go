@@ -86,6 +86,15 @@ func running(pid int) bool {
 	return !strings.HasPrefix(rest, "Z")
 }
 
+// processorTime is what this process has used, of which on a busy machine the clock says nothing.
+func processorTime(t *testing.T) time.Duration {
+	var u unix.Rusage
+	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
 func TestUsageIsThatOfTheProcess(t *testing.T) {
 	before, err := usageOf(os.Getpid())
 	if err != nil {
@@ -95,7 +104,7 @@ func TestUsageIsThatOfTheProcess(t *testing.T) {
 	for i := range block {
 		block[i] = byte(i)
 	}
-	for start := time.Now(); time.Since(start) < 100*time.Millisecond; {
+	for start := processorTime(t); processorTime(t)-start < 100*time.Millisecond; {
 		block[0]++
 	}
 	after, err := usageOf(os.Getpid())

@@ -248,9 +248,9 @@ func TestHangingJobIsTIMEOUT(t *testing.T) {
 	p := newPool(t, "hostile-worker", Config{WallTime: 100 * time.Millisecond})
 	_, err := ask(t, p, "sleep", "")
 	wantReason(t, err, parse.ReasonTimeout)
+	q := newPool(t, "hostile-worker", Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	q := newPool(t, "hostile-worker", Config{})
 	_, err = q.Parse(ctx, Request{Name: "sleep", Data: strings.NewReader("")})
 	wantReason(t, err, parse.ReasonTimeout)
 }
