@@ -104,7 +104,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 // upload that takes longer than that is refused.
 func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 	onEach(t, func(t *testing.T, w *world) {
-		s := w.over(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: 2 * time.Second})
+		s := w.over(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Hour})
 		plant(t, s, "acme", "handbook")
 		quick, err := s.CreateBlob(t.Context(), "acme")
 		check(t, err)
@@ -118,12 +118,13 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 		rotated, err := s.Rotate(t.Context(), "acme")
 		check(t, err)
 		early, _ := reencrypt(t, s, "acme", 0)
-		if early.Complete || early.Dropped != 0 || early.Sealed == 0 || early.NotBefore.Sub(rotated.Rotated.Add(2*time.Second)).Abs() > time.Millisecond {
+		if early.Complete || early.Dropped != 0 || early.Sealed == 0 || early.NotBefore.Sub(rotated.Rotated.Add(time.Hour)).Abs() > time.Millisecond {
 			t.Errorf("right after the rotation: %+v", early)
 		}
 		info, err := quick.Commit(t.Context())
 		check(t, err)
-		time.Sleep(time.Until(early.NotBefore) + time.Millisecond)
+		s.SetSettle(time.Millisecond)
+		time.Sleep(2 * time.Millisecond)
 		if _, err := slow.Commit(t.Context()); !errors.Is(err, journal.ErrUnavailable) {
 			t.Errorf("an upload that took too long: %v", err)
 		}
@@ -164,7 +165,7 @@ func TestI2_ReencryptionGoesAroundForgedValues(t *testing.T) {
 // many parts slowly, and writes; nothing fails, and nothing that is read is another.
 func TestI2_ReencryptionUnderLoad(t *testing.T) {
 	w := onPostgres(t)
-	cfg := sealed.Config{Poll: 20 * time.Millisecond, Trust: 100 * time.Millisecond, Settle: 500 * time.Millisecond}
+	cfg := sealed.Config{Poll: 20 * time.Millisecond, Trust: 100 * time.Millisecond, Settle: time.Hour}
 	a, b := w.over(t, w.inner(t), cfg), w.over(t, w.inner(t), cfg)
 	p := plant(t, a, "acme", "handbook")
 	large := make([]byte, 5<<20+123)
@@ -175,11 +176,15 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var wg sync.WaitGroup
+	var underWay sync.RWMutex // each step of the load holds it for reading
 	loop := func(what string, do func(i int) error) {
 		wg.Go(func() {
 			n := 0
 			for ; ctx.Err() == nil; n++ {
-				if err := do(n); err != nil && ctx.Err() == nil {
+				underWay.RLock()
+				err := do(n)
+				underWay.RUnlock()
+				if err != nil && ctx.Err() == nil {
 					t.Errorf("%s: %v", what, err)
 					return
 				}
@@ -231,13 +236,18 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 	for range 4 {
 		_, err := a.Rotate(t.Context(), "acme")
 		check(t, err)
-		for complete := false; !complete; {
-			sum, _ := reencrypt(t, a, "acme", 0)
-			dropped += sum.Dropped
-			if complete = sum.Complete; !complete {
-				time.Sleep(time.Until(sum.NotBefore) + time.Millisecond)
-			}
+		known := time.Now().Add(cfg.Trust) // from then on the other node has the new key
+		reencrypt(t, a, "acme", 0)
+		time.Sleep(time.Until(known))
+		// Settle stands for the end of all that began under the key of before. No short time does.
+		underWay.Lock()
+		a.SetSettle(time.Millisecond)
+		underWay.Unlock()
+		sum, _ := reencrypt(t, a, "acme", 0)
+		if dropped += sum.Dropped; !sum.Complete {
+			t.Errorf("when all has settled: %+v", sum)
 		}
+		a.SetSettle(cfg.Settle)
 	}
 	cancel()
 	wg.Wait()
