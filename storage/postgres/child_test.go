@@ -121,13 +121,14 @@ func (p *stopped) wake(t *testing.T) string {
 
 func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 	url := shared.Database(t)
-	s := openAt(t, url)
+	s := openPatient(t, url, leaseLock)
 	v := startCluster(t, s, "old", "new")
 	for name, claim := range map[string]journal.Claim{"alone": {Node: "new"}, "in a cluster": longPlaced(v, "new")} {
 		t.Run(name, func(t *testing.T) {
 			id := journal.Identity{Kind: "kb", Tenant: "acme", ID: name}
 			f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "old#1"})
 			check(t, err)
+			before := time.Now() // the session of the old owner is idle from some time after
 			child := stopWriter(t, childTask{URL: url, Fence: f})
 			renewals := make(chan error, 1)
 			go func() { renewals <- renewWhile(t.Context(), s, idleTimeout) }()
@@ -137,7 +138,7 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 			if check(t, err); head != 0 || next.Epoch != f.Epoch+1 {
 				t.Fatalf("acquired %+v at head %d", next, head)
 			}
-			if took < time.Second || took > idleTimeout+stopSlack {
+			if time.Since(before) < idleTimeout || took > idleTimeout+stopSlack {
 				t.Fatalf("the takeover took %v; the session of the old owner ends after %v", took, idleTimeout)
 			}
 			t.Logf("took over %v after the old owner was stopped", took)
@@ -155,7 +156,7 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 
 func TestE5_OwnerStoppedWhileItWritesChunksBlocksNobody(t *testing.T) {
 	url := shared.Database(t)
-	s := openAt(t, url)
+	s := openPatient(t, url, patience)
 	v := startCluster(t, s, "old", "new")
 	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
 	sc := journal.Scope{Tenant: "acme", UID: "u"}

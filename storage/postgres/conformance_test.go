@@ -68,11 +68,30 @@ func openAt(t testing.TB, url string, edit ...func(*Config)) *Store {
 	return s
 }
 
+// patience is for tests that are not about time: the machine may be busy.
+const patience = 30 * time.Second
+
+// openPatient opens a store whose leases, renewals and changes of the view outlast a machine that
+// stands still for seconds. They wait for a lock for as long as lock says.
+func openPatient(t testing.TB, url string, lock time.Duration, edit ...func(*Config)) *Store {
+	t.Helper()
+	s := openAt(t, url, append([]func(*Config){func(c *Config) { c.LeaseTTL = patience }}, edit...)...)
+	cfg := s.leases.Config()
+	limits(cfg, lock, patience)
+	pp, err := pgxpool.NewWithConfig(context.Background(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.leases.Close()
+	s.leases.Pool, s.leases.timeout, s.leases.patience = pp, patience, patience
+	return s
+}
+
 // roots are the pools that root has made, by the pool they are like.
 var roots sync.Map
 
 // root is a pool like another one whose sessions are the login, which in tests is a
-// superuser: it sees and may do everything.
+// superuser: it sees and may do everything. They wait for a test that takes its time between two steps.
 func root(t testing.TB, like tenantPools) *pool {
 	t.Helper()
 	if p, ok := roots.Load(like.pool); ok {
@@ -80,11 +99,13 @@ func root(t testing.TB, like tenantPools) *pool {
 	}
 	cfg := like.pool.Config()
 	cfg.ConnConfig.RuntimeParams["role"] = "none"
+	cfg.ConnConfig.RuntimeParams["idle_in_transaction_session_timeout"] = millis(patience)
+	limits(cfg, patience, max(like.pool.timeout, patience))
 	pp, err := pgxpool.NewWithConfig(context.Background(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &pool{Pool: pp, timeout: like.pool.timeout, patience: like.pool.patience}
+	p := &pool{Pool: pp, timeout: max(like.pool.timeout, patience), patience: patience}
 	roots.Store(like.pool, p) // openAt closes it
 	return p
 }

@@ -38,7 +38,7 @@ func newHeld(t *testing.T, s *Store) *held {
 func (h *held) takeOver(ctx context.Context, q querier) error {
 	_, err := q.Exec(ctx, "SET lock_timeout = '1ms'")
 	err = errors.Join(err, acquireOn(ctx, q, &h.new, new(int64), h.claim, h.s.ttl))
-	_, resetErr := q.Exec(ctx, "SET lock_timeout = '1s'")
+	_, resetErr := q.Exec(ctx, "RESET lock_timeout")
 	return errors.Join(err, resetErr)
 }
 
@@ -58,7 +58,7 @@ func before(order string, i int) (n int) {
 }
 
 func TestINV7_VerifyTellsTheTruthAndWaitsForNobody(t *testing.T) {
-	s := openAt(t, shared.Database(t))
+	s := openPatient(t, shared.Database(t), patience)
 	for _, order := range orders(2, 3) {
 		h := newHeld(t, s)
 		var told []error
@@ -102,7 +102,7 @@ var lookups = map[string]func(h *held, k journal.IdempotencyKey) (first, second 
 }
 
 func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
-	s := openAt(t, shared.Database(t))
+	s := openPatient(t, shared.Database(t), patience)
 	k := journal.IdempotencyKey{Principal: "alice", Method: "Add", Key: "k"}
 	for name, lookup := range lookups {
 		t.Run(name, func(t *testing.T) {
@@ -182,7 +182,7 @@ func bulkWrites() []bulkWrite {
 }
 
 func TestINV8_WhatTheNewOwnerListsIsAllThatTheOldOneEverWrites(t *testing.T) {
-	s := openAt(t, shared.Database(t))
+	s := openPatient(t, shared.Database(t), patience)
 	for _, w := range bulkWrites() {
 		t.Run(w.name, func(t *testing.T) {
 			late, acknowledged := 0, 0
@@ -233,7 +233,7 @@ func TestINV8_WhatTheNewOwnerListsIsAllThatTheOldOneEverWrites(t *testing.T) {
 // Three at once: a writer that waits for the lock of its scope, while its grain
 // is taken over, must look at its fence after it has the lock.
 func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) {
-	s := openAt(t, shared.Database(t))
+	s := openPatient(t, shared.Database(t), patience)
 	for _, n := range []int{5, partRows + 5} {
 		for _, what := range []string{"chunks", "vectors"} {
 			t.Run(fmt.Sprint(n, " ", what), func(t *testing.T) {
@@ -272,7 +272,7 @@ func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) 
 // A grain's bulk writes are long; its appends and those who take it over do not
 // wait for them.
 func TestINV1_BulkWriteUnderWayHoldsUpNeitherAppendsNorTakeovers(t *testing.T) {
-	s := openAt(t, shared.Database(t))
+	s := openPatient(t, shared.Database(t), patience)
 	for _, w := range bulkWrites()[:2] {
 		h := newHeld(t, s)
 		sc := journal.Scope{Tenant: "acme", UID: uuid.NewString()}
@@ -285,7 +285,7 @@ func TestINV1_BulkWriteUnderWayHoldsUpNeitherAppendsNorTakeovers(t *testing.T) {
 			check(t, root(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
 				_, err := q.Exec(ctx, "SET lock_timeout = '1ms'")
 				err = errors.Join(err, run(ctx, q))
-				_, resetErr := q.Exec(ctx, "SET lock_timeout = '1s'")
+				_, resetErr := q.Exec(ctx, "RESET lock_timeout")
 				return errors.Join(err, resetErr)
 			}))
 		}

@@ -209,7 +209,7 @@ func unsafeWrites() []fencedWrite {
 }
 
 func TestINV1_NoStaleWriteBecomesVisibleAfterTheNewOwnerHasReplayed(t *testing.T) {
-	s := openAt(t, shared.Database(t))
+	s := openPatient(t, shared.Database(t), patience)
 	v := startCluster(t, s, "old", "new")
 	for _, way := range []struct {
 		name     string

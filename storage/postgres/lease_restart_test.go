@@ -67,7 +67,7 @@ func (k *keeper) note(sent time.Time, version int64, err error) error {
 
 func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T) {
 	srv := ownServer(t, pgtest.Options{Fsync: true})
-	s := openAt(t, srv.URL("postgres"))
+	s := openPatient(t, srv.URL("postgres"), patience)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	startCluster(t, s, "a", "b", "c")

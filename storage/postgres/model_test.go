@@ -67,9 +67,7 @@ type history struct {
 }
 
 func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
-	s, err := Open(t.Context(), Config{URL: Secret(shared.Database(t)), Logger: testLogger(t), LeaseTTL: modelTTL})
-	check(t, err)
-	t.Cleanup(func() { check(t, s.Close()) })
+	s := openPatient(t, shared.Database(t), patience, func(c *Config) { c.LeaseTTL = modelTTL })
 	histories, steps := 30, 250
 	if testing.Short() {
 		histories = 6

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -81,12 +80,9 @@ func TestINV7_AppendWhoseConnectionIsLostIsInDoubt(t *testing.T) {
 
 func TestINV7_AppendThatWaitsTooLongForTheRowIsUnavailableAndWritesNothing(t *testing.T) {
 	b := blockAppend(t)
-	start := time.Now()
-	if err := <-b.result; !errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt) {
-		t.Fatalf("got %v, want only unavailable", err)
-	}
-	if took := time.Since(start); took > 2*lockTimeout {
-		t.Fatalf("gave up after %v", took)
+	// The code tells that lock_timeout ended it, and none of the longer limits.
+	if err := <-b.result; !errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt) || sqlState(err) != codeLockWait {
+		t.Fatalf("got %v, want only unavailable, for the lock", err)
 	}
 	_, err := b.holder.Exec(t.Context(), "ROLLBACK")
 	check(t, err)

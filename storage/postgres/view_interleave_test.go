@@ -48,7 +48,7 @@ func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
 	for _, d := range dependents() {
 		all := orders(d.a, d.b)
 		t.Run(d.name, func(t *testing.T) {
-			s := openAt(t, shared.Database(t))
+			s := openPatient(t, shared.Database(t), patience)
 			byOld := 0
 			for _, order := range all {
 				old, err := d.race(t, s, order)
@@ -65,7 +65,7 @@ func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
 			t.Logf("%d orders, by the old view in %d", len(all), byOld)
 		})
 		t.Run("found out without the lock: "+d.name, func(t *testing.T) {
-			s := openAt(t, shared.Database(t))
+			s := openPatient(t, shared.Database(t), patience)
 			unlock(t, s, d.function)
 			broken := 0
 			for _, order := range all {
@@ -218,7 +218,7 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 
 // While a renewal waits for a change that then fails, the view stays what it was.
 func TestRenewalBesideAChangeThatIsRolledBackTellsOfTheOldView(t *testing.T) {
-	s := openAt(t, shared.Database(t))
+	s := openPatient(t, shared.Database(t), patience)
 	v := twoNodes(t, s)
 	next, err := v.Relocate("acme", "a")
 	check(t, err)
