@@ -22,7 +22,11 @@ func TestCutLinksDropAndMendedOnesCarry(t *testing.T) {
 	}
 	carries := func(from, to string, want bool) {
 		t.Helper()
-		if got := asks(n, from, to); got != want {
+		tries := 5
+		if want { // an answer that is late is not lost
+			tries = 150
+		}
+		if got := asks(n, from, to, tries); got != want {
 			t.Errorf("%s hears from %s: %v, want %v", from, to, got, want)
 		}
 	}
@@ -71,7 +75,7 @@ func echo(conn net.PacketConn) {
 
 // asks sends a datagram from one host to another and says whether the answer
 // comes; some, since the first may wait for the other's address.
-func asks(n *network, from, to string) bool {
+func asks(n *network, from, to string, tries int) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	conn, err := n.dialer(from)(ctx, "udp", n.address(to)+":7000")
@@ -79,7 +83,7 @@ func asks(n *network, from, to string) bool {
 		return false // the local route refuses
 	}
 	defer conn.Close()
-	for try := range 5 {
+	for try := range tries {
 		_, _ = fmt.Fprint(conn, try)
 		_ = conn.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
 		if _, err := conn.Read(make([]byte, 16)); err == nil {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -68,9 +69,12 @@ func TestAServerKeepsWithinTheMemoryOfItsContainer_H1(t *testing.T) {
 			t.Errorf("the metrics do not say %q", line)
 		}
 	}
-	if !strings.Contains(s.log.String(), "parsers=1 ") {
-		t.Errorf("not one parser\n%s", s.log)
-	}
+	until(t, "not one parser", 30*time.Second, func(context.Context) error { // the log comes through a pipe
+		if log := s.log.String(); !strings.Contains(log, "parsers=1 ") {
+			return errors.New(log)
+		}
+		return nil
+	})
 	c := s.clients()
 	if _, err := c.kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "small"}); err != nil {
 		t.Fatal(err)

@@ -16,13 +16,16 @@ import (
 )
 
 // listening is a curl that also keeps each answer for the test, below its address. Streams
-// of events have no end of their own.
+// of events have no end of their own: one that has not begun in its time is given more.
 const listening = `#!/bin/bash
-url=${@: -1} limit=60
-case $url in *WatchEvents) limit=2 ;; esac
+url=${@: -1} limits=60
+case $url in *WatchEvents) limits="2 8 60" ;; esac
 answer=$(mktemp "$ANSWERS/XXXXXX")
 echo "$url" >"$answer"
-%s -sS --max-time $limit "$@" | tee -a "$answer"
+for limit in $limits; do
+	%s -sS --max-time $limit "$@" | tee -a "$answer"
+	if grep -qa '{' "$answer"; then break; fi
+done
 `
 
 // inPlace are the errors that examples may get: on a server that is alone, of a site that

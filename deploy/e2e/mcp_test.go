@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
@@ -55,7 +56,8 @@ func TestAssistantsReadKnowledgeBases_L1(t *testing.T) {
 func (u user) overPipes(t *testing.T) {
 	for _, version := range []string{"2025-11-25", "2026-07-28"} {
 		c, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil).Connect(t.Context(),
-			&mcp.CommandTransport{Command: u.command(context.Background(), "mcp", "handbook")}, &mcp.ClientSessionOptions{ProtocolVersion: version})
+			&mcp.CommandTransport{Command: u.command(context.Background(), "mcp", "handbook"), TerminateDuration: time.Minute},
+			&mcp.ClientSessionOptions{ProtocolVersion: version})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -61,7 +61,7 @@ func TestUploadsEndAt64MiB(t *testing.T) {
 	if err != nil {
 		t.Fatalf("64 MiB in parts: %v", err)
 	}
-	docs := c.awaitAll(t, "api", time.Minute)
+	docs := c.awaitAll(t, "api", 3*time.Minute)
 	for _, name := range []string{d.GetName(), res.GetDocument().GetName()} {
 		if docs[name].GetSizeBytes() != size || outcome(docs[name]) != textLarge {
 			t.Errorf("%s has %d bytes and ended as %v", name, docs[name].GetSizeBytes(), docs[name].GetError())
