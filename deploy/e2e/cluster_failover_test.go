@@ -360,27 +360,6 @@ func TestClusterEvictsNobodyOnABusyMachine_P7(t *testing.T) {
 	tr.finish()
 }
 
-// watchStalls starts a timer that knows how late it is, and returns what stops
-// it and gives its worst. It tells a machine that is only busy from one on which
-// a process does not run for seconds, as no cluster with short leases bears.
-func watchStalls(t *testing.T) func() time.Duration {
-	ctx, cancel := context.WithCancel(t.Context())
-	worst := make(chan time.Duration, 1)
-	go func() {
-		const every = 20 * time.Millisecond
-		var late time.Duration
-		for last := time.Now(); ctx.Err() == nil; last = time.Now() {
-			sleep(ctx, every)
-			late = max(late, time.Since(last)-every)
-		}
-		worst <- late
-	}()
-	return func() time.Duration {
-		cancel()
-		return <-worst
-	}
-}
-
 // judge fails the test, unless the machine stalled for as long as a node may be silent.
 func judge(t *testing.T, stalled time.Duration, failures []string) {
 	t.Helper()

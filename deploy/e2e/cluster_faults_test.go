@@ -154,15 +154,6 @@ func (n *nemesis) String() string {
 	return fmt.Sprintf("%d (%s)", total, strings.Join(parts, ", "))
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
-}
-
 // backTime is how long a node may take to serve again after a fault.
 const backTime = 30 * time.Second
 

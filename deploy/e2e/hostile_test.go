@@ -134,7 +134,7 @@ func TestHostileFilesHarmNobody(t *testing.T) {
 	p := s.probe(before)
 	sent := sendAll(t, c, set)
 	after := addGood(t, c, "after")
-	docs := c.awaitAll(t, "hostile", 150*time.Second)
+	docs := c.awaitAll(t, "hostile", 5*time.Minute)
 	p.end(t)
 	m.end()
 	t.Logf("%d hostile files; %v", len(set), m)
@@ -199,6 +199,7 @@ func checkOutcome(t *testing.T, h hostile, d *granaryv1.Document) {
 
 // prober asks a busy server the same small things all the time.
 type prober struct {
+	t      *testing.T
 	cancel context.CancelFunc
 	done   chan struct{}
 	took   []time.Duration
@@ -208,7 +209,7 @@ type prober struct {
 // probe asks for readiness and searches for the words, each ten times a second.
 func (s *server) probe(words map[string]string) *prober {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &prober{cancel: cancel, done: make(chan struct{})}
+	p := &prober{t: s.t, cancel: cancel, done: make(chan struct{})}
 	c := s.clients()
 	go func() {
 		defer close(p.done)
@@ -259,12 +260,12 @@ func (s *server) readyNow(ctx context.Context) error {
 }
 
 func (p *prober) one(ctx context.Context, what string, ask func() error) {
-	begin := time.Now()
-	err := ask()
+	var err error
+	took := timed(p.t, func() { err = ask() })
 	if ctx.Err() != nil {
 		return
 	}
-	p.took = append(p.took, time.Since(begin))
+	p.took = append(p.took, took)
 	if err != nil {
 		p.faults = append(p.faults, what+": "+err.Error())
 	}

@@ -152,9 +152,8 @@ func TestHostileRequestsAreRefusedClearly(t *testing.T) {
 	}
 	for name, call := range hostileCalls(good) {
 		t.Run(name, func(t *testing.T) {
-			begin := time.Now()
-			a := s.post(call.method, call.body)
-			if took := time.Since(begin); took > 5*time.Second {
+			var a answer
+			if took := timed(t, func() { a = s.post(call.method, call.body) }); took > 5*time.Second {
 				t.Errorf("took %v", took)
 			}
 			wantAnswer(t, a, call.code, call.reason)

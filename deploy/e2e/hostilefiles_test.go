@@ -39,6 +39,7 @@ func noise(r *rand.Rand, n int) []byte {
 	for i := range b {
 		b[i] = byte(r.Uint32())
 	}
+	b[0] = 1 // as no type begins: two random bytes may be the mark of UTF-16
 	return b
 }
 

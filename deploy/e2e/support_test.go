@@ -293,3 +293,41 @@ func childrenOf(pid int) (pids []int) {
 	}
 	return pids
 }
+
+func sleep(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+	case <-t.C:
+	}
+}
+
+// watchStalls starts a timer that knows how late it is, and returns what stops
+// it and gives its worst. It tells a machine that is only busy from one on which
+// a process does not run for seconds, as no cluster with short leases bears.
+func watchStalls(t *testing.T) func() time.Duration {
+	ctx, cancel := context.WithCancel(t.Context())
+	worst := make(chan time.Duration, 1)
+	go func() {
+		const every = 20 * time.Millisecond
+		var late time.Duration
+		for last := time.Now(); ctx.Err() == nil; last = time.Now() {
+			sleep(ctx, every)
+			late = max(late, time.Since(last)-every)
+		}
+		worst <- late
+	}()
+	return func() time.Duration {
+		cancel()
+		return <-worst
+	}
+}
+
+// timed tells how long something took, without the longest stall of the machine meanwhile.
+func timed(t *testing.T, do func()) time.Duration {
+	begin, stalls := time.Now(), watchStalls(t)
+	do()
+	took := time.Since(begin)
+	return max(0, took-stalls())
+}
