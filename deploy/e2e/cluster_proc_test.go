@@ -267,6 +267,7 @@ func (m *member) stop() (took time.Duration, err error) {
 	}
 	switch code, why := cmd.ProcessState.ExitCode(), m.lastWords(); {
 	case code == 0:
+	case cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGTERM && m.unborn():
 	case strings.Contains(why, "were cut off"): // they waited for what another fault keeps away
 		m.cluster.mu.Lock()
 		m.cluster.cutOff++
@@ -275,6 +276,13 @@ func (m *member) stop() (took time.Duration, err error) {
 		m.cluster.surprise("%s stopped with exit code %d: %s", m.name, code, why)
 	}
 	return time.Since(begin), nil
+}
+
+// unborn tells that the node has logged nothing since its last start: a signal may have
+// met the process before its program could take any.
+func (m *member) unborn() bool {
+	raw, err := os.ReadFile(m.log.Name())
+	return err == nil && bytes.LastIndex(raw, []byte("Z start\n")) > bytes.LastIndex(raw, []byte(" level="))
 }
 
 // lastWords is the last line of the node's log.

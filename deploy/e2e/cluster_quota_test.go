@@ -111,7 +111,7 @@ func (c *client) rush(t *testing.T, n, size int, reason string, harm func()) (wo
 					continue
 				}
 				if won+lost == n/10 {
-					go harm()
+					all.Go(harm)
 				}
 				mu.Unlock()
 				return

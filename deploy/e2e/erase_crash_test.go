@@ -122,10 +122,12 @@ func (c *crashing) crashAt(n int, by party, target string) (step string) {
 		case <-time.After(300 * time.Millisecond):
 			disarm(c.arm)
 			select {
-			case <-c.ended: // it was about to
-				step = died(c.arm)
-				c.start()
+			case <-c.ended:
 			case <-time.After(200 * time.Millisecond):
+			}
+			if step = died(c.arm); step != "" { // it was about to, and its end may take longer
+				<-c.ended
+				c.start()
 			}
 		}
 	}

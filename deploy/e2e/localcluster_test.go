@@ -159,6 +159,11 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 		return err
 	})
 	l.await("n2 started again")
+	// A process that has only just begun cannot stop in order.
+	until(t, "n2 does not serve again", time.Minute, func(context.Context) error {
+		_, err := l.granary(1, "kb", "get", "handbook")
+		return err
+	})
 	pids := l.pids()
 	if err := l.cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
