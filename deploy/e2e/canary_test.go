@@ -46,16 +46,18 @@ type planted struct {
 // ok wants a call of the owner to be answered.
 func (a *aviary) ok(method, message string) answer {
 	a.t.Helper()
-	var got answer
-	for range 5 {
+	for tries, deadline := 1, time.Now().Add(time.Minute); ; tries++ {
 		n := a.nodes[len(a.owners.String())%len(a.nodes)] // any
-		if got = a.call(n, a.admin, method, message); got.status == http.StatusOK {
+		got := a.call(n, a.admin, method, message)
+		if got.status == http.StatusOK {
 			return got
+		}
+		away := got.status == 0 || got.code == "unavailable" // until another node has taken over
+		if tries >= 5 && (!away || time.Now().After(deadline)) {
+			a.t.Fatalf("%s: %v", method, got)
 		}
 		time.Sleep(300 * time.Millisecond) // a node may just have died
 	}
-	a.t.Fatalf("%s: %v", method, got)
-	return got
 }
 
 func js(format string, args ...any) string {

@@ -179,9 +179,14 @@ func (w *watchers) end() {
 	w.running.Wait()
 	w.t.Logf("%d searches and %d reads by GET (%d of them 304) through %d nodes showed %d documents, %d that were deleted before", w.asked[0].Load(),
 		w.asked[1].Load(), w.same.Load(), len(w.cluster.members), w.hits.Load(), w.wrong.Load())
-	if w.asked[0].Load() == 0 || w.same.Load() == 0 || w.hits.Load() == 0 {
-		w.t.Error("nothing was read")
+}
+
+// reading wants that there were answers of each kind.
+func (w *watchers) reading() error {
+	if searches, same, hits := w.asked[0].Load(), w.same.Load(), w.hits.Load(); searches == 0 || same == 0 || hits == 0 {
+		return fmt.Errorf("%d searches, %d answers 304, %d documents shown", searches, same, hits)
 	}
+	return nil
 }
 
 // I3: while documents, knowledge bases and then the tenant are deleted through one node after
@@ -217,6 +222,7 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 		sleep(t.Context(), 100*time.Millisecond)
 	}
 	sleep(t.Context(), time.Second)
+	until(t, "nothing is read", time.Minute, func(context.Context) error { return w.reading() })
 	for i, d := range docs[:8] {
 		for k, kb := range kbs {
 			erase(users[(i+k)%3], "knowledgeBases/"+kb+"/documents/"+d, kb+"/"+d)

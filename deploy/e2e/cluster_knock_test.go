@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -140,6 +141,13 @@ func final(why string) bool {
 		return true
 	}
 	return false
+}
+
+// stranger tells that no call has gone through yet.
+func (p *knocker) stranger() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !slices.ContainsFunc(p.calls, func(c probe) bool { return c.why == "" })
 }
 
 // refused tells whether the credential is refused on the node in

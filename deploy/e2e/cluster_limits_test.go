@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -155,9 +156,13 @@ func TestClusterKeepsLimitsAndDoorsUnderFaults_B1_B4_E5(t *testing.T) {
 	l := newLimited(t)
 	archive, questions := l.archive(), l.questions()
 	for _, q := range questions {
-		if q.want, _ = q.ask(t.Context(), l.client(0), 0, q.nobodys); q.want == "" {
-			t.Fatalf("%s in calm: no answer", q.method)
-		}
+		c := l.client(0)
+		until(t, q.method+" in calm", time.Minute, func(ctx context.Context) error {
+			if q.want, _ = q.ask(ctx, c, 0, q.nobodys); q.want == "" {
+				return errors.New("no answer")
+			}
+			return nil
+		})
 	}
 	l.began = time.Now()
 	for i := range l.tenants[:2] {

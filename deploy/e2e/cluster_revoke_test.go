@@ -4,11 +4,13 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -114,13 +116,15 @@ func (r *revocations) token(t *testing.T, tenant, subject string, roles ...strin
 	return token.Reveal()
 }
 
-// at sends a request to a node until it is answered.
+// at sends a request to a node until it is answered. A try that got no answer may have been
+// applied, so changes have a key; the text of an API key is in no second answer.
 func (r *revocations) at(ctx context.Context, node int, token, method string, req, res proto.Message) error {
 	c := r.cluster.client(tenant{token: token}, nil, &leaks{})
 	defer c.close()
+	id, keyed := rand.Text(), !strings.Contains(method, "/Get") && method != "AccessService/CreateApiKey"
 	for {
 		one, cancel := context.WithTimeout(ctx, 5*time.Second)
-		got := c.send(one, node, method, "", false, req, res)
+		got := c.send(one, node, method, id, keyed, req, res)
 		cancel()
 		switch v := got.verdict(); {
 		case v == verdictOK:
@@ -142,6 +146,17 @@ func (r *revocations) key(ctx context.Context, t *testing.T, admin string, expir
 	return made.GetApiKey().GetName(), made.GetSecret()
 }
 
+// keyLife is short enough for a key to end within a hardship.
+const keyLife = 4 * time.Second
+
+// expiring is a key that ends by itself.
+func (r *revocations) expiring(ctx context.Context, t *testing.T, tenant string, life time.Duration) *taking {
+	t.Helper()
+	end := time.Now().Add(life)
+	_, secret := r.key(ctx, t, r.token(t, tenant, "ada", gateway.RoleAdmin), timestamppb.New(end))
+	return &taking{what: "a key expires", tenant: tenant, token: secret, why: "UNAUTHENTICATED", at: end}
+}
+
 // takings makes three tenants with a knowledge base each, and the credentials.
 func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*taking {
 	t.Helper()
@@ -160,8 +175,6 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 	}
 	revoked, secret := r.key(ctx, t, admins[stays], nil)
 	_, other := r.key(ctx, t, admins[stops], nil)
-	end := time.Now().Add(4 * time.Second)
-	_, ending := r.key(ctx, t, admins[stays], timestamppb.New(end))
 	ask := func(token, method string, req, res proto.Message) func(context.Context) error {
 		return func(ctx context.Context) error { return r.at(ctx, 0, token, method, req, res) }
 	}
@@ -171,7 +184,7 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 	return []*taking{
 		{what: "a key is revoked", tenant: stays, token: secret, why: "UNAUTHENTICATED",
 			take: ask(admins[stays], "AccessService/RevokeApiKey", &v1.RevokeApiKeyRequest{Name: revoked}, &emptypb.Empty{})},
-		{what: "a key expires", tenant: stays, token: ending, why: "UNAUTHENTICATED", at: end},
+		r.expiring(ctx, t, stays, keyLife),
 		{what: "a role is taken", tenant: stays, token: r.token(t, stays, "bob"), why: "PERMISSION_DENIED",
 			take: ask(admins[stays], "AccessService/RemoveRoleBinding", &v1.RemoveRoleBindingRequest{Subject: "bob"}, &emptypb.Empty{})},
 		{what: "a tenant is suspended, token", tenant: stops, token: admins[stops], why: "TENANT_SUSPENDED", take: func(context.Context) error { return suspend() }},
@@ -213,23 +226,22 @@ func (r *revocations) moveTo(ctx context.Context, t *testing.T, tenant string, n
 }
 
 func (r *revocations) run(t *testing.T, round int, h hardship) {
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	taken := r.takings(ctx, t, round)
 	stop := make(chan struct{})
 	var running sync.WaitGroup
-	for _, k := range taken {
+	knock := func(k *taking) {
 		for n := range r.cluster.members {
 			p := r.cluster.newKnocker(n, k.token, "box", r.one[n], r.two[n])
 			k.knockers = append(k.knockers, p)
 			running.Go(func() { p.run(ctx, stop) })
 		}
 	}
-
 	running.Go(func() { r.write(ctx, taken[0].tenant, stop) })
 	end := sync.OnceFunc(func() { close(stop); running.Wait() })
 	defer end()
-	sleep(ctx, 1500*time.Millisecond) // everybody is known everywhere
+	r.introduce(ctx, t, taken, knock)
 	if h.freeze > 0 {
 		if _, err := r.cluster.members[h.freeze-1].signal(syscall.SIGSTOP, false); err != nil {
 			t.Fatal(err)
@@ -261,6 +273,29 @@ func (r *revocations) run(t *testing.T, round int, h hardship) {
 	end()
 	for _, k := range taken {
 		r.report(t, k)
+	}
+}
+
+// introduce has all knock until each is known on every node. A key that ends before that
+// shows nothing, and one that lives longer takes its place.
+func (r *revocations) introduce(ctx context.Context, t *testing.T, taken []*taking, knock func(*taking)) {
+	t.Helper()
+	for _, k := range taken {
+		knock(k)
+	}
+	sleep(ctx, 1500*time.Millisecond) // in every way, and more than once
+	for i, k := range taken {
+		for life := keyLife; slices.ContainsFunc(k.knockers, (*knocker).stranger); sleep(ctx, 20*time.Millisecond) {
+			if ctx.Err() != nil {
+				t.Fatalf("%s: not every node lets a call through before", k.what)
+			}
+			if k.take == nil && time.Now().After(k.at) {
+				life *= 2
+				k = r.expiring(ctx, t, k.tenant, life)
+				knock(k)
+			}
+		}
+		taken[i] = k
 	}
 }
 

@@ -36,7 +36,12 @@ func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
 	finds := func(when string) {
 		t.Helper()
 		mode := granaryv1.SearchMode_SEARCH_MODE_VECTOR
-		r, err := c.search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "notes", Query: "a cat that takes a nap", Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}})
+		ask := &granaryv1.SearchRequest{KnowledgeBase: "notes", Query: "a cat that takes a nap", Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}}
+		r, err := c.search.Search(t.Context(), ask)
+		// A search waits a second for its tenant, which a busy server that has just started may not have loaded by then.
+		for left := 10; left > 0 && err != nil && strings.Contains(err.Error(), "limits cannot be read now"); left-- {
+			r, err = c.search.Search(t.Context(), ask)
+		}
 		if err != nil || len(r.GetHits()) == 0 || !strings.HasSuffix(r.GetHits()[0].GetDocument(), "/d0") || r.GetMessage() != "" {
 			t.Errorf("%s: %v, %v", when, r, err)
 		}
