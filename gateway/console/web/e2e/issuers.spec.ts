@@ -74,6 +74,8 @@ test("J1: a token that has ended is renewed once for all tabs, also after its is
   await page.reload();
   await expect(page.getByText("Acme does not answer").first()).toBeVisible();
 
+  // Or a late call of this page would use the refresh token, and be gone before it has the next.
+  await page.goto(`${server.url}/health`);
   Object.assign(staff, { down: false, tokenSeconds: 3600, events: [] });
   const tabs = [page, await context.newPage()];
   await Promise.all(tabs.map((tab) => tab.goto(question()).then(() => answered(tab))));
