@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -74,7 +73,7 @@ auth: {key_file: %[1]s/signing-key}
 encryption: {master_key_file: %[1]s/master-key}
 %[2]s`, dir, config), 0o600))
 	return serve(t, p, filepath.Join(dir, "signing-key"),
-		"--config", file, "--store", url, "--gossip", freeAddress(t), "--actors", freeAddress(t))
+		"--config", file, "--store", url, "--gossip", nodetest.FreeAddr(t), "--actors", nodetest.FreeAddr(t))
 }
 
 // openArchives imports a tenant into one, and a knowledge base into another.
@@ -84,13 +83,6 @@ func openArchives(t testing.TB, p program) *server {
 	s.feed("acme", filepath.Join(fixtures, "tenant.tar.zst"), "tenant", "import")
 	s.feed("globex", filepath.Join(fixtures, "kb.tar.zst"), "kb", "import", "copy")
 	return s
-}
-
-func freeAddress(t testing.TB) string {
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	check(t, err)
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // What the first release stored opens whole: every document with its text, chunks and

@@ -238,12 +238,13 @@ var given sync.Map
 
 // FreeAddr is a loopback address that nobody listens on now, for TCP and UDP, and
 // that no other test gets. It is none of those that the kernel gives to connections,
-// so that it stays free.
+// and none that tests in other processes pick (those of cluster below 16000, those of
+// deploy/e2e from 20000 on), so that it stays free.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
 	var lc net.ListenConfig
 	for range 100 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 20_000+rand.IntN(12_000))
+		addr := fmt.Sprintf("127.0.0.1:%d", 16_000+rand.IntN(4_000))
 		l, err := lc.Listen(t.Context(), "tcp", addr)
 		if err != nil {
 			continue
