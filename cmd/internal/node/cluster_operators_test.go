@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/internal/nodetest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -29,6 +30,22 @@ func health(t *testing.T, m *nodetest.Member) *granaryv1.GetClusterHealthRespons
 	return r
 }
 
+// awaitWell waits until a cluster of three is well. Grains that are handed over, and a node that is slow
+// to answer or to renew its lease, are rightly told as problems for a moment.
+func awaitWell(t *testing.T, m *nodetest.Member, what string) {
+	t.Helper()
+	var h *granaryv1.ClusterHealth
+	defer func() {
+		if t.Failed() {
+			t.Logf("health: %v", h)
+		}
+	}()
+	nodetest.Await(t, what, func() bool {
+		h = health(t, m).GetHealth()
+		return h.GetState() == granaryv1.HealthState_HEALTH_STATE_OK && h.GetActiveMembers() == 3
+	})
+}
+
 func relocate(t *testing.T, m *nodetest.Member, tenant, node string) error {
 	t.Helper()
 	_, err := m.Operator.Cluster.RelocateTenant(t.Context(), &granaryv1.RelocateTenantRequest{Tenant: tenant, Node: node})
@@ -45,12 +62,14 @@ func TestOperatorsSteerTheClusterFromAnyNode_A7_B3(t *testing.T) {
 	t.Parallel()
 	web := nodetest.NewWeb(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 3, web.Allow)
-	if h := health(t, c.Nodes[1]); h.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_OK || h.GetHealth().GetActiveMembers() != 3 {
-		t.Errorf("health of a new cluster: %v", h)
-	}
-	if r, err := c.Nodes[2].Operator.Cluster.GetAdvice(t.Context(), &granaryv1.GetAdviceRequest{}); err != nil || len(r.GetAdvice()) > 0 || len(r.GetUnreachableNodes()) > 0 {
-		t.Errorf("advice for a new cluster: %v, %v", r, err)
-	}
+	awaitWell(t, c.Nodes[1], "a new cluster is well")
+	nodetest.Await(t, "all nodes answer in time when asked for advice", func() bool {
+		r, err := c.Nodes[2].Operator.Cluster.GetAdvice(t.Context(), &granaryv1.GetAdviceRequest{})
+		if err != nil || len(r.GetAdvice()) > 0 {
+			t.Fatalf("advice for a new cluster: %v, %v", r, err)
+		}
+		return len(r.GetUnreachableNodes()) == 0
+	})
 	scalingPlan(t, c.Nodes[2])
 	l := load(c, false, c.Nodes...)
 	watched := c.KBs(c.Nodes[0], "dev", "watched", 1)[0]
@@ -71,10 +90,15 @@ func TestOperatorsSteerTheClusterFromAnyNode_A7_B3(t *testing.T) {
 func scalingPlan(t *testing.T, m *nodetest.Member) {
 	t.Helper()
 	processing := granaryv1.ScalingGroup_SCALING_GROUP_PROCESSING
-	r, err := m.Operator.Cluster.GetScalingPlan(t.Context(), &granaryv1.GetScalingPlanRequest{Sizes: []*granaryv1.ScalingSize{{Group: processing, Instances: 3, MinInstances: 5}}})
-	if err != nil || len(r.GetDecisions()) != 3 || len(r.GetUnreachableNodes()) > 0 {
-		t.Fatalf("scaling plan: %v, %v", r, err)
-	}
+	var r *granaryv1.GetScalingPlanResponse
+	nodetest.Await(t, "all nodes answer in time when asked for a plan", func() bool {
+		var err error
+		r, err = m.Operator.Cluster.GetScalingPlan(t.Context(), &granaryv1.GetScalingPlanRequest{Sizes: []*granaryv1.ScalingSize{{Group: processing, Instances: 3, MinInstances: 5}}})
+		if err != nil || len(r.GetDecisions()) != 3 {
+			t.Fatalf("scaling plan: %v, %v", r, err)
+		}
+		return len(r.GetUnreachableNodes()) == 0
+	})
 	for _, d := range r.GetDecisions() {
 		target, shared := int32(3), processing
 		if d.GetGroup() == processing {
@@ -151,9 +175,10 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 	if l := listDeadLetters(t, n3); len(l) != 1 || l[0].GetDocument() != doc || l[0].GetTenant() != "tenants/dev" || l[0].GetReason() != kb.ReasonQuarantined {
 		t.Errorf("dead letters: %v", l)
 	}
-	if h := health(t, n2); h.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_DEGRADED || !hasProblem(h, "DEAD_LETTERS", "") {
-		t.Errorf("health: %v", h)
-	}
+	nodetest.Await(t, "health tells of the dead letter, and of nothing worse", func() bool {
+		h := health(t, n2)
+		return h.GetHealth().GetState() == granaryv1.HealthState_HEALTH_STATE_DEGRADED && hasProblem(h, "DEAD_LETTERS", "")
+	})
 	web.Release()
 	if err := relocate(t, n3, "dev", ""); err != nil {
 		t.Fatal(err)
@@ -171,9 +196,7 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 	if err := retry(); reason(t, err) != kb.ReasonDeadLetterNotFound {
 		t.Errorf("retried a document that is well: %v", err)
 	}
-	if h := health(t, n1); h.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_OK {
-		t.Errorf("health: %v", h)
-	}
+	awaitWell(t, n1, "all is well after the retry")
 }
 
 func listDeadLetters(t *testing.T, m *nodetest.Member) []*granaryv1.DeadLetter {
@@ -198,8 +221,8 @@ func storeAway(t *testing.T, c *nodetest.Cluster) {
 		return hasProblem(h, "NODE_SICK", "nodes/n2") || hasProblem(h, "LEASE_MISSING", "nodes/n2") || n1.View().Gone(first)
 	})
 	n2.Store.Mend()
+	awaitWell(t, n1, "all is well again") // until n2 has a lease it may yet be given up, however settled the views are
 	c.Settle(n1, n2, n3)
-	nodetest.Await(t, "all is well again", func() bool { return health(t, n1).GetHealth().GetState() == granaryv1.HealthState_HEALTH_STATE_OK })
 }
 
 // drainAllButOne drains node after node, asked for on another.
@@ -208,6 +231,7 @@ func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 	if err := drain(t, n1, "nobody"); reason(t, err) != kb.ReasonNodeNotFound {
 		t.Errorf("drained nobody: %v", err)
 	}
+	told := false // a drain may be over before an answer about the health comes
 	for i, m := range []*nodetest.Member{n3, n2} {
 		if err := drain(t, n1, "nodes/"+m.Name); err != nil {
 			t.Fatal(err)
@@ -215,13 +239,23 @@ func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 		if err := drain(t, n1, m.Name); err != nil {
 			t.Errorf("drained a second time: %v", err)
 		}
-		nodetest.Await(t, "health tells that partitions move", func() bool {
-			h := health(t, n1)
-			return h.GetHealth().GetState() == granaryv1.HealthState_HEALTH_STATE_DEGRADED && hasProblem(h, "PARTITIONS_MOVING", "")
+		nodetest.Await(t, m.Name+" has left", func() bool {
+			if !told {
+				h := health(t, n1)
+				told = h.GetHealth().GetState() == granaryv1.HealthState_HEALTH_STATE_DEGRADED && hasProblem(h, "PARTITIONS_MOVING", "")
+			}
+			now, _ := n1.View().Named(m.Name)
+			return now.State == protocol.Left
 		})
 		c.Settle([]*nodetest.Member{n1, n2}[:2-i]...)
 	}
-	nodetest.Await(t, "those that have left know it", func() bool { return n2.View().Version == n1.View().Version })
+	if !told {
+		t.Error("health never told that partitions move")
+	}
+	nodetest.Await(t, "those that have left know it", func() bool {
+		last := n1.View().Version
+		return n2.View().Version == last && n3.View().Version == last
+	})
 	if err := drain(t, n2, "n1"); reason(t, err) != kb.ReasonNodeState {
 		t.Errorf("drained the last node: %v", err)
 	}

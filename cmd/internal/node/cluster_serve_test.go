@@ -425,10 +425,11 @@ func rolesOfNodes(t *testing.T, c *nodetest.Cluster) {
 			t.Errorf("through the door: %v", d)
 		}
 	}
-	r, err := door.Operator.Cluster.ListNodes(t.Context(), &granaryv1.ListNodesRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	var r *granaryv1.ListNodesResponse
+	nodetest.Await(t, "gossip has told the door the roles of all", func() bool {
+		r = sure(door.Operator.Cluster.ListNodes(t.Context(), &granaryv1.ListNodesRequest{}))(t)
+		return !slices.ContainsFunc(r.GetNodes(), func(n *granaryv1.Node) bool { return len(n.GetRoles()) == 0 })
+	})
 	for _, n := range r.GetNodes() {
 		switch n.GetName() {
 		case "nodes/door":
