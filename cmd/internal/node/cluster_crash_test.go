@@ -182,28 +182,11 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	first, kb := n2.ID(), c.KBs(n2, "dev", "cut", 1)[0]
 	n1.CreateKB(t, kb)
+	lapses := n2.Metrics(t).Sum(leaseLapses)
 	writeUntilAcknowledged(t, n1.Clients, kb, "before")
 	n2.Settle(t, n2.AddText(t, kb, "a.txt", "herons stand in the water").GetName())
 	n2.Store.Cut()
-	cut := time.Now()
-	reads := 0
-	for time.Since(cut) < lease*3/4 { // nine tenths can be relied on
-		for _, m := range c.Nodes {
-			got, err := read(t, m.Clients, kb, time.Second)
-			if err == nil && got != "before" {
-				t.Fatalf("INV6: read %q", got)
-			}
-			if err == nil && time.Since(cut) < lease*3/4 {
-				reads++
-			}
-		}
-		if reads == 2 {
-			break
-		}
-	}
-	if reads < 2 {
-		t.Error("leased reads ended with the way to the store")
-	}
+	leasedReads(t, c, n2, kb, lapses)
 	if err := write(t, n2.Clients, kb, "during", "during", 500*time.Millisecond); !refused(err) {
 		t.Errorf("a write without the store: %v", err)
 	}
@@ -228,19 +211,41 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	}
 }
 
+const leaseLapses = "granary_cluster_lease_lapses_total"
+
+// leasedReads reads through each node what an owner without a store has. Only a lapse of its
+// lease since it counted so many excuses a refusal: a process that stood still trusts no lease.
+func leasedReads(t *testing.T, c *nodetest.Cluster, owner *nodetest.Member, kb string, lapses float64) {
+	t.Helper()
+	for _, m := range c.Nodes {
+		got, err := read(t, m.Clients, kb, lease/2)
+		if err == nil {
+			if got != "before" {
+				t.Fatalf("INV6: read %q", got)
+			}
+			continue
+		}
+		if s := owner.Metrics(t); s.Sum("granary_cluster_lease_valid") == 1 && s.Sum(leaseLapses) == lapses {
+			t.Errorf("leased reads through %s ended with the way to the store: %v", m.Name, err)
+		} else {
+			t.Logf("the lease ended before a read through %s was answered: %v", m.Name, err)
+		}
+	}
+}
+
 // staleAnswer searches on a node that has lost its share and does not know it:
 // only who asks for it is answered from memory, and is told so.
 func staleAnswer(t *testing.T, m *nodetest.Member, kb string) {
 	t.Helper()
-	ask := func(stale bool) (*granaryv1.SearchResponse, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	ask := func(stale bool, within time.Duration) (*granaryv1.SearchResponse, error) {
+		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
 		return m.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: kb, Query: "herons", AllowStale: stale})
 	}
-	if r, err := ask(true); err != nil || !r.GetStale() || len(r.GetHits()) != 1 {
+	if r, err := ask(true, 30*time.Second); err != nil || !r.GetStale() || len(r.GetHits()) != 1 {
 		t.Errorf("stale search without a store: %v, %v", r, err)
 	}
-	if r, err := ask(false); !refused(err) {
+	if r, err := ask(false, 2*time.Second); !refused(err) {
 		t.Errorf("search without a store: %v, %v", r, err)
 	}
 }

@@ -56,8 +56,9 @@ func TestF2_ReportsAreExactAcrossNodesAndRestarts(t *testing.T) {
 		ask(b, time.Minute)
 	}
 	two.Store.Cut()
-	for range 3 { // refused or not: they are calls
-		ask(b, time.Second)
+	// Refused or not, they are calls. But the node must have seen them, and its answer must not come too late to be counted here.
+	for range 3 {
+		ask(b, 10*time.Second)
 	}
 	two.Stop()
 	two.Store.Mend()
