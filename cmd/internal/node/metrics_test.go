@@ -42,7 +42,12 @@ func TestF1_CallsAreCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m := s.Metrics(t)
+	var m nodetest.Scrape
+	nodetest.Await(t, "the run has ended, which may be after its document is READY", func() bool {
+		m = s.Metrics(t)
+		return m.Sum("granary_processing_documents") == 0 && m.Sum("granary_processing_ended_total") > 0 &&
+			m.Sum("granary_processing_duration_seconds_count", `step="document"`) > 0
+	})
 	for _, c := range []struct {
 		name   string
 		labels []string
@@ -88,9 +93,6 @@ func TestF1_CallsAreCounted(t *testing.T) {
 	}
 	if before.Sum("granary_api_requests_total") != 0 {
 		t.Errorf("a node that was just started has been called %v times", before.Sum("granary_api_requests_total"))
-	}
-	if n := m.Sum("granary_processing_documents"); n != 0 {
-		t.Errorf("%v documents are not done", n)
 	}
 	t.Logf("%d series at the start, %d after some calls", before.Series(), m.Series())
 }
@@ -144,7 +146,9 @@ func TestF4_TamperedValueIsCounted_I2(t *testing.T) {
 		t.Fatal(err)
 	}
 	// As bytes: as a text it would end at its first zero, which may be in its head.
-	r, err := db.Exec(`UPDATE chunks SET text = CAST(substr(CAST(text AS BLOB), 1, length(CAST(text AS BLOB)) - 1) || x'00' AS TEXT)`)
+	// The last byte is random, and so may be what it is replaced with.
+	r, err := db.Exec(`UPDATE chunks SET text = CAST(substr(CAST(text AS BLOB), 1, length(CAST(text AS BLOB)) - 1) ||
+		iif(substr(CAST(text AS BLOB), -1) = x'00', x'01', x'00') AS TEXT)`)
 	if n, _ := r.RowsAffected(); err != nil || n == 0 || db.Close() != nil {
 		t.Fatalf("%d chunks changed, %v", n, err)
 	}

@@ -161,8 +161,12 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 	from, to := nodetest.Start(t), nodetest.Start(t)
 	furnish(t, from)
 	data := exportTenant(t, from.Clients)
+	text := strings.ToLower(string(data))
+	for _, k := range tenantContentOf(t, data).access.Keys {
+		text = strings.ReplaceAll(text, k.ID, "") // random letters spell anything
+	}
 	for _, secret := range []string{"grnk_", "mac"} {
-		if strings.Contains(strings.ToLower(string(data)), secret) {
+		if strings.Contains(text, secret) {
 			t.Errorf("the archive has %s", secret)
 		}
 	}
