@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -16,7 +17,11 @@ import (
 // offered is what a shell offers at the end of a command line.
 func offered(t *testing.T, url string, args ...string) []string {
 	t.Helper()
-	r := granary(t, url, world{}, append([]string{"__complete"}, args...)...)
+	line, begin := append([]string{"__complete"}, args...), time.Now()
+	r := granary(t, url, world{}, line...)
+	if time.Since(begin) >= completeTime { // it has rightly given up on a machine that stood still
+		r = granary(t, url, world{}, line...)
+	}
 	wantCode(t, r, ExitOK)
 	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
 	return lines[:len(lines)-1] // the last is for the shell

@@ -187,7 +187,9 @@ func TestAnAnswerThatTakesTooLongIsATimeout(t *testing.T) {
 
 func TestInterruptIsShortlySaid(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	f := &fake{answer: func(proto.Message) (proto.Message, error) { cancel(); <-ctx.Done(); return &emptypb.Empty{}, nil }}
+	release := make(chan struct{}) // an answer could overtake the interrupt
+	defer close(release)
+	f := &fake{answer: func(proto.Message) (proto.Message, error) { cancel(); <-release; return &emptypb.Empty{}, nil }}
 	r := granary(t, f.serve(t, false), world{ctx: ctx}, "kb", "delete", "a", "--yes")
 	wantCode(t, r, ExitFailed)
 	if r.stderr != "granary: interrupted\n" {
