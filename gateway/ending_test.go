@@ -17,8 +17,9 @@ import (
 // soon is how long a credential of these tests is good from when it is shown.
 const soon = 500 * time.Millisecond
 
-// slowUpload sends the spec, waits until the credential has ended, and sends the rest.
-func (w *world) slowUpload(token string) (*v1.UploadDocumentResponse, error) {
+// slowUpload sends the spec, waits until the credential has ended, and sends the rest. What
+// happens meanwhile is longer ago by then than the gateway believes what it knows of a caller.
+func (w *world) slowUpload(token string, meanwhile ...func()) (*v1.UploadDocumentResponse, error) {
 	w.Helper()
 	stream, err := granaryv1connect.NewDocumentServiceClient(w.client(token)).UploadDocument(w.Context())
 	if err != nil {
@@ -26,7 +27,11 @@ func (w *world) slowUpload(token string) (*v1.UploadDocumentResponse, error) {
 	}
 	// The call may be refused before or between these, which the answer tells.
 	_ = stream.Send(specMessage("handbook"))
-	time.Sleep(3 * soon) // also longer than the gateway believes what it knows of a caller
+	time.Sleep(soon)
+	for _, f := range meanwhile {
+		f()
+	}
+	time.Sleep(2 * soon)
 	_ = stream.Send(dataMessage([]byte("the last part")))
 	return stream.CloseAndReceive()
 }
@@ -55,8 +60,8 @@ func TestACredentialThatEndsDuringAnUploadIsJudgedWhenItBegins_C3(t *testing.T) 
 		t.Errorf("an API key that had ended before: %v", err)
 	}
 	k = r.key(t, "acme", &nodev1.Grant{Role: "editor"})
-	time.AfterFunc(soon, func() { r.set(func() { delete(r.keys, "acme/"+k.ID) }) })
-	if _, err := w.slowUpload(k.Reveal()); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
+	revoke := func() { r.set(func() { delete(r.keys, "acme/"+k.ID) }) }
+	if _, err := w.slowUpload(k.Reveal(), revoke); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
 		t.Errorf("an API key that was revoked on the way: %v", err)
 	}
 }

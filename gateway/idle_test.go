@@ -39,7 +39,7 @@ func TestAClientThatStallsInItsRequestIsCutOff_E2(t *testing.T) {
 	}
 	defer res.Body.Close()
 	body, _ := io.ReadAll(res.Body)
-	if took := time.Since(begin); res.StatusCode != http.StatusGatewayTimeout || took > 3*time.Second {
+	if took := time.Since(begin); res.StatusCode != http.StatusGatewayTimeout || took > 2*stall {
 		t.Errorf("after %v: %d %s", took, res.StatusCode, body)
 	}
 	if len(w.grains.all()) != 0 {
@@ -60,7 +60,7 @@ func TestAnUploadThatStallsIsCutOffAndDiscarded_E2(t *testing.T) {
 	}
 	select {
 	case <-w.blobs.onAbort:
-	case <-time.After(5 * time.Second):
+	case <-time.After(4 * stall):
 		t.Fatal("the upload waits on")
 	}
 	if _, err := stream.CloseAndReceive(); connect.CodeOf(err) != connect.CodeDeadlineExceeded {

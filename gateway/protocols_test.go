@@ -74,7 +74,7 @@ func TestGRPC_A6(t *testing.T) {
 	w := start(t)
 	w.grains.answer(knowledgeBaseReply("handbook", 4))
 	conn := dialGRPC(t, w)
-	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("viewer")), 5*time.Second)
+	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("viewer")), 20*time.Second)
 	defer cancel()
 	var out v1.GetKnowledgeBaseResponse
 	if err := conn.Invoke(ctx, getKB, &v1.GetKnowledgeBaseRequest{Name: "handbook"}, &out); err != nil {
@@ -83,8 +83,9 @@ func TestGRPC_A6(t *testing.T) {
 	if out.GetKnowledgeBase().GetRevision() != 4 {
 		t.Errorf("got %v", &out)
 	}
-	if left := w.grains.last(t).kb().GetHeader().GetRemaining().AsDuration(); left > 5*time.Second || left < 3*time.Second {
-		t.Errorf("remaining %v, want the client's 5 s", left)
+	deadline, _ := ctx.Deadline()
+	if left := w.grains.last(t).kb().GetHeader().GetRemaining().AsDuration(); left > 20*time.Second || left < time.Until(deadline) {
+		t.Errorf("remaining %v, want the client's 20 s", left)
 	}
 	w.grains.answer(refuse(5, kb.ReasonKnowledgeBaseNotFound, "no such thing"))
 	err := conn.Invoke(ctx, getKB, &v1.GetKnowledgeBaseRequest{Name: "handbook"}, &out)

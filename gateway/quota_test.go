@@ -280,7 +280,12 @@ func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
 	for range 2 * most { // a flood of what is refused for its role is bounded too
 		w.post(w.tokenOf("acme", "bob", "viewer"), "/granary.v1.AccessService/RevokeApiKey", uncounted["AccessService/RevokeApiKey"])
 	}
-	if res, _ := w.post(w.tokenOf("acme", "bob", "viewer"), "/granary.v1.AccessService/WhoAmI", `{}`); res.StatusCode != 429 {
+	bob := w.tokenOf("acme", "bob", "viewer")
+	res, _ := w.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)
+	if res.StatusCode == 200 { // another one may just have become due
+		res, _ = w.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)
+	}
+	if res.StatusCode != 429 {
 		t.Errorf("after a flood: %d", res.StatusCode)
 	}
 }

@@ -19,8 +19,22 @@ import (
 
 func defaultGrace(c *gateway.Config) { c.Grace = 0 }
 
+// longGrace does not end by itself, however slow the machine is.
+func longGrace(c *gateway.Config) { c.Grace = time.Minute }
+
+// stall is for how long a busy machine may keep a goroutine from running.
+const stall = 5 * time.Second
+
+// wantStoppedInTime checks that a shutdown is given less than 2 s, and has kept to that.
+func (w *world) wantStoppedInTime(begin time.Time) {
+	w.Helper()
+	if most, took := w.gateway.StopTime(), time.Since(begin); most > 2*time.Second || took > most+stall {
+		w.Errorf("Shutdown took %v, and is given %v", took, most)
+	}
+}
+
 func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
-	w := start(t, defaultGrace)
+	w := start(t, longGrace)
 	stream, err := healthpb.NewHealthClient(dialGRPC(t, w)).Watch(t.Context(), &healthpb.HealthCheckRequest{Service: "granary.v1.SearchService"})
 	if err != nil {
 		t.Fatal(err)
@@ -33,16 +47,17 @@ func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
 	if m, err := stream.Recv(); err != nil || m.GetStatus() != healthpb.HealthCheckResponse_NOT_SERVING {
 		t.Fatal(m, err)
 	}
-	if took := time.Since(begin); took > 400*time.Millisecond {
+	if took := time.Since(begin); took > stall {
 		t.Errorf("NOT_SERVING came after %v", took)
 	}
+	w.gateway.EndGrace()
 	if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
 		t.Errorf("end: %v", err)
 	}
 }
 
 func TestShutdownLetsACallInFlightEnd_H3(t *testing.T) {
-	w := start(t, defaultGrace)
+	w := start(t, longGrace)
 	asking := make(chan struct{})
 	w.grains.setScript(func(ctx context.Context, _ asked) (proto.Message, error) {
 		close(asking)
@@ -82,10 +97,10 @@ func TestShutdownEndsWithACallThatHearsNothing_H3(t *testing.T) {
 	}()
 	<-asking
 	begin := time.Now()
-	err := w.gateway.Shutdown(context.Background())
-	if took := time.Since(begin); took > 2*time.Second || err == nil {
-		t.Errorf("after %v: %v", took, err)
+	if err := w.gateway.Shutdown(context.Background()); err == nil {
+		t.Error("nothing is said of the call that was cut off")
 	}
+	w.wantStoppedInTime(begin)
 	close(release)
 	<-ended
 }

@@ -54,6 +54,11 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 	w.grains.access = func(string, *nodev1.GetAccess) (proto.Message, error) {
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: &nodev1.Access{State: state, Since: timestamppb.New(since)}}}, nil
 	}
+	set := func(change func()) { // the tenant may be asked beside a call that is answered already
+		w.grains.mu.Lock()
+		defer w.grains.mu.Unlock()
+		change()
+	}
 	scope := journal.AuditScope("acme", since)
 	_, _ = w.post(w.token(gateway.RoleViewer), getKB, `{"name":"handbook"}`)
 	if r := a.one(t); r.Tenant != scope || r.Principal != "ada" {
@@ -66,7 +71,7 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 	// One that ends the tenant is the record of the one it ended.
 	ended := since.Add(time.Hour)
 	w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
-		since = ended
+		set(func() { since = ended })
 		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "no")
 	})
 	time.Sleep(time.Second) // what is known of it is that old at most
@@ -74,7 +79,7 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 	if r := a.one(t); r.Tenant != scope || !since.Equal(ended) {
 		t.Errorf("a call that ended it: %+v", r)
 	}
-	since = since.Add(-time.Hour)
+	set(func() { since = since.Add(-time.Hour) })
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	time.Sleep(time.Second)
 	const service = "/granary.v1.AuditService/"
@@ -88,7 +93,7 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 	}
 	a.take()
 	// Who is refused because of the tenant's state is recorded with it, too.
-	state = v1.TenantState_TENANT_STATE_SUSPENDED
+	set(func() { state = v1.TenantState_TENANT_STATE_SUSPENDED })
 	time.Sleep(time.Second) // what is known of it is that old at most
 	_, _ = w.post(w.token(gateway.RoleViewer), getKB, `{"name":"handbook"}`)
 	if r := a.one(t); r.Tenant != scope || r.Code == "ok" {

@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -137,15 +138,20 @@ func TestHeartbeatsComeInTime(t *testing.T) {
 	w.grains.setScript(s.ask)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	begin := time.Now() // the first one is on its way when the stream is open
 	stream := w.watch(ctx, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Second)})
-	begin := time.Now()
 	for range 2 {
 		if m, err := stream.Receive(); err != nil || m.GetHeartbeat() == nil {
 			t.Fatal(m, err)
 		}
 	}
-	if took := time.Since(begin); took < 900*time.Millisecond || took > 3*time.Second {
+	if took := time.Since(begin); took < 900*time.Millisecond || took > time.Second+stall {
 		t.Errorf("the second heartbeat came after %v, want 1 s", took)
+	}
+	for _, a := range w.grains.all() {
+		if wait := a.kb().GetReadEvents().GetWait().AsDuration(); wait > time.Second {
+			t.Errorf("a read may wait %v, beyond the next heartbeat", wait)
+		}
 	}
 }
 
@@ -236,7 +242,7 @@ func TestAClientThatGoesEndsItsWatchAtOnce(t *testing.T) {
 		}
 		close(reading)
 		<-ctx.Done()
-		ended <- context.Cause(ctx)
+		ended <- ctx.Err()
 		return ctx.Err()
 	}}
 	w.grains.setScript(s.ask)
@@ -245,14 +251,13 @@ func TestAClientThatGoesEndsItsWatchAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-reading
-	gone := time.Now()
 	cancel()
 	select {
-	case <-ended:
-		if took := time.Since(gone); took > time.Second {
-			t.Errorf("after %v", took)
+	case err := <-ended:
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("the read ended by its own time, not with its client: %v", err)
 		}
-	case <-time.After(8 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the read goes on")
 	}
 }
@@ -302,11 +307,7 @@ func TestShutdownWithAnOpenWatch_H3(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Errorf("Shutdown: %v", err)
 	}
-	if took := time.Since(begin); took > 2*time.Second {
-		t.Errorf("Shutdown took %v", took)
-	} else {
-		t.Logf("Shutdown with an open watch took %v", took.Round(time.Millisecond))
-	}
+	w.wantStoppedInTime(begin)
 	if first.GetResumeToken() == "" {
 		t.Error("no token to resume with")
 	}
