@@ -79,13 +79,12 @@ func (v *vectorSet) between(a, b uint32) (float64, bool) {
 	if !ok || !both {
 		return 0, false
 	}
-	values := make([]int16, v.stride())
-	for k, x := range v.high.rows(i, i+1, nil) {
-		values[k] = int16(x)
+	first, second := v.high.rows(i, i+1, nil), v.high.rows(j, j+1, nil)
+	var sum int32
+	for k, x := range first {
+		sum += int32(x) * int32(second[k])
 	}
-	var out [1]int32
-	v.high.dot(values, j, out[:])
-	return float64(out[0]) * float64(v.scales[i]) * float64(v.scales[j]), true
+	return float64(sum) * float64(v.scales[i]) * float64(v.scales[j]), true
 }
 
 // row returns the first row of a chunk.

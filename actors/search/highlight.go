@@ -24,6 +24,11 @@ type Highlighter struct {
 	words   map[string]*wanted // by language
 	others  map[string]*wanted // of them, those outside quotation marks
 
+	// Each text has the use of these in turn.
+	found  []match
+	parts  []Range
+	tokens tokenizer
+
 	// Weights is what the words of the query count when a snippet is chosen, by default
 	// all the same.
 	Weights map[string]float64
@@ -55,7 +60,7 @@ func (h *Highlighter) Highlight(text, language string) []Range {
 	return merge(h.matches(text, language))
 }
 
-// matches finds the phrases and words, in order.
+// matches finds the phrases and words, in order. They are valid until the next call.
 func (h *Highlighter) matches(text, language string) []match {
 	matches := h.quoted(text)
 	known, query := h.words, h.query
@@ -67,7 +72,8 @@ func (h *Highlighter) matches(text, language string) []match {
 		words = h.queryWords(analyzeQuery(query, []string{language}), language)
 		known[language] = words
 	}
-	matches = matchesIn(text, words, matches)
+	matches = matchesIn(&h.tokens, text, words, matches)
+	h.found = matches
 	slices.SortFunc(matches, func(a, b match) int {
 		if a.Start != b.Start {
 			return a.Start - b.Start
@@ -91,10 +97,10 @@ func merge(matches []match) []Range {
 
 // quoted finds the query's phrases.
 func (h *Highlighter) quoted(text string) []match {
+	out := h.found[:0]
 	if len(h.phrases) == 0 {
-		return nil
+		return out
 	}
-	var out []match
 	s := spell(text)
 	for i, p := range h.phrases {
 		for _, r := range s.find(p) {
@@ -154,9 +160,14 @@ func (h *Highlighter) queryWords(words []queryTerm, language string) *wanted {
 
 // find returns the word that a token of a text is, -1 if none.
 func (w *wanted) find(t token) int {
-	terms := []string{string(t.text)}
-	if !t.dense && !t.name {
-		terms = w.stemmer.terms(terms[0], t.stem)
+	text := string(t.text)
+	terms := []string{text}
+	switch {
+	case t.dense || t.name:
+	case ascii(text):
+		terms[0] = w.stemmer.root(text, t.stem)
+	default:
+		terms = w.stemmer.terms(text, t.stem)
 	}
 	for _, term := range terms {
 		if word, ok := w.forms[term]; ok {
@@ -167,12 +178,13 @@ func (w *wanted) find(t token) int {
 }
 
 // matchesIn appends where text has the words.
-func matchesIn(text string, words *wanted, out []match) []match {
+func matchesIn(tokens *tokenizer, text string, words *wanted, out []match) []match {
 	if len(words.forms) == 0 {
 		return out
 	}
-	out = slices.Grow(out, 8)
-	t := tokenizer{only: &words.sieve, emit: func(t token) {
+	out = slices.Grow(out, 16)
+	tokens.only = &words.sieve
+	tokens.emit = func(t token) {
 		if t.dense && len(words.begin) > 0 {
 			_, size := utf8.DecodeRune(t.text)
 			if word, ok := words.begin[string(t.text[:size])]; ok {
@@ -192,7 +204,7 @@ func matchesIn(text string, words *wanted, out []match) []match {
 		if word >= 0 {
 			out = append(out, match{Range{t.start, t.end}, word, words.weights[word]})
 		}
-	}}
-	t.run(text)
+	}
+	tokens.run(text)
 	return out
 }

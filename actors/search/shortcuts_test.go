@@ -119,7 +119,7 @@ func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
 			simple := word.text[0]-'a' < 26 && simpleWord(string(word.text), 0) > 0
 			for _, term := range st.terms(string(word.text), word.stem) {
 				s := newSieve(language)
-				if s.add(term); !s.passes(word.text) || simple && !s.mayBegin(word.text[0], word.text[1]) {
+				if s.add(term); !s.passes(word.text) || simple && (!s.mayBegin(word.text[0], word.text[1]) || !s.mayBe(string(word.text)+" and more")) {
 					t.Fatalf("%s: %q has the term %q, and does not pass", language, word.text, term)
 				}
 			}

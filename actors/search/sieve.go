@@ -1,6 +1,8 @@
 package search
 
 import (
+	"encoding/binary"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -19,6 +21,16 @@ type sieve struct {
 	cyrillic ['я' - 'а' + 1]bool
 	second   [26]uint32 // by first letter, a bit for each second one
 	stems    []string   // without their English endings
+	heads    []head     // of the stems
+}
+
+// head is up to eight bytes that begin a word, and a mask of as many.
+type head struct{ bytes, mask uint64 }
+
+func newHead(stem string) head {
+	var b [8]byte
+	n := copy(b[:], stem)
+	return head{binary.LittleEndian.Uint64(b[:]), ^uint64(0) >> (64 - 8*n)}
 }
 
 func newSieve(language string) sieve {
@@ -33,7 +45,9 @@ func (s *sieve) add(term string) {
 	case first < utf8.RuneSelf:
 		s.latin[first] = true
 		stem := term[:max(1, len(term)-englishEnding)]
-		s.stems = append(s.stems, stem)
+		if !slices.Contains(s.stems, stem) {
+			s.stems, s.heads = append(s.stems, stem), append(s.heads, newHead(stem))
+		}
 		switch letter := stem[0] - 'a'; {
 		case letter >= 26:
 		case s.english && len(stem) > 1:
@@ -49,6 +63,20 @@ func (s *sieve) add(term string) {
 // mayBegin tells whether a word of small letters of ASCII may pass, by its first two.
 func (s *sieve) mayBegin(first, second byte) bool {
 	return s == nil || s.open || s.second[first-'a']>>(second-'a')&1 != 0
+}
+
+// mayBe tells whether a text begins with a simple word that may pass, of one that may begin so.
+func (s *sieve) mayBe(text string) bool {
+	if s == nil || !s.english || len(text) < 8 {
+		return true
+	}
+	word := binary.LittleEndian.Uint64([]byte(text[:8])) | 0x20
+	for _, h := range s.heads {
+		if word&h.mask == h.bytes {
+			return true
+		}
+	}
+	return false
 }
 
 // passes takes the text of a token.

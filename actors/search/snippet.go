@@ -18,8 +18,9 @@ const SnippetWidth = 300
 // as there is room for. A sentence that is too long is cut at line ends or between words.
 // Without a match it is the beginning of text. language is that of text.
 func (h *Highlighter) Show(text, language string) (marks []Range, part Range) {
-	s := snippet{text: text, matches: h.matches(text, language), parts: make([]Range, 0, 16), narrow: ascii(text)}
+	s := snippet{text: text, matches: h.matches(text, language), parts: slices.Grow(h.parts[:0], 16), narrow: ascii(text)}
 	s.cut()
+	h.parts = s.parts
 	return merge(s.matches), s.choose()
 }
 
@@ -171,20 +172,40 @@ func width(text string) int {
 // Mark returns a part of text as HTML in which <mark> stands around each of the marks,
 // which are in order. All else is text, whatever it looks like.
 func Mark(text string, part Range, marks []Range) string {
+	for len(marks) > 0 && marks[0].End <= part.Start {
+		marks = marks[1:]
+	}
+	for len(marks) > 0 && marks[len(marks)-1].Start >= part.End {
+		marks = marks[:len(marks)-1]
+	}
+	escape := html.EscapeString
+	if !hasMarkup(text[part.Start:part.End]) {
+		escape = func(s string) string { return s }
+	}
 	var b strings.Builder
-	b.Grow(part.End - part.Start + min(len(marks), 8)*len("<mark></mark>"))
+	b.Grow(part.End - part.Start + len(marks)*len("<mark></mark>"))
 	at := part.Start
 	for _, m := range marks {
 		start, end := max(m.Start, at), min(m.End, part.End)
 		if start >= end {
 			continue
 		}
-		b.WriteString(html.EscapeString(text[at:start]))
+		b.WriteString(escape(text[at:start]))
 		b.WriteString("<mark>")
-		b.WriteString(html.EscapeString(text[start:end]))
+		b.WriteString(escape(text[start:end]))
 		b.WriteString("</mark>")
 		at = end
 	}
-	b.WriteString(html.EscapeString(text[at:part.End]))
+	b.WriteString(escape(text[at:part.End]))
 	return b.String()
+}
+
+// hasMarkup tells whether [html.EscapeString] changes text. Most texts it does not.
+func hasMarkup(text string) bool {
+	for _, c := range []byte(`&'<>"`) {
+		if strings.IndexByte(text, c) >= 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -100,7 +100,7 @@ func (t *tokenizer) run(text string) {
 	for i := 0; i < len(text); {
 		if letter := text[i] | 0x20; letter-'a' < 26 {
 			if end := simpleWord(text, i); end > 0 {
-				if t.only.mayBegin(letter, text[i+1]) {
+				if t.only.mayBegin(letter, text[i+1]) && t.only.mayBe(text[i:]) {
 					t.emitSpan(text, i, end, token{stem: true, counted: true})
 				}
 				i = end + 1 // and what ends it
