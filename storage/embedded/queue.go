@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"container/heap"
 	"math"
 	"sync"
 	"time"
@@ -11,6 +12,9 @@ const (
 	// work, and with it how long one of them waits for the transaction of another.
 	sharedOps  = 4
 	sharedCost = 128 << 10
+	// crowd is for how many waiting tenants a transaction grows by as much again. Each of
+	// them waits for all the others anyway, and would else wait for their commits, too.
+	crowd = 16
 	// atWork is how long a tenant counts as being at work after its last operation:
 	// between two of a document's lie milliseconds of parsing and embedding.
 	atWork = 50 * time.Millisecond
@@ -104,29 +108,37 @@ func (q *queue) close() (rest []*op) {
 func (q *queue) next(most int) (group []*op, wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	first := q.least(true)
-	if first == nil {
+	waiting := q.waiting()
+	if len(waiting) == 0 {
 		return nil, 0
 	}
-	now := time.Now()
+	first, now := waiting[0], time.Now()
 	if wait := q.expecting(first, now); wait > 0 {
 		return nil, wait
 	}
 	q.paused = time.Time{}
 	q.clock = max(q.clock, first.used)
-	cost, bulk, ops, bytes, furthest := 0, 0, most, groupCost, time.Duration(math.MaxInt64)
-	if q.shared(first, now) {
-		ops, bytes = min(most, sharedOps), sharedCost
-		furthest = first.used + rides
+	heap.Init(&waiting) // who was waited for has been charged, and may be among them by now
+	if !q.shared(first, now) {
+		return q.gather(waiting, most, groupCost, math.MaxInt64), 0
 	}
-	group = make([]*op, 0, 16) // not nil, also when all submitters gave up
-	for taken := 0; taken < ops && (cost < bytes || taken == 0); taken++ {
-		l := q.least(bulk < bulkCost)
-		if l == nil || l.used > furthest {
-			break
-		}
+	times := max(1, len(waiting)/crowd)
+	return q.gather(waiting, min(most, times*sharedOps), min(groupCost, times*sharedCost), first.used+rides), 0
+}
+
+// gather takes up to so many operations and bytes, of lines that have used no more than furthest.
+func (q *queue) gather(waiting turns, ops, bytes int, furthest time.Duration) []*op {
+	group := make([]*op, 0, 16) // not nil, also when all submitters gave up
+	for taken, cost, bulk := 0, 0, 0; taken < ops && cost < bytes && len(waiting) > 0 && waiting[0].used <= furthest; {
+		l := waiting[0]
 		o := l.take(bulk < bulkCost)
+		if o == nil {
+			heap.Pop(&waiting)
+			continue
+		}
+		taken++
 		l.used += q.guess(o.cost)
+		heap.Fix(&waiting, 0)
 		if o.cost > smallCost {
 			bulk += o.cost
 		} else {
@@ -136,27 +148,42 @@ func (q *queue) next(most int) (group []*op, wait time.Duration) {
 			group = append(group, o)
 		}
 	}
-	return group, 0
+	return group
 }
 
-// least is the line that has used the least of those with an operation to take.
-func (q *queue) least(bulk bool) *line {
-	var best *line
+// waiting gives the lines that have operations.
+func (q *queue) waiting() (t turns) {
 	for _, l := range q.lines {
-		if len(l.small) == 0 && (len(l.bulk) == 0 || !bulk) {
-			continue
-		}
-		if best == nil || l.used < best.used {
-			best = l
+		if l.busy() {
+			t = append(t, l)
 		}
 	}
-	return best
+	heap.Init(&t)
+	return t
+}
+
+// turns is a heap of lines: who has used the least comes first, and of equals who came first.
+type turns []*line
+
+func (t turns) Len() int      { return len(t) }
+func (t turns) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
+
+func (t turns) Less(i, j int) bool {
+	return t[i].used < t[j].used || t[i].used == t[j].used && t[i].last.Before(t[j].last)
+}
+
+func (t *turns) Push(l any) { *t = append(*t, l.(*line)) }
+
+func (t *turns) Pop() any {
+	last := (*t)[len(*t)-1]
+	*t = (*t)[:len(*t)-1]
+	return last
 }
 
 func (l *line) take(bulk bool) (o *op) {
 	if len(l.small) > 0 {
 		o, l.small = l.small[0], l.small[1:]
-	} else if bulk {
+	} else if bulk && len(l.bulk) > 0 {
 		o, l.bulk = l.bulk[0], l.bulk[1:]
 	}
 	return o

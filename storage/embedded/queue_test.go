@@ -126,3 +126,33 @@ func TestSmallTenantsShareTransactions(t *testing.T) {
 		}
 	})
 }
+
+// Thousands of tenants write at once when a node stops. They are served as they came, and do not
+// wait for a commit of each four.
+func TestACrowdOfTenantsIsServedInTurnByFewTransactions_A5(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue()
+		const n = 4000
+		for i := range n {
+			time.Sleep(time.Microsecond)
+			q.put(&op{tenant: fmt.Sprint(i), cost: 100, done: make(chan error, 1)})
+		}
+		groups := 0
+		for served := 0; served < n; groups++ {
+			group, _ := q.next(groupOps)
+			if len(group) == 0 {
+				t.Fatalf("nothing more after %d of %d", served, n)
+			}
+			for _, o := range group {
+				if o.tenant != fmt.Sprint(served) {
+					t.Fatalf("tenant %s is served in the place of %d", o.tenant, served)
+				}
+				served++
+			}
+			q.done(group, time.Millisecond, time.Millisecond)
+		}
+		if groups > n/50 {
+			t.Errorf("%d operations took %d transactions", n, groups)
+		}
+	})
+}
