@@ -25,6 +25,7 @@ import (
 // loopback addresses.
 type fleet struct {
 	binary, dir string
+	flags       []string // more, for each node
 	pg          *pgtest.Server
 	store       *postgres.Store // to look at the view
 	tables      *protocol.Tables
@@ -83,6 +84,7 @@ func (f *fleet) add(ctx context.Context) (*member, error) {
 	}
 	m.args = []string{"serve", "--dev", "--tier", "unlimited", "--data", data, "--node", m.name, "--store", f.pg.URL("postgres"), "--log-level", "warn", "--metrics", "127.0.0.1:0",
 		"--listen", m.api, "--gossip", m.gossip, "--actors", ports[2], "--join", join}
+	m.args = append(m.args, f.flags...)
 	var err error
 	if m.log, err = os.Create(filepath.Join(f.dir, m.name+".log")); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,6 +45,12 @@ func scale(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, fl.close()) }()
+	// The second model would embed the documents for minutes, and be counted as the cost of requests.
+	config := filepath.Join(fl.dir, "granary.yaml")
+	if err := os.WriteFile(config, []byte("embedding: {second_model: none}\n"), 0o600); err != nil {
+		return err
+	}
+	fl.flags = []string{"--config", config}
 	c := newFleetClient(fl)
 	var kbs []fleetKB
 	var one scaled
