@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 )
 
@@ -11,6 +12,9 @@ const (
 	// checkpointEvery is after how many written bytes, roughly, the log is folded
 	// back into the database file.
 	checkpointEvery = 16 << 20
+	// mostAhead is how many bytes the writer writes without the end of a checkpoint. Then it
+	// waits: on a slow disk it would else outrun the checkpointer, and the log fill the disk.
+	mostAhead = 3 * checkpointEvery
 	// opPages is what an operation writes beside its own bytes: the pages of the
 	// tables and indexes it touches.
 	opPages = 4 * pageSize
@@ -31,6 +35,9 @@ type checkpointer struct {
 	rest atomic.Bool   // the log is long, and all but a rest is folded back
 	quit chan struct{}
 	done chan struct{}
+
+	folding sync.Mutex   // held during a checkpoint
+	ahead   atomic.Int64 // bytes written since the last one ended
 }
 
 func newCheckpointer(path string, log *slog.Logger) (*checkpointer, error) {
@@ -64,7 +71,7 @@ func (c *checkpointer) loop() {
 			return
 		case <-c.due:
 		}
-		pages, err := fold(c.db)
+		pages, err := c.foldBy(c.db)
 		if err != nil {
 			// Nothing is lost, the log only grows; the next commits meet the same disk.
 			c.log.Warn("the write-ahead log could not be folded back", "err", err)
@@ -83,11 +90,22 @@ func (c *checkpointer) cut(ctx context.Context) error {
 	return classify(err)
 }
 
+// foldBy is fold after the checkpoint that is under way.
+func (c *checkpointer) foldBy(db rowReader) (pages int, err error) {
+	c.folding.Lock()
+	defer c.folding.Unlock()
+	defer c.ahead.Store(0)
+	return fold(db)
+}
+
+// rowReader is a pool of connections, or one of them.
+type rowReader interface {
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+}
+
 // fold copies what it can of the log without keeping anybody waiting, and tells how
 // long the log is, in pages.
-func fold(db interface {
-	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
-}) (pages int, err error) {
+func fold(db rowReader) (pages int, err error) {
 	var busy, copied int
 	err = db.QueryRowContext(context.Background(), `PRAGMA wal_checkpoint(PASSIVE)`).Scan(&busy, &pages, &copied)
 	return pages, classify(err)
@@ -103,14 +121,21 @@ func (w *writer) foldRest(group []*op) {
 	}
 	for _, o := range group {
 		w.unfolded += o.cost + opPages
+		w.folder.ahead.Add(int64(o.cost + opPages))
 	}
 	if w.unfolded >= min(checkpointEvery, int(w.reserve.size/unfoldedPart)) || w.reserve.full() {
 		w.unfolded = 0
 		w.folder.ask()
 	}
-	if w.conn != nil && w.folder.rest.Swap(false) {
-		if _, err := fold(w.conn); err != nil {
-			w.log.Warn("the write-ahead log could not be folded back", "err", err)
-		}
+	var err error
+	switch {
+	case w.conn == nil:
+	case w.folder.ahead.Load() >= mostAhead:
+		_, err = w.folder.foldBy(w.conn)
+	case w.folder.rest.Swap(false):
+		_, err = fold(w.conn)
+	}
+	if err != nil {
+		w.log.Warn("the write-ahead log could not be folded back", "err", err)
 	}
 }

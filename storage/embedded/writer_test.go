@@ -239,7 +239,19 @@ func (s *Store) setPageLimit(pages int) error {
 // anew all the same, and what was written must be there.
 func TestLogStaysBoundedWhileWritesGoOn(t *testing.T) {
 	dir := t.TempDir()
+	writeMuch(t, openAt(t, dir, nil), dir)
+}
+
+func TestLogStaysBoundedWhileTheCheckpointerGetsNoTurn(t *testing.T) {
+	dir := t.TempDir()
 	s := openAt(t, dir, nil)
+	s.writer.folder.stop()
+	s.writer.folder.quit = make(chan struct{}) // for Close
+	writeMuch(t, s, dir)
+}
+
+func writeMuch(t *testing.T, s *Store, dir string) {
+	t.Helper()
 	const writers, rounds = 4, 150
 	var wg sync.WaitGroup
 	for i := range writers {
