@@ -26,9 +26,9 @@ func (g goroutines) do(ctx context.Context, f func()) {
 	pprof.Do(ctx, pprof.Labels(profileKey, g.label), func(context.Context) { f() })
 }
 
-// wait returns when none is left, or with an error when timeout has passed.
+// wait returns when none is left, or with an error when its pauses add up to timeout. Time in
+// which the whole process stood still does not count: nobody could end in it.
 func (g goroutines) wait(timeout time.Duration) error {
-	end := time.Now().Add(timeout)
 	for pause := pollFirst; ; pause = min(2*pause, pollMost) {
 		var all bytes.Buffer
 		if err := pprof.Lookup("goroutine").WriteTo(&all, 1); err != nil {
@@ -37,9 +37,10 @@ func (g goroutines) wait(timeout time.Duration) error {
 		if !bytes.Contains(all.Bytes(), []byte(g.label)) {
 			return nil
 		}
-		if time.Now().After(end) {
+		if timeout <= 0 {
 			return errGoroutines
 		}
+		timeout -= pause
 		<-time.After(pause)
 	}
 }
