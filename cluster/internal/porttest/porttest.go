@@ -1,7 +1,7 @@
 // Package porttest gives tests addresses that stay free while nobody listens on them.
 //
 // A port of the kernel's choice does not: once it is closed, any process may get it. These lie
-// below the kernel's range, and below those that whole nodes have in tests (from 20000 on).
+// below the kernel's range, and below those that whole nodes have in tests (from 16000 on).
 package porttest
 
 import (
