@@ -23,7 +23,7 @@ type loader struct {
 	f       journal.Fence
 	head    int64
 	acked   map[string]bool // keys that were answered OK, or found recorded
-	inDoubt int             // commits whose answer got lost
+	inDoubt *atomic.Int64   // commits whose answer got lost, of all loaders
 	found   int             // of those, the ones that had been committed
 	commits *atomic.Int64
 }
@@ -55,7 +55,7 @@ func (l *loader) once(ctx context.Context, key string) error {
 			return nil
 		}
 		if errors.Is(err, journal.ErrInDoubt) {
-			l.inDoubt++
+			l.inDoubt.Add(1)
 		} else if !errors.Is(err, journal.ErrUnavailable) {
 			return fmt.Errorf("append: %w", err)
 		}
@@ -102,15 +102,15 @@ func (l *loader) check(t *testing.T) {
 func TestINV4_INV5_AcknowledgedSurvivesACrashOfTheServerInTheMiddleOfALoad(t *testing.T) {
 	srv := ownServer(t, pgtest.Options{Fsync: true})
 	s := openAt(t, srv.URL("postgres"))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	var commits atomic.Int64
+	var commits, inDoubt atomic.Int64
 	loaders := make([]*loader, 8)
 	errs := make([]error, len(loaders))
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range loaders {
-		l := &loader{s: s, id: journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)}, acked: map[string]bool{}, commits: &commits}
+		l := &loader{s: s, id: journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)}, acked: map[string]bool{}, commits: &commits, inDoubt: &inDoubt}
 		loaders[i] = l
 		var err error
 		l.f, l.head, err = s.Acquire(ctx, l.id, journal.Claim{Node: "n"})
@@ -122,7 +122,12 @@ func TestINV4_INV5_AcknowledgedSurvivesACrashOfTheServerInTheMiddleOfALoad(t *te
 			time.Sleep(time.Millisecond) // the load runs by itself: there is no signal to wait for
 		}
 	}
-	for _, mode := range []pgtest.Mode{pgtest.Immediate, pgtest.Fast, pgtest.Immediate} {
+	// A restart may fall between two commits: they go on until one has met a commit under way.
+	for i := 0; i < 3 || inDoubt.Load() == 0 && i < 30; i++ {
+		mode := pgtest.Immediate
+		if i == 1 {
+			mode = pgtest.Fast
+		}
 		progress(100)
 		check(t, srv.Restart(ctx, mode))
 		start := time.Now()
@@ -133,14 +138,13 @@ func TestINV4_INV5_AcknowledgedSurvivesACrashOfTheServerInTheMiddleOfALoad(t *te
 	close(stop)
 	wg.Wait()
 	check(t, errors.Join(errs...), ctx.Err())
-	inDoubt, found := 0, 0
+	found := 0
 	for _, l := range loaders {
 		l.check(t)
-		inDoubt += l.inDoubt
 		found += l.found
 	}
-	if inDoubt == 0 {
+	if inDoubt.Load() == 0 {
 		t.Fatal("no commit was in doubt: the restarts hit nothing")
 	}
-	t.Logf("%d commits, %d in doubt, %d keys found recorded; %+v", commits.Load(), inDoubt, found, s.Stats())
+	t.Logf("%d commits, %d in doubt, %d keys found recorded; %+v", commits.Load(), inDoubt.Load(), found, s.Stats())
 }
