@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -266,16 +265,17 @@ func stopsWithoutStore(t *testing.T, c *nodetest.Cluster) {
 }
 
 // writeWhileCut writes through the owner. What a gateway knows of its caller is good for less than
-// a second, and the tenant may be on the other side: when that second is over, it asks and is cut off again.
+// a second, and the tenant may be on the other side: when that second is over, the write is refused or waits.
+// Then the node gets to ask, and is cut off again.
 func writeWhileCut(t *testing.T, kb string, owner, other *nodetest.Member) error {
 	for try := 1; ; try++ {
 		err := write(t, owner.Clients, kb, "own", "", 5*time.Second)
-		if err == nil || try == 6 || !strings.Contains(err.Error(), "who may call") {
+		if err == nil || try == 6 || !refused(err) {
 			return err
 		}
 		owner.Actors.Mend()
 		other.Actors.Mend()
-		readAnswered(t, owner.Clients, kb)
+		writeUntilAcknowledged(t, owner.Clients, kb, fmt.Sprint("mended ", try))
 		owner.Actors.Cut()
 		other.Actors.Cut()
 	}
