@@ -138,7 +138,7 @@ race=(
 )
 
 # The longest begin first, so that none is left running alone at the end.
-long=(./cmd/internal/node ./actors ./storage/sealed ./storage/postgres ./storage/embedded ./gateway ./cluster/transport ./actors/pipeline/sandbox)
+long=(./cmd/internal/node ./storage/sealed ./storage/postgres ./storage/embedded ./gateway ./cluster/transport)
 
 # Tests that compute in one goroutine, in packages that have others, run without the detector
 # for the same reason. Two more kinds do in part: the conformance suite of stores, of which the
@@ -180,9 +180,14 @@ run go -C cmd/granary-kms test -vet=off ${TESTFLAGS:-} ./...
 run go -C cmd/granary-autoscaler test -vet=off ${TESTFLAGS:-} ./...
 run go test -vet=off ${TESTFLAGS:-} "${calm[@]}"
 run go test -vet=off ${TESTFLAGS:-} "${apart[@]}" -run "$compute|Conformance|Memory|PDF"
-rest=$(go list "${long[@]}" ./... | grep -vxF "$(go list ./deploy/e2e "${calm[@]}")")
-# Memory is collected less often, which takes a fifteenth less of the processors.
-GOGC=300 run go test "${race[@]}" -skip "$compute" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
+# Those below actors compute for minutes, and go first. Beside them and the programs, whole nodes
+# would wait seconds for a processor, and lose their leases.
+first=$(go list ./actors/... | grep -vxF "$(go list "${calm[@]}")")
+rest=$(go list "${long[@]}" ./... | grep -vxF "$(go list ./deploy/e2e ./actors/... "${calm[@]}")")
+for packages in "$first" "$rest"; do
+	# Memory is collected less often, which takes a fifteenth less of the processors.
+	GOGC=300 run go test "${race[@]}" -skip "$compute" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $packages
+done
 wait "$beside" || failed=1
 beside=""
 tee -a "$log" <"$programs"
