@@ -23,6 +23,32 @@ const (
 // too short or the detector is not sure.
 func languageOf(text string) string {
 	sample := languageSampleOf(text)
+	if plainlyEnglish(sample) {
+		return "en"
+	}
+	return detectLanguage(sample)
+}
+
+// plainlyEnglish tells prose of which a quarter is the commonest English words, some of which no
+// other language has. The detector would take thirty times as long as to parse a short document.
+func plainlyEnglish(sample string) bool {
+	const leastWords = 40
+	words, common, own := 0, 0, 0
+	for word := range strings.FieldsSeq(sample) {
+		words += max(1, (len(word)+8)/12) // scripts without spaces have many words in one
+		switch strings.ToLower(word) {
+		case "the", "and", "that", "with", "this", "from", "which", "have", "you", "your", "they", "their", "were", "when":
+			own++
+			common++
+		case "a", "an", "of", "to", "in", "is", "it", "its", "for", "on", "as", "at", "by", "be", "or", "if", "are", "was", "not", "has",
+			"can", "will", "we", "but":
+			common++
+		}
+	}
+	return words >= leastWords && 4*common >= words && 12*own >= words
+}
+
+func detectLanguage(sample string) string {
 	letters, ideo := 0, 0
 	for _, r := range sample {
 		switch {
