@@ -115,7 +115,7 @@ func (c *fleetClient) find(ctx context.Context, m *member, kb fleetKB, query str
 		return err
 	}
 	if len(out.GetHits()) == 0 {
-		return fmt.Errorf("%w: %s finds nothing", errRefused, kb.name)
+		return fmt.Errorf("%w: %s finds nothing for %q, and says %q", errRefused, kb.name, query, out.GetMessage())
 	}
 	return nil
 }
