@@ -178,10 +178,6 @@ func Mark(text string, part Range, marks []Range) string {
 	for len(marks) > 0 && marks[len(marks)-1].Start >= part.End {
 		marks = marks[:len(marks)-1]
 	}
-	escape := html.EscapeString
-	if !hasMarkup(text[part.Start:part.End]) {
-		escape = func(s string) string { return s }
-	}
 	var b strings.Builder
 	b.Grow(part.End - part.Start + len(marks)*len("<mark></mark>"))
 	at := part.Start
@@ -190,22 +186,12 @@ func Mark(text string, part Range, marks []Range) string {
 		if start >= end {
 			continue
 		}
-		b.WriteString(escape(text[at:start]))
+		b.WriteString(html.EscapeString(text[at:start]))
 		b.WriteString("<mark>")
-		b.WriteString(escape(text[start:end]))
+		b.WriteString(html.EscapeString(text[start:end]))
 		b.WriteString("</mark>")
 		at = end
 	}
-	b.WriteString(escape(text[at:part.End]))
+	b.WriteString(html.EscapeString(text[at:part.End]))
 	return b.String()
-}
-
-// hasMarkup tells whether [html.EscapeString] changes text. Most texts it does not.
-func hasMarkup(text string) bool {
-	for _, c := range []byte(`&'<>"`) {
-		if strings.IndexByte(text, c) >= 0 {
-			return true
-		}
-	}
-	return false
 }
