@@ -16,3 +16,5 @@ func lockFolder(dir string) (*os.File, error) {
 	}
 	return f, nil
 }
+
+func unlockFolder(f *os.File) error { return f.Close() }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"strings"
@@ -77,7 +76,7 @@ type Log struct {
 	cfg   Config
 	log   *slog.Logger
 	disk  disk
-	lock  io.Closer // nil in tests that bring a disk of their own
+	lock  *os.File // nil in tests that bring a disk of their own
 	now   func() time.Time
 	queue chan *entry
 	spare *supply       // the segment to come
@@ -130,7 +129,7 @@ func Open(cfg Config) (*Log, error) {
 	}
 	l, err := open(cfg, osDisk{cfg.Dir})
 	if err != nil {
-		return nil, errors.Join(err, lock.Close())
+		return nil, errors.Join(err, unlockFolder(lock))
 	}
 	l.lock = lock
 	return l, nil
@@ -298,7 +297,7 @@ func (l *Log) Close(ctx context.Context) error {
 		default:
 		}
 		if l.lock != nil {
-			_ = l.lock.Close() // the kernel lets go of it
+			_ = unlockFolder(l.lock) // else the kernel lets go of it when the process ends
 		}
 	})
 	return nil

@@ -11,3 +11,5 @@ import (
 func lockFolder(string) (*os.File, error) {
 	return nil, errors.New("embedded: the embedded store needs a unix system (flock)")
 }
+
+func unlockFolder(f *os.File) error { return f.Close() }

@@ -56,3 +56,9 @@ func writeHolder(f *os.File) error {
 	n, err := f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	return errors.Join(err, f.Truncate(int64(n)))
 }
+
+// unlockFolder lets go before it closes: a child process that is just being started shares the
+// descriptor, and would keep the lock until its program runs.
+func unlockFolder(f *os.File) error {
+	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.Close())
+}

@@ -183,7 +183,7 @@ func (s *Store) release() error {
 		s.codec.Close()
 	}
 	if s.lock != nil {
-		errs = append(errs, s.lock.Close())
+		errs = append(errs, unlockFolder(s.lock))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("embedded: close: %w", err)
