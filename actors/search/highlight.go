@@ -160,14 +160,9 @@ func (h *Highlighter) queryWords(words []queryTerm, language string) *wanted {
 
 // find returns the word that a token of a text is, -1 if none.
 func (w *wanted) find(t token) int {
-	text := string(t.text)
-	terms := []string{text}
-	switch {
-	case t.dense || t.name:
-	case ascii(text):
-		terms[0] = w.stemmer.root(text, t.stem)
-	default:
-		terms = w.stemmer.terms(text, t.stem)
+	terms := []string{string(t.text)}
+	if !t.dense && !t.name {
+		terms = w.stemmer.terms(terms[0], t.stem)
 	}
 	for _, term := range terms {
 		if word, ok := w.forms[term]; ok {

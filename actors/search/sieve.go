@@ -1,7 +1,6 @@
 package search
 
 import (
-	"encoding/binary"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -28,9 +27,7 @@ type sieve struct {
 type head struct{ bytes, mask uint64 }
 
 func newHead(stem string) head {
-	var b [8]byte
-	n := copy(b[:], stem)
-	return head{binary.LittleEndian.Uint64(b[:]), ^uint64(0) >> (64 - 8*n)}
+	return head{headOf(stem), ^(^uint64(0) >> (8 * len(stem)))}
 }
 
 func newSieve(language string) sieve {
@@ -70,7 +67,7 @@ func (s *sieve) mayBe(text string) bool {
 	if s == nil || !s.english || len(text) < 8 {
 		return true
 	}
-	word := binary.LittleEndian.Uint64([]byte(text[:8])) | 0x20
+	word := headOf(text[:8]) | 0x20<<56 // its first letter may be a capital
 	for _, h := range s.heads {
 		if word&h.mask == h.bytes {
 			return true

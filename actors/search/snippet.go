@@ -172,14 +172,8 @@ func width(text string) int {
 // Mark returns a part of text as HTML in which <mark> stands around each of the marks,
 // which are in order. All else is text, whatever it looks like.
 func Mark(text string, part Range, marks []Range) string {
-	for len(marks) > 0 && marks[0].End <= part.Start {
-		marks = marks[1:]
-	}
-	for len(marks) > 0 && marks[len(marks)-1].Start >= part.End {
-		marks = marks[:len(marks)-1]
-	}
 	var b strings.Builder
-	b.Grow(part.End - part.Start + len(marks)*len("<mark></mark>"))
+	b.Grow(part.End - part.Start + min(len(marks), 8)*len("<mark></mark>"))
 	at := part.Start
 	for _, m := range marks {
 		start, end := max(m.Start, at), min(m.End, part.End)
