@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -66,8 +68,13 @@ func (r engineRun) request(mode granaryv1.SearchMode) *granaryv1.SearchRequest {
 
 // together asks through all connections. Answers are not decoded: clients share the cores with the server.
 func (r engineRun) together(ctx context.Context, mode granaryv1.SearchMode, as wireFormat, n int) (loaded, error) {
+	return r.server.light(ctx, as, "SearchService/Search", n, func() proto.Message { return r.request(mode) })
+}
+
+// byGoClient is together, with the client of Go's library.
+func (r engineRun) byGoClient(ctx context.Context, mode granaryv1.SearchMode, n int) (loaded, error) {
 	return underLoad(engineConnections, n, r.server.cpu, func() error {
-		return r.server.post(ctx, as, "SearchService/Search", r.request(mode), io.Discard)
+		return r.server.post(ctx, asProtobuf, "SearchService/Search", r.request(mode), io.Discard)
 	})
 }
 
@@ -137,8 +144,8 @@ func (r engineRun) measureRates(ctx context.Context) error {
 	if _, err := r.atRest(ctx); err != nil {
 		return err
 	}
-	bare, err := underLoad(engineConnections, 4*r.questions, s.cpu, func() error {
-		return s.post(ctx, asProtobuf, "KnowledgeBaseService/GetKnowledgeBase", &granaryv1.GetKnowledgeBaseRequest{Name: "kb"}, io.Discard)
+	bare, err := s.light(ctx, asProtobuf, "KnowledgeBaseService/GetKnowledgeBase", 4*r.questions, func() proto.Message {
+		return &granaryv1.GetKnowledgeBaseRequest{Name: "kb"}
 	})
 	if err != nil {
 		return err
@@ -161,7 +168,12 @@ func (r engineRun) measureRates(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.row(fmt.Sprintf("%d connections, new questions %s%s", engineConnections, modeNames[c.mode], c.words), fmt.Sprintf("protobuf %s; JSON with gzip %s", binary, text),
+		heavy, err := r.byGoClient(ctx, c.mode, c.n)
+		if err != nil {
+			return err
+		}
+		r.row(fmt.Sprintf("%d connections, new questions %s%s", engineConnections, modeNames[c.mode], c.words),
+			fmt.Sprintf("protobuf %s; JSON with gzip %s; protobuf from Go's client %s", binary, text, heavy),
 			"GetKnowledgeBase "+bare.String(), fmt.Sprintf("%s and %s the goal of %.0f/s", times(binary.rate, c.goal), times(text.rate, c.goal), c.goal))
 	}
 	return r.steps(ctx, byBoth)

@@ -142,17 +142,25 @@ var (
 // errLater is an answer that asks for another try.
 var errLater = errors.New("not now")
 
-// post makes a call, and writes the answer as it comes.
-func (s *engineServer) post(ctx context.Context, as wireFormat, method string, req proto.Message, to io.Writer) error {
+func (s *engineServer) request(ctx context.Context, as wireFormat, method string, req proto.Message) (*http.Request, error) {
 	body, err := as.marshal(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.address+"/granary.v1."+method, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.Header = http.Header{"Content-Type": {as.contentType}, "Accept-Encoding": {as.encoding}, "Authorization": {s.token}}
+	return r, nil
+}
+
+// post makes a call, and writes the answer as it comes.
+func (s *engineServer) post(ctx context.Context, as wireFormat, method string, req proto.Message, to io.Writer) error {
+	r, err := s.request(ctx, as, method, req)
+	if err != nil {
+		return err
+	}
 	res, err := manyConnections.RoundTrip(r)
 	if err != nil {
 		return err
