@@ -5,6 +5,7 @@ import (
 	"context"
 	"hash/maphash"
 	"io"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -29,6 +30,10 @@ type again struct {
 	given sync.Map     // answerKey → *given
 	texts sync.Map     // hash of given.plain → *given
 	bytes atomic.Int64 // of all that is kept
+
+	// lately has hashes of messages that were given. Most are never given again, and to watch
+	// for the end of each would cost a good part of its encoding.
+	lately [1 << 14]atomic.Uint32
 }
 
 type answerKey struct {
@@ -38,7 +43,7 @@ type answerKey struct {
 
 // given is an answer in one encoding.
 type given struct {
-	plain  atomic.Pointer[[]byte] // nil when it was given once
+	plain  atomic.Pointer[[]byte] // nil until it is encoded
 	packed atomic.Pointer[[]byte] // compressed; nil when nobody wanted that yet
 }
 
@@ -46,15 +51,33 @@ func newAgain() *again { return &again{most: mostAgain, seed: maphash.MakeSeed()
 
 // of returns what is kept of a message; nil when it is given for the first time.
 func (a *again) of(m *v1.SearchResponse, codec string) *given {
+	if !a.seen(m, codec) {
+		return nil
+	}
 	key := answerKey{weak.Make(m), codec}
-	if g, ok := a.given.Load(key); ok {
-		return g.(*given) //nolint:forcetypeassert // nothing else is in it
+	found, ok := a.given.Load(key)
+	if !ok {
+		g := &given{}
+		if found, ok = a.given.LoadOrStore(key, g); !ok {
+			runtime.AddCleanup(m, func(g *given) { a.forget(key, g) }, g)
+		}
 	}
-	g := &given{}
-	if _, ok := a.given.LoadOrStore(key, g); !ok {
-		runtime.AddCleanup(m, func(g *given) { a.forget(key, g) }, g)
+	return found.(*given) //nolint:forcetypeassert // nothing else is in it
+}
+
+// seen notes a message, and tells whether it seems to have been given lately. Its best score
+// tells it from one that had its address before.
+func (a *again) seen(m *v1.SearchResponse, codec string) bool {
+	var best uint64
+	if hits := m.GetHits(); len(hits) > 0 {
+		best = math.Float64bits(hits[0].GetScore())
 	}
-	return nil
+	h := maphash.Comparable(a.seed, struct {
+		message *v1.SearchResponse
+		codec   string
+		best    uint64
+	}{m, codec, best})
+	return a.lately[h%uint64(len(a.lately))].Swap(uint32(h>>32)) == uint32(h>>32)
 }
 
 // keep keeps the encoding of an answer, if there is room.

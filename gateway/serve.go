@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/gateway/plain"
 )
 
 const (
@@ -40,6 +41,7 @@ func (g *Gateway) newServer() *http.Server {
 		IdleTimeout:       idleTime,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelDebug),
+		ConnContext:       plain.ConnContext,
 		ConnState:         g.countConnection,
 	}
 }
@@ -62,7 +64,7 @@ func (g *Gateway) Serve(ctx context.Context, listener net.Listener) error {
 		_ = g.Shutdown(context.WithoutCancel(ctx))
 	})
 	defer stop()
-	err := g.server.Serve(listener)
+	err := g.server.Serve(plain.Listener(listener))
 	if errors.Is(err, http.ErrServerClosed) {
 		<-g.stopped
 		return nil

@@ -86,6 +86,8 @@ func (m *Mux) post(w http.ResponseWriter, r *http.Request, spec connect.Spec, ne
 	kind := mediaType(r)
 	stream := spec.StreamType != connect.StreamTypeUnary
 	switch {
+	case !stream && (kind == "application/json" || kind == "application/proto"):
+		whole(w, r, next)
 	case taken(kind, stream) || spec.Procedure == "" && taken(kind, true):
 		next.ServeHTTP(w, r)
 	case spec.StreamType == connect.StreamTypeBidi && r.ProtoMajor < 2:
@@ -98,7 +100,7 @@ func (m *Mux) post(w http.ResponseWriter, r *http.Request, spec connect.Spec, ne
 		m.lines(w, r, spec, next)
 	default:
 		r.Header.Set("Content-Type", "application/json")
-		next.ServeHTTP(w, r)
+		whole(w, r, next)
 	}
 }
 
