@@ -96,6 +96,7 @@ type Log struct {
 	active     *segment // nil while writing fails
 	list       []*entry
 	buffer     []byte
+	traffic    traffic
 
 	strangers *bucket
 

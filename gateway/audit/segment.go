@@ -211,8 +211,10 @@ func (d osDisk) make(f *os.File, number, size int64) (*segment, error) {
 // fill writes all of a segment: a later write to it needs no new block and changes no
 // size, so that making it durable costs the disk one write, not a file system's commit.
 func fill(f *os.File, size int64) error {
-	for at := int64(0); at < size; at += int64(len(zeros)) {
-		if _, err := f.WriteAt(zeros[:min(size-at, int64(len(zeros)))], at); err != nil {
+	// Linux caches a file in pieces as large as the writes that made it, and each sync walks through a whole one.
+	const piece = 16 << 10
+	for at := int64(0); at < size; at += piece {
+		if _, err := f.WriteAt(zeros[:min(size-at, piece)], at); err != nil {
 			return err
 		}
 	}

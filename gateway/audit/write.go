@@ -3,6 +3,7 @@ package audit
 import (
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"time"
 
@@ -56,6 +57,9 @@ func (l *Log) together(e *entry) {
 
 // group takes what else waits.
 func (l *Log) group(first *entry) []*entry {
+	if l.traffic.brisk() {
+		runtime.Gosched() // calls that wait for a processor come along; none waits for a timer
+	}
 	l.list = append(l.list[:0], first)
 	for len(l.list) < groupLength {
 		select {
@@ -70,7 +74,9 @@ func (l *Log) group(first *entry) []*entry {
 
 // commit makes a group durable and answers it.
 func (l *Log) commit(list []*entry) error {
-	l.began.Store(l.now().UnixNano())
+	now := l.now()
+	l.traffic.count(len(list), now)
+	l.began.Store(now.UnixNano())
 	err := l.put(list)
 	l.began.Store(0)
 	if err != nil {

@@ -64,7 +64,7 @@ func putAccess(t *txn, a *journal.Access) (int64, error) {
 	return t.changed(`
 		INSERT INTO accesses (tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
 			request_id, code, reason, duration, count, hash)
-		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (tenant, stream, seq) DO NOTHING`,
 		a.Tenant, a.Stream, a.Seq, micros(a.Time), a.Phase, a.Principal, a.Credential, a.KeyID, a.Method, a.Resource, a.Remote,
 		a.RequestID, a.Code, a.Reason, a.Duration.Microseconds(), a.Count, blob(a.Hash))
