@@ -150,8 +150,8 @@ func configProto(c kb.Config) *granaryv1.Config {
 func effectiveProto(e kb.Effective, own, tenant int64) *granaryv1.EffectiveConfig {
 	out := &granaryv1.EffectiveConfig{ConfigVersion: own, TenantVersion: tenant,
 		Sources: make(map[string]granaryv1.ConfigLayer, len(e.Sources))}
-	for path, layer := range e.Sources {
-		out.Sources[path] = granaryv1.ConfigLayer(layer)
+	for i, layer := range e.Sources {
+		out.Sources[kb.SettingPaths[i]] = granaryv1.ConfigLayer(layer)
 	}
 	out.Config = configProto(kb.Config{
 		Chunking:  kb.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences},

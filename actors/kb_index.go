@@ -40,6 +40,7 @@ type kbIndex struct {
 	renewal  *renewal     // nil when none is under way
 	answers  *cache.Group // of searches on the index as it is; nil: none yet
 	second   secondModel
+	applied  atomic.Pointer[applied] // of the last search
 	// successor is of the generation that serves by now; searches that need a newer view go
 	// on there.
 	successor atomic.Pointer[successor]

@@ -68,6 +68,7 @@ func (g *kbGrain) search(c call, r *granaryv1.SearchRequest, stale bool) {
 		ix.searches.Add(1)
 		go func() {
 			defer ix.searches.Add(-1)
+			growStack(0)
 			ctx, span := tracing.Start(c.Context(), "kb_search")
 			q.span, q.told.Trace = span, tracing.ID(ctx)
 			reply, err := q.run(ctx)
@@ -90,6 +91,15 @@ func (g *kbGrain) search(c call, r *granaryv1.SearchRequest, stale bool) {
 			}
 		}()
 	}))
+}
+
+// growStack gives a new goroutine the stack that a search needs, while there is nothing on it. To
+// move it from deep inside a call of the embedding service takes a fiftieth of a search.
+//
+//go:noinline
+func growStack(at int) byte {
+	var room [12 << 10]byte
+	return room[at]
 }
 
 func filterError(err error) error {
@@ -240,8 +250,25 @@ func (q *query) respond(res search.Result, hits []*granaryv1.Hit) *granaryv1.Sea
 	}
 	method, message := q.weaker()
 	return &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
-		Applied: effectiveProto(q.eff, q.own, q.tenant), OnTheWay: q.onTheWay, CurrentRevision: q.current,
+		Applied: q.applied(), OnTheWay: q.onTheWay, CurrentRevision: q.current,
 		Doubtful: res.Doubtful && len(hits) > 0}
+}
+
+// applied is how answers tell of some settings. They share it, so it is read only.
+type applied struct {
+	eff         kb.Effective
+	own, tenant int64
+	told        *granaryv1.EffectiveConfig
+}
+
+// applied gives the settings of the search, which are mostly those of the one before.
+func (q *query) applied() *granaryv1.EffectiveConfig {
+	a := q.index.applied.Load()
+	if a == nil || a.eff != q.eff || a.own != q.own || a.tenant != q.tenant {
+		a = &applied{q.eff, q.own, q.tenant, effectiveProto(q.eff, q.own, q.tenant)}
+		q.index.applied.Store(a)
+	}
+	return a.told
 }
 
 // mode is the one asked for, unless what it needs is not there.
@@ -260,7 +287,7 @@ func (q *query) mode() search.Mode {
 
 // keywordWeight is the weight that somebody set; without one, each question gets its own.
 func keywordWeight(e kb.Effective) *float64 {
-	if e.Sources["retrieval.keyword_weight"] == kb.LayerBuiltIn {
+	if e.Sources.Of("retrieval.keyword_weight") == kb.LayerBuiltIn {
 		return nil
 	}
 	return &e.KeywordWeight

@@ -88,10 +88,13 @@ func (q *query) keep(key []string, out *granaryv1.SearchResponse, res search.Res
 	if key == nil || q.fallback != "" || q.unordered || q.partial {
 		return nil
 	}
-	shown := make([]search.Hit, 0, len(out.GetHits()))
-	for _, h := range res.Hits {
-		if d, _ := q.live(h); d != nil {
-			shown = append(shown, h)
+	shown := res.Hits
+	if len(shown) != len(out.GetHits()) || cap(shown) > len(shown) {
+		shown = make([]search.Hit, 0, len(out.GetHits()))
+		for _, h := range res.Hits {
+			if d, _ := q.live(h); d != nil {
+				shown = append(shown, h)
+			}
 		}
 	}
 	if len(shown) != len(out.GetHits()) { // something has changed just now

@@ -31,16 +31,16 @@ func (q *query) neighbours(hits []journal.ChunkRef) []journal.ChunkRef {
 }
 
 // around gives the neighbours of a hit from what was read.
-func (q *query) around(h search.Hit, d *kb.Document, rows map[journal.ChunkRef]journal.Chunk) (before, after []*granaryv1.Chunk) {
+func (q *query) around(h search.Hit, d *kb.Document, rows map[journal.ChunkRef]*shownText) (before, after []*granaryv1.Chunk) {
 	n := int(q.request.GetNeighbours())
-	for i := h.Ordinal - n; i <= h.Ordinal+n; i++ {
+	for i := h.Ordinal - n; n > 0 && i <= h.Ordinal+n; i++ {
 		row, ok := rows[journal.ChunkRef{Attempt: h.Attempt, Ordinal: i}]
 		switch {
 		case !ok || i == h.Ordinal:
 		case i < h.Ordinal:
-			before = append(before, chunkProto(row, d))
+			before = append(before, chunkProto(row.Chunk, d))
 		default:
-			after = append(after, chunkProto(row, d))
+			after = append(after, chunkProto(row.Chunk, d))
 		}
 	}
 	return before, after

@@ -2,8 +2,8 @@ package actors
 
 import (
 	"context"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -52,7 +52,7 @@ func (q *query) hits(ctx context.Context, found []search.Hit) (out []*granaryv1.
 		}
 		row, ok := rows[journal.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}]
 		if !ok && textless {
-			row.Ordinal = h.Ordinal
+			row = &shownText{Chunk: journal.Chunk{Ordinal: h.Ordinal}}
 		} else if !ok {
 			return nil, false, changedError() // never an answer that silently lacks it
 		}
@@ -60,7 +60,7 @@ func (q *query) hits(ctx context.Context, found []search.Hit) (out []*granaryv1.
 		hit.Before, hit.After = q.around(h, d, rows)
 		out = append(out, hit)
 	}
-	q.step("texts", time.Since(start), fmt.Sprintf("%d chunks", len(out)))
+	q.step("texts", time.Since(start), strconv.Itoa(len(out))+" chunks")
 	return out, moved, nil
 }
 
@@ -81,7 +81,7 @@ func (q *query) live(h search.Hit) (d *kb.Document, replaced bool) {
 	return d, false
 }
 
-func (q *query) hit(h search.Hit, d *kb.Document, row journal.Chunk) *granaryv1.Hit {
+func (q *query) hit(h search.Hit, d *kb.Document, row *shownText) *granaryv1.Hit {
 	out := &granaryv1.Hit{
 		Document: docName(q.kbID, d.ID), DisplayName: d.Name, Version: d.Live.Version, Title: d.Live.Title,
 		Chunk: int32(row.Ordinal), Text: row.Text, Score: h.Score, Headings: row.Headings,
@@ -89,7 +89,7 @@ func (q *query) hit(h search.Hit, d *kb.Document, row journal.Chunk) *granaryv1.
 		MediaType: d.Live.MediaType, Metadata: d.Metadata, SourceUrl: d.Source.URL, Origin: d.Origin, TypedMetadata: typedProto(d.Metadata, d.Types),
 		Parts: &granaryv1.ScoreParts{Bm25: h.Parts.BM25, Keyword: h.Parts.Keyword, Vector: h.Parts.Cosine, HasVector: h.Parts.HasVector},
 	}
-	marks, part := q.highlighter.Show(row.Text, row.Language)
+	marks, part := row.show(q.highlighter)
 	ranges := make([]granaryv1.Range, len(marks))
 	out.Highlights = make([]*granaryv1.Range, len(marks))
 	for i, r := range marks {

@@ -2,6 +2,7 @@ package cache
 
 import (
 	"encoding/binary"
+	"hash/maphash"
 	"sync"
 	"sync/atomic"
 )
@@ -55,7 +56,19 @@ func (c *Cache) group(kind Kind, tenant, kb string, most int) *Group {
 	return &Group{cache: c, most: most, kind: kind, tenant: tenant, kb: kb, number: string(binary.AppendUvarint(nil, groups.Add(1))), since: c.moment()}
 }
 
-func (g *Group) sum(parts []string) sum {
+// pieceSeeds make the keys of pieces.
+var pieceSeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+
+// sum is the key of a value. An answer has many pieces, whose names no caller chooses: they get a
+// quicker hash, behind the number of their group.
+func (g *Group) sum(parts []string) (key sum) {
+	if g.pieces == nil {
+		name := joined(make([]byte, 0, 128), parts)
+		binary.LittleEndian.PutUint64(key[:], maphash.Bytes(pieceSeeds[0], name))
+		binary.LittleEndian.PutUint64(key[8:], maphash.Bytes(pieceSeeds[1], name))
+		copy(key[16:], g.number)
+		return key
+	}
 	return KeyOf(g.tenant, append(append(make([]string, 0, 8), "group", g.number), parts...)...).sum
 }
 

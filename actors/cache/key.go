@@ -23,14 +23,13 @@ type sum [sha256.Size]byte
 
 // KeyOf makes the key of a tenant's value. Equal parts in equal order make equal keys.
 func KeyOf(tenant string, parts ...string) Key {
-	buf := make([]byte, 0, 256)
-	add := func(s string) {
-		buf = binary.AppendUvarint(buf, uint64(len(s)))
-		buf = append(buf, s...)
-	}
-	add(tenant)
+	return Key{tenant: tenant, sum: sha256.Sum256(joined(joined(make([]byte, 0, 256), []string{tenant}), parts))}
+}
+
+// joined appends parts so that they can be told apart.
+func joined(to []byte, parts []string) []byte {
 	for _, p := range parts {
-		add(p)
+		to = append(binary.AppendUvarint(to, uint64(len(p))), p...)
 	}
-	return Key{tenant: tenant, sum: sha256.Sum256(buf)}
+	return to
 }

@@ -3,6 +3,7 @@ package kb
 import (
 	"fmt"
 	"regexp"
+	"slices"
 )
 
 // SearchMode says which lists a search uses. Numbers as in granary.v1.SearchMode.
@@ -83,9 +84,19 @@ type Effective struct {
 	Candidates       int
 	Rerank           bool // by the server's reranker, if it has one
 	Diversity        float64
-	// Sources maps a field path to the layer that decided it.
-	Sources map[string]Layer
+	Sources          Sources
 }
+
+// Sources has the layer that decided each of [SettingPaths].
+type Sources [len(SettingPaths)]Layer
+
+// SettingPaths name the fields of a [Config].
+var SettingPaths = [...]string{"chunking.target_words", "chunking.max_words", "chunking.overlap_sentences", "embedding.model",
+	"retrieval.mode", "retrieval.top_n", "retrieval.keyword_weight", "retrieval.fusion", "retrieval.min_score", "retrieval.candidates",
+	"retrieval.rerank", "retrieval.diversity"}
+
+// Of returns the layer that decided the field of a path.
+func (s Sources) Of(path string) Layer { return s[slices.Index(SettingPaths[:], path)] }
 
 // Layer names where a setting came from, weakest first. Numbers as in granary.v1.ConfigLayer.
 type Layer uint8
@@ -114,7 +125,7 @@ func ptr[T any](v T) *T { return &v }
 // Resolve decides every field: call > knowledge base > tenant > built-in.
 // builtIn must be complete.
 func Resolve(builtIn, tenant, own, call Config) Effective {
-	e := Effective{Sources: make(map[string]Layer, 11)}
+	var e Effective
 	layers := [...]*Config{&builtIn, &tenant, &own, &call}
 	pick(&e, "chunking.target_words", &e.TargetWords, layers, func(c *Config) *int { return c.Chunking.TargetWords })
 	pick(&e, "chunking.max_words", &e.MaxWords, layers, func(c *Config) *int { return c.Chunking.MaxWords })
@@ -136,7 +147,7 @@ func pick[T any](e *Effective, path string, dst *T, layers [4]*Config, get func(
 	for i := len(layers) - 1; i >= 0; i-- {
 		if v := get(layers[i]); v != nil {
 			*dst = *v
-			e.Sources[path] = Layer(i + 1)
+			e.Sources[slices.Index(SettingPaths[:], path)] = Layer(i + 1)
 			return
 		}
 	}

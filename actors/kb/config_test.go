@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -168,9 +169,9 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 		c := layers[want]
 		expected := kb.Effective{TargetWords: *c.Chunking.TargetWords, MaxWords: *c.Chunking.MaxWords, OverlapSentences: *c.Chunking.OverlapSentences,
 			Model: *c.Embedding.Model, Mode: *c.Retrieval.Mode, TopN: *c.Retrieval.TopN, KeywordWeight: *c.Retrieval.KeywordWeight,
-			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity, Sources: map[string]kb.Layer{}}
+			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity}
 		for path := range leaves(&c) {
-			expected.Sources[strings.TrimPrefix(path, "config.")] = kb.LayerBuiltIn + kb.Layer(want)
+			expected.Sources[slices.Index(kb.SettingPaths[:], strings.TrimPrefix(path, "config."))] = kb.LayerBuiltIn + kb.Layer(want)
 		}
 		if !reflect.DeepEqual(e, expected) {
 			t.Errorf("layers %03b: %+v, wanted %+v", set, e, expected)
@@ -189,7 +190,7 @@ func TestEachFieldIsResolvedByItself_C7(t *testing.T) {
 			if other == path {
 				want = kb.LayerCall
 			}
-			if got := e.Sources[strings.TrimPrefix(other, "config.")]; got != want {
+			if got := e.Sources.Of(strings.TrimPrefix(other, "config.")); got != want {
 				t.Errorf("call sets %s: %s comes from layer %d", path, other, got)
 			}
 		}

@@ -87,12 +87,6 @@ func (v *vectorSet) between(a, b uint32) (float64, bool) {
 	return float64(sum) * float64(v.scales[i]) * float64(v.scales[j]), true
 }
 
-// row returns the first row of a chunk.
-func (v *vectorSet) row(chunk uint32) (int, bool) {
-	at := sort.Search(len(v.chunks), func(i int) bool { return v.chunks[i] >= chunk })
-	return at, at < len(v.chunks) && v.chunks[at] == chunk
-}
-
 // others adds the best chunks of further documents to both lists when a few documents
 // have filled them.
 func (r *run) others(ctx context.Context, words []scored, near []nearest) ([]scored, []nearest, error) {

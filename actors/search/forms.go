@@ -24,6 +24,7 @@ const foldedShare = 0.8
 type form struct {
 	term  string
 	share float32 // of the word's weight
+	of    uint32  // a bit for each language of the query in which the word has this form; 0: all
 }
 
 // terms returns the index terms of a word of a text. The first is its own spelling.
@@ -46,24 +47,33 @@ func (s *stemmer) terms(word string, stem bool) []string {
 	return out
 }
 
+// termsOf returns the index terms of a token of a text.
+func (s *stemmer) termsOf(t token) []string {
+	if t.dense || t.name {
+		return []string{string(t.text)}
+	}
+	return s.terms(string(t.text), t.stem)
+}
+
 // addForms adds the terms that a word of a query is found by.
 func (s *stemmer) addForms(to []form, word string, stem bool) []form {
 	bare := unaccented(word)
 	if bare == word {
 		root := s.root(word, stem)
-		return addForm(addForm(to, form{root, 1}), form{string(markFolded) + root, foldedShare})
+		return addForm(addForm(to, form{root, 1, s.bits}), form{string(markFolded) + root, foldedShare, s.bits})
 	}
 	folded := unaccented(s.root(word, stem))
-	to = addForm(to, form{s.spelled(word, stem), 1 - foldedShare})
+	to = addForm(to, form{s.spelled(word, stem), 1 - foldedShare, s.bits})
 	for _, term := range []string{string(markFolded) + folded, folded, s.root(bare, stem), s.root(unaccented(spelledOut(word, s.language)), stem)} {
-		to = addForm(to, form{term, foldedShare})
+		to = addForm(to, form{term, foldedShare, s.bits})
 	}
 	return to
 }
 
 // addForm adds f unless its term is there.
 func addForm(to []form, f form) []form {
-	if slices.ContainsFunc(to, func(o form) bool { return o.term == f.term }) {
+	if at := slices.IndexFunc(to, func(o form) bool { return o.term == f.term }); at >= 0 {
+		to[at].of |= f.of
 		return to
 	}
 	return append(to, f)

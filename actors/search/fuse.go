@@ -76,9 +76,7 @@ func (r *run) evidence() float64 {
 			best = max(best, c.bm25)
 			continue
 		}
-		s := r.view.segmentOf(c.chunk)
-		first := s.base + s.seg.docStart[s.seg.docOf(c.chunk-s.base)]
-		best = max(best, c.bm25+(1-nameShare)*names[first])
+		best = max(best, c.bm25+(1-nameShare)*names[r.view.firstOfDocument(c.chunk)])
 	}
 	return best
 }

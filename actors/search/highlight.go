@@ -23,6 +23,11 @@ type Highlighter struct {
 	phrases []string           // inside, as spelt
 	words   map[string]*wanted // by language
 	others  map[string]*wanted // of them, those outside quotation marks
+	hashed  []*hashed          // for passages
+
+	// What a search made of the query.
+	analysed  []queryTerm
+	languages []string
 
 	// Each text has the use of these in turn.
 	found  []match
@@ -49,10 +54,27 @@ func NewHighlighter(query string) *Highlighter {
 func (r *Result) Highlighter(query string) *Highlighter {
 	h := NewHighlighter(query)
 	h.Weights = r.Weights
-	if r.words != nil {
-		h.words[r.language] = h.queryWords(r.words, r.language)
-	}
+	h.analysed, h.languages = r.words, r.languages
 	return h
+}
+
+// wordsIn returns the words of the query with their forms in a language.
+func (h *Highlighter) wordsIn(language string) []queryTerm {
+	switch at := slices.Index(h.languages, language); {
+	case at < 0:
+		return analyzeQuery(h.query, []string{language})
+	case len(h.languages) > 1:
+		return inLanguage(h.analysed, at)
+	}
+	return h.analysed
+}
+
+// weightOf is what a word of the query counts.
+func (h *Highlighter) weightOf(word string) float64 {
+	if h.Weights == nil {
+		return 1
+	}
+	return max(h.Weights[word], leastWeight)
 }
 
 // Highlight is as the function Highlight.
@@ -63,24 +85,28 @@ func (h *Highlighter) Highlight(text, language string) []Range {
 // matches finds the phrases and words, in order. They are valid until the next call.
 func (h *Highlighter) matches(text, language string) []match {
 	matches := h.quoted(text)
-	known, query := h.words, h.query
+	known, analyse := h.words, h.wordsIn
 	if len(matches) > 0 { // the words of a phrase that is there are marked in it only
-		known, query = h.others, h.rest
+		known, analyse = h.others, func(l string) []queryTerm { return analyzeQuery(h.rest, []string{l}) }
 	}
 	words, ok := known[language]
 	if !ok {
-		words = h.queryWords(analyzeQuery(query, []string{language}), language)
+		words = h.queryWords(analyse(language), language)
 		known[language] = words
 	}
 	matches = matchesIn(&h.tokens, text, words, matches)
 	h.found = matches
+	sortMatches(matches)
+	return matches
+}
+
+func sortMatches(matches []match) {
 	slices.SortFunc(matches, func(a, b match) int {
 		if a.Start != b.Start {
 			return a.Start - b.Start
 		}
 		return a.End - b.End
 	})
-	return matches
 }
 
 func merge(matches []match) []Range {
@@ -137,11 +163,7 @@ func (h *Highlighter) queryWords(words []queryTerm, language string) *wanted {
 	w := &wanted{forms: make(map[string]int, 2*len(words)), begin: make(map[string]int), seen: make(map[string]int),
 		sieve: newSieve(language), stemmer: newStemmer(language)}
 	for i, q := range words {
-		weight, ok := h.Weights[q.word]
-		if !ok && h.Weights == nil {
-			weight = 1
-		}
-		w.weights = append(w.weights, max(weight, leastWeight))
+		w.weights = append(w.weights, h.weightOf(q.word))
 		for _, f := range q.forms {
 			w.forms[f.term] = i
 			w.sieve.add(f.term)
@@ -160,11 +182,7 @@ func (h *Highlighter) queryWords(words []queryTerm, language string) *wanted {
 
 // find returns the word that a token of a text is, -1 if none.
 func (w *wanted) find(t token) int {
-	terms := []string{string(t.text)}
-	if !t.dense && !t.name {
-		terms = w.stemmer.terms(terms[0], t.stem)
-	}
-	for _, term := range terms {
+	for _, term := range w.stemmer.termsOf(t) {
 		if word, ok := w.forms[term]; ok {
 			return word
 		}

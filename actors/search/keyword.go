@@ -44,7 +44,8 @@ type accumulator struct {
 	scores  []float32
 	touched []uint32 // chunks with a score are touched[:n]; one longer than scores
 	n       int
-	near    []scored // room for [wordScores.leading]
+	near    []scored    // room for [wordScores.leading]
+	found   []candidate // room for those of a search
 }
 
 func (s *shared) accumulator(chunks int) *accumulator {

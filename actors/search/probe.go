@@ -130,10 +130,10 @@ func (p *probe) chunksOf(candidates []codes.Candidate) []scored {
 		src := &p.scan.sources[p.sources[c.Part]]
 		items[i] = scored{score: c.Estimate, chunk: src.base + src.set.chunks[c.Row], source: p.sources[c.Part], at: c.Row}
 	}
-	first, seen := items[:0], make(map[uint32]bool, len(items))
+	first, seen := items[:0], newChunkSet(len(items))
 	for _, item := range items {
-		if !seen[item.chunk] {
-			first, seen[item.chunk] = append(first, item), true
+		if seen.add(item.chunk) {
+			first = append(first, item)
 		}
 	}
 	return first

@@ -120,8 +120,8 @@ type Result struct {
 	Weights    map[string]float64 // of the question's words, for a [Highlighter]
 	Plan       Plan
 	view       *View       // that answered
-	words      []queryTerm // of the question, if it was analysed in one language
-	language   string      // that one
+	words      []queryTerm // of the question
+	languages  []string    // in which they were analysed; nil: they were not
 }
 
 // Hit refers to one chunk.

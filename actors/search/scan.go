@@ -1,7 +1,6 @@
 package search
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -264,13 +263,6 @@ func (s *scan) score(items []scored) []nearest {
 // bestOf sorts found, best first, and leaves each chunk once.
 func (s *scan) bestOf(found []nearest) []nearest {
 	slices.SortFunc(found, func(a, b nearest) int {
-		if a.chunk != b.chunk {
-			return cmp.Compare(a.chunk, b.chunk)
-		}
-		return cmp.Compare(b.cosine, a.cosine)
-	})
-	found = slices.CompactFunc(found, func(a, b nearest) bool { return a.chunk == b.chunk })
-	slices.SortFunc(found, func(a, b nearest) int {
 		switch {
 		case a.cosine > b.cosine:
 			return -1
@@ -279,7 +271,20 @@ func (s *scan) bestOf(found []nearest) []nearest {
 		}
 		return s.view.order(a.chunk, b.chunk)
 	})
-	return found
+	seen := newChunkSet(len(found))
+	return slices.DeleteFunc(found, func(n nearest) bool { return !seen.add(n.chunk) })
+}
+
+// prefetch asks for what [scan.cosine] will read.
+func (s *scan) prefetch(v *View, chunk uint32) {
+	base := v.segmentOf(chunk).base
+	for i := range s.sources {
+		if src := &s.sources[i]; src.base == base {
+			if at, ok := src.set.row(chunk - base); ok {
+				src.set.prefetch(at)
+			}
+		}
+	}
 }
 
 // cosine computes the exact cosine of one chunk of the view, and false when it

@@ -62,7 +62,12 @@ func (r *run) do(ctx context.Context) error {
 	plan.Kernel = kernel()
 	plan.Segments = len(v.segs)
 	sums := v.shared.accumulator(v.chunks)
-	defer v.shared.release(sums)
+	r.found = sums.found
+	defer func() {
+		clear(r.found) // they point into segments
+		sums.found = r.found[:0]
+		v.shared.release(sums)
+	}()
 
 	clock := time.Now()
 	step := func(d *time.Duration) {
@@ -133,20 +138,22 @@ func (r *run) bestByWords(ctx context.Context) ([]scored, error) {
 const fewCandidates = 3
 
 // documentsOf counts the documents of chunks, up to most.
-func (v *View) documentsOf(chunks []scored, most int) int {
-	seen := make(map[string]bool, most)
-	for i := 0; i < len(chunks) && len(seen) < most; i++ {
-		seen[v.placeOf(chunks[i].chunk).document] = true
+func (v *View) documentsOf(chunks []scored, most int) (n int) {
+	seen := newChunkSet(most)
+	for i := 0; i < len(chunks) && n < most; i++ {
+		if seen.add(v.firstOfDocument(chunks[i].chunk)) {
+			n++
+		}
 	}
-	return len(seen)
+	return n
 }
 
 // analyze returns the words of the question, and leaves them for the highlighter if they suit it.
 func (r *run) analyze() []queryTerm {
 	languages := r.view.languagesFor(r.query.Language)
 	words := analyzeQuery(r.query.Text, languages)
-	if len(languages) == 1 {
-		r.result.words, r.result.language = words, languages[0]
+	if len(languages) <= mostTold {
+		r.result.words, r.result.languages = words, languages
 	}
 	return words
 }
@@ -233,14 +240,17 @@ func (r *run) gather(words []scored, near []nearest) {
 	plan := &r.result.Plan
 	plan.KeywordCandidates, plan.VectorCandidates = len(words), len(near)
 	plan.Postings = r.words.postings
-	r.found = make([]candidate, 0, len(words)+len(near))
-	seen := make(map[uint32]bool, len(near))
+	r.found = slices.Grow(r.found, len(words)+len(near))
+	seen := newChunkSet(len(near))
 	for _, n := range near {
-		seen[n.chunk] = true
+		seen.add(n.chunk)
 		r.found = append(r.found, candidate{chunk: n.chunk, bm25: float64(r.words.of(n.chunk)), near: n, embedded: true})
 	}
-	for _, w := range words {
-		if seen[w.chunk] {
+	for i, w := range words {
+		if next := i + scoreAhead; r.scan != nil && next < len(words) {
+			r.scan.prefetch(r.view, words[next].chunk)
+		}
+		if seen.has(w.chunk) {
 			continue
 		}
 		c := candidate{chunk: w.chunk, bm25: float64(w.score)}
@@ -297,20 +307,22 @@ func (r *run) order() []*candidate {
 // front is the beginning of the order, as far as hits can come from it: up to the best chunk of as
 // many documents as hits are wanted. To order equals takes their documents, so the rest is spared.
 func (r *run) front() []*candidate {
-	scores := make([]float64, len(r.found))
-	for i := range r.found {
-		scores[i] = r.found[i].score
-	}
-	slices.Sort(scores)
-	for n := 2 * r.query.TopN; n < len(scores); n *= 2 {
-		front, documents := make([]*candidate, 0, n), make(map[*docMeta]bool, n)
+	for n := 2 * r.query.TopN; n < len(r.found); n *= 2 {
+		top := newHighest(n)
 		for i := range r.found {
-			if c := &r.found[i]; c.score >= scores[len(scores)-n] {
+			top.offer(float32(r.found[i].score))
+		}
+		front, seen, documents := make([]*candidate, 0, n+n/2), newChunkSet(r.query.TopN), 0
+		for i := range r.found {
+			if c := &r.found[i]; float32(c.score) >= top.floor() {
 				r.locate(c)
-				front, documents[c.doc] = append(front, c), true
+				front = append(front, c)
+				if documents < r.query.TopN && seen.add(c.chunk-uint32(c.ordinal)) {
+					documents++
+				}
 			}
 		}
-		if len(documents) >= r.query.TopN {
+		if documents == r.query.TopN {
 			slices.SortFunc(front, r.compare)
 			return front
 		}

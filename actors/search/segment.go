@@ -96,11 +96,26 @@ func (s *Segment) find(id string) (uint32, bool) {
 	return 0, false
 }
 
-// docOf returns the document that holds a chunk.
+// docOf returns the document that holds a chunk: the last one that starts no later, since those
+// without chunks share their start with the next. It looks first where an even spread would have it.
 func (s *Segment) docOf(chunk uint32) uint32 {
-	// The first document that starts after the chunk, minus one; documents
-	// without chunks share their start with the next one.
-	return uint32(sort.Search(len(s.docs), func(i int) bool { return s.docStart[i+1] > chunk }))
+	starts := s.docStart
+	lo := int(uint64(chunk) * uint64(len(s.docs)) / uint64(len(s.lengths)))
+	hi := lo + 1
+	for step := 1; starts[lo] > chunk; step *= 4 {
+		lo, hi = max(0, lo-step), lo
+	}
+	for step := 1; starts[hi] <= chunk; step *= 4 {
+		lo, hi = hi, min(len(s.docs), hi+step)
+	}
+	for hi-lo > 1 {
+		if mid := (lo + hi) / 2; starts[mid] <= chunk {
+			lo = mid
+		} else {
+			hi = mid
+		}
+	}
+	return uint32(lo)
 }
 
 // orderByID fills byID; it reports whether all ids differ.

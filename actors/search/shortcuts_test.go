@@ -196,3 +196,79 @@ func TestC5_SmallLettersEndAtEveryOtherByte(t *testing.T) {
 		}
 	}
 }
+
+// wordy has words of several languages, with accents, compounds, names and the ends of sentences.
+func wordy(r *rand.Rand, n int) string {
+	pieces := strings.Fields(`key keys rotate Rotating the WHO who a A café cafe Häuser haus hause straße strasse QX-7130 qx 7130 e-mail email
+		fooBar bar don't ключ ключи ёлка елка الكتاب كتاب evleri ev 2024-01-03 v1.2 C++ naïve naive`)
+	var b strings.Builder
+	for range n {
+		b.WriteString(pieces[r.IntN(len(pieces))] + []string{" ", " ", " ", " ", ", ", ". ", ".\n\n", "\n"}[r.IntN(8)])
+	}
+	return b.String()
+}
+
+func TestC5_APassageIsShownAsItsTextIs(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 1))
+	languages, marked := []string{"", "ar", "de", "en", "pl", "ru", "tr"}, 0
+	for i := range 1500 {
+		text, language, query := wordy(r, 1+r.IntN(150)), languages[r.IntN(len(languages))], wordy(r, 1+r.IntN(6))
+		if i%10 == 0 {
+			query += `"the keys"`
+		}
+		found := Result{Weights: map[string]float64{"keys": 2, "café": 3}, languages: languages[:1+r.IntN(len(languages))]}
+		found.words = analyzeQuery(query, found.languages)
+		alone := NewHighlighter(query)
+		alone.Weights = found.Weights
+		want, wantPart := alone.Show(text, language)
+		marked += len(want)
+		if got, part := found.Highlighter(query).Show(text, language); !slices.Equal(got, want) || part != wantPart {
+			t.Fatalf("%q in %q (%s), by the words of a search: %v %v, want %v %v", query, text, language, got, part, want, wantPart)
+		}
+		if got, part := found.Highlighter(query).ShowPassage(NewPassage(text, language)); !slices.Equal(got, want) || part != wantPart {
+			t.Fatalf("%q in %q (%s), as a passage: %v %v, want %v %v", query, text, language, got, part, want, wantPart)
+		}
+	}
+	if marked < 5000 {
+		t.Errorf("only %d marks were compared", marked)
+	}
+	for _, text := range []string{"keys 東京都", "keys ☂", strings.Repeat("keys ", 14_000)} {
+		if NewPassage(text, "en") != nil {
+			t.Errorf("a passage is made of %.20q", text)
+		}
+	}
+}
+
+func TestC5_EachChunkIsFoundInItsDocument(t *testing.T) {
+	r := rand.New(rand.NewPCG(6, 1))
+	for range 200 {
+		s, want := &Segment{docStart: []uint32{0}}, []uint32(nil)
+		for doc := range uint32(1 + r.IntN(60)) {
+			want = append(want, slices.Repeat([]uint32{doc}, []int{0, 0, 1, 3, 200}[r.IntN(5)])...)
+			s.docs, s.docStart = append(s.docs, docMeta{}), append(s.docStart, uint32(len(want)))
+		}
+		s.lengths = make([]uint16, len(want))
+		for chunk, doc := range want {
+			if got := s.docOf(uint32(chunk)); got != doc {
+				t.Fatalf("chunk %d of %v: document %d, want %d", chunk, s.docStart, got, doc)
+			}
+		}
+	}
+}
+
+func TestC5_AChunkSetHasWhatWasAdded(t *testing.T) {
+	r := rand.New(rand.NewPCG(7, 1))
+	for most := range 130 {
+		set, want := newChunkSet(most), map[uint32]bool{}
+		for len(want) < most {
+			chunk := uint32(r.IntN(2*most)) << (most % 20)
+			if set.has(chunk) != want[chunk] || set.add(chunk) == want[chunk] {
+				t.Fatalf("%d of %d: chunk %d is there: %v", len(want), most, chunk, want[chunk])
+			}
+			want[chunk] = true
+		}
+		if set.has(math.MaxInt32) {
+			t.Fatalf("a full set of %d has what was not added", most)
+		}
+	}
+}

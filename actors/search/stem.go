@@ -65,6 +65,7 @@ func stemFunc(language string) func(*snowballstem.Env) bool {
 // stemmer stems words of one language. It is not safe for concurrent use.
 type stemmer struct {
 	language string
+	bits     uint32 // of the languages of a query that it stands for
 	fn       func(*snowballstem.Env) bool
 	env      snowballstem.Env
 }

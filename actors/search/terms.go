@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -34,11 +35,11 @@ const partShare = 0.5
 
 // queryReader gathers the words of a query.
 type queryReader struct {
-	stemmers     []*stemmer
+	stemmers     []stemmer
 	all          bool           // stop words and repeated ones, too
 	names        bool           // capitals mean something
 	seen         map[string]int // how often
-	words, stops []queryTerm
+	words, stops []queryTerm    // stop words count only while there are no others
 	last         queryTerm
 }
 
@@ -64,22 +65,48 @@ func analyzeAll(text string, languages []string) []queryTerm {
 
 func readQuery(text string, languages []string, all bool) *queryReader {
 	text = norm.NFC.String(cutText(text, MaxQueryBytes))
-	q := &queryReader{all: all, seen: make(map[string]int), words: make([]queryTerm, 0, 8), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
-	plain := len(languages) == 0
-	for _, l := range languages {
-		if stemFunc(l) == nil {
-			plain = true
-			continue
-		}
-		plain = plain || l == "ar" // older segments have its words as they stand
-		q.stemmers = append(q.stemmers, newStemmer(l))
-	}
-	if plain {
-		q.stemmers = append(q.stemmers, newStemmer(""))
-	}
+	q := &queryReader{all: all, seen: make(map[string]int), words: make([]queryTerm, 0, 10), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
+	q.stemmers = stemmersOf(languages)
 	t := tokenizer{emit: q.token}
 	t.run(text)
 	return q
+}
+
+// stemmersOf returns what makes the forms of a query's words in some languages.
+func stemmersOf(languages []string) []stemmer {
+	out := make([]stemmer, 0, len(languages)+1)
+	plain, bits := len(languages) == 0, uint32(0)
+	for i, l := range languages {
+		fn := stemFunc(l)
+		if fn == nil || l == "ar" { // older segments have its words as they stand
+			plain, bits = true, bits|1<<i
+		}
+		if fn != nil {
+			out = append(out, stemmer{language: l, bits: 1 << i, fn: fn})
+		}
+	}
+	if plain {
+		out = append(out, stemmer{bits: bits})
+	}
+	return out
+}
+
+// mostTold is how many languages of a query its forms tell apart.
+const mostTold = 32
+
+// inLanguage returns words as if they were analysed in one of their languages alone.
+func inLanguage(words []queryTerm, language int) []queryTerm {
+	out, forms := slices.Clone(words), make([]form, 0, 2*len(words))
+	for i := range out {
+		from := len(forms)
+		for _, f := range out[i].forms {
+			if f.of == 0 || f.of>>language&1 != 0 {
+				forms = append(forms, f)
+			}
+		}
+		out[i].forms = forms[from:]
+	}
+	return out
 }
 
 func (q *queryReader) token(t token) {
@@ -93,9 +120,9 @@ func (q *queryReader) token(t token) {
 		if w.begin = q.all || first == len(w.word); w.begin {
 			w.word = w.word[:first] // each character begins a term
 		}
-		w.forms = []form{{w.word, 1}}
+		w.forms = []form{{term: w.word, share: 1}}
 	case t.name:
-		w.forms = []form{{w.word, 1}}
+		w.forms = []form{{term: w.word, share: 1}}
 		w.word = strings.ToUpper(w.word[1:])
 	default:
 		w.code, w.stem = isCode(t.text, w.whole), t.stem
@@ -110,7 +137,7 @@ func (q *queryReader) token(t token) {
 	}
 	if !isStopWord(w.word) && !isQuestionWord(w.word) {
 		q.words = append(q.words, w)
-	} else if len(q.stops) < maxQueryTerms {
+	} else if len(q.words) == 0 && len(q.stops) < maxQueryTerms {
 		q.stops = append(q.stops, w)
 	}
 }
@@ -121,8 +148,8 @@ func (q *queryReader) formed(words []queryTerm) []queryTerm {
 		w := &words[i]
 		if w.forms == nil {
 			w.forms = make([]form, 0, 2*len(q.stemmers))
-			for _, s := range q.stemmers {
-				w.forms = s.addForms(w.forms, w.word, w.stem)
+			for j := range q.stemmers {
+				w.forms = q.stemmers[j].addForms(w.forms, w.word, w.stem)
 			}
 		}
 		for j := 0; j < len(w.forms) && w.part; j++ {
@@ -140,7 +167,7 @@ func isCode(word []byte, whole bool) bool {
 // end takes a single letter that ends a query for a name: no article stands there.
 func (q *queryReader) end() {
 	if w := q.last.word; len(w) == 1 && isStopWord(w) && len(q.words) > 0 {
-		q.words = append(q.words, queryTerm{word: strings.ToUpper(w), forms: []form{{string(markName) + w, 1}}, whole: true})
+		q.words = append(q.words, queryTerm{word: strings.ToUpper(w), forms: []form{{term: string(markName) + w, share: 1}}, whole: true})
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sort"
 
 	"granary.dev/granary/actors/pipeline"
 	"granary.dev/granary/actors/search/codes"
@@ -187,11 +186,19 @@ func (v *vectorSet) exact(q *queryVector, from, n int) (cosines [exactRows]float
 	return cosines
 }
 
+// row returns the first row of a chunk, and false when it has none.
+func (v *vectorSet) row(chunk uint32) (int, bool) {
+	if at := int(chunk); at < len(v.chunks) && v.chunks[at] == chunk && (at == 0 || v.chunks[at-1] < chunk) {
+		return at, true // as where each chunk has one vector
+	}
+	return slices.BinarySearch(v.chunks, chunk)
+}
+
 // best returns the highest cosine among the windows of a chunk and its window,
 // and false when the chunk has no vector in this set.
 func (v *vectorSet) best(q *queryVector, chunk uint32) (cosine float32, window int, ok bool) {
-	at := sort.Search(len(v.chunks), func(i int) bool { return v.chunks[i] >= chunk })
-	if at == len(v.chunks) || v.chunks[at] != chunk {
+	at, ok := v.row(chunk)
+	if !ok {
 		return 0, 0, false
 	}
 	cosine, window = v.bestAt(q, at)

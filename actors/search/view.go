@@ -188,6 +188,12 @@ func (v *View) placeOf(chunk uint32) place {
 	return place{s.seg.docs[s.seg.docOf(chunk-s.base)].id, chunk}
 }
 
+// firstOfDocument returns the first chunk of the document that has this one.
+func (v *View) firstOfDocument(chunk uint32) uint32 {
+	s := v.segmentOf(chunk)
+	return s.base + s.seg.docStart[s.seg.docOf(chunk-s.base)]
+}
+
 func (p place) compare(o place) int {
 	return cmp.Or(strings.Compare(p.document, o.document), cmp.Compare(p.chunk, o.chunk))
 }
