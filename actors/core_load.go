@@ -20,6 +20,12 @@ type loadedMsg struct {
 	err      error
 }
 
+// longLoadMsg says that the grain is this node's, and that its state may take a while to read.
+type longLoadMsg struct{}
+
+// longJournal is the number of events from which that is so: those of some 500 documents.
+const longJournal = 2000
+
 // load reads the grain's state on a goroutine of its own.
 func (c *core) load() {
 	ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
@@ -55,6 +61,9 @@ func (c *core) read(ctx context.Context) *loadedMsg {
 		return m
 	}
 	m.owned = true
+	if m.head >= longJournal {
+		c.tell(&longLoadMsg{})
+	}
 	if m.err = c.fold(ctx, m); m.err == nil && (c.id.Kind == KindTenant || endsIdle(m.state)) {
 		m.counters, m.err = c.deps.Counters.Counters(ctx, c.id)
 	}

@@ -65,12 +65,13 @@ type kbWork struct {
 
 	snapshots indexSnapshots
 
-	index         *kbIndex   // nil until somebody searches or ingests
-	background    int        // pieces of work beside the mailbox
-	uncollected   int        // pieces of garbage, also of decisions that are not committed
-	whenCollected []func()   // erasures that wait until there are none
-	toErase       []deletion // documents, in turn
-	erasingDocs   bool       // some of them are being erased
+	early         *earlyIndex // nil but while the grain is loaded
+	index         *kbIndex    // nil until somebody searches or ingests
+	background    int         // pieces of work beside the mailbox
+	uncollected   int         // pieces of garbage, also of decisions that are not committed
+	whenCollected []func()    // erasures that wait until there are none
+	toErase       []deletion  // documents, in turn
+	erasingDocs   bool        // some of them are being erased
 	exports       map[string]*export
 	imported      time.Time // when something of an import was last heard
 	dropped       int64     // chunks of the index that the deletion of the knowledge base dropped
@@ -205,6 +206,8 @@ func (g *kbGrain) receive(ctx actor.Context) {
 		g.placeLost(ctx, m)
 	case *storageMsg:
 		g.receiveStorage(m)
+	case *longLoadMsg:
+		g.readEarly()
 	case *indexLoadedMsg:
 		g.indexLoaded(ctx, m)
 	case *indexRenewedMsg:
@@ -263,6 +266,7 @@ func (g *kbGrain) owes() bool {
 
 // resume takes up what an earlier activation left.
 func (g *kbGrain) resume(ctx actor.Context) {
+	g.useEarly()
 	switch g.kb.Phase() {
 	case kb.PhaseDeleting, kb.PhaseDeleted:
 		g.eraseAll()

@@ -81,6 +81,7 @@ type indexLoadedMsg struct {
 	loaded map[string]liveKey
 	broken map[string]liveKey // documents whose rows are not what the journal said
 	said   []*kb.Document     // as they were described
+	docs   *sync.Map          // the same by id, of the first load
 	batch  search.Batch       // what the load changed
 	fresh  int                // documents that the snapshot lacked or had too many
 	err    error
@@ -169,10 +170,14 @@ func keyOf(d *kb.Document, model string) liveKey {
 func (g *kbGrain) loadIndex(ctx context.Context, first bool) {
 	ix := g.work.index
 	l := &indexLoader{deps: g.deps.of(g.kb), id: g.id, scope: g.scope(), fence: g.fence, bare: ix.vectors != "", giveWay: g.askToGiveWay,
-		idx: ix.idx, loaded: ix.loaded, wanted: g.wanted(), revision: uint64(g.committed), first: first && len(g.kb.UID()) > 0}
+		idx: ix.idx, loaded: ix.loaded, wanted: g.wanted(), revision: uint64(g.committed), first: first && len(g.kb.UID()) > 0, early: g.takeEarly()}
 	go func() {
+		var docs *sync.Map
+		if first { // later, searches under way read the map that is there
+			docs = storeDocuments(new(sync.Map), l.wanted)
+		}
 		err := l.run(ctx)
-		g.tell(&indexLoadedMsg{of: ix, idx: l.idx, loaded: l.loaded, broken: l.broken, said: l.wanted, batch: l.batch, fresh: l.fresh, err: err})
+		g.tell(&indexLoadedMsg{of: ix, docs: docs, idx: l.idx, loaded: l.loaded, broken: l.broken, said: l.wanted, batch: l.batch, fresh: l.fresh, err: err})
 	}()
 }
 
@@ -205,9 +210,13 @@ func (g *kbGrain) indexLoaded(ctx actor.Context, m *indexLoadedMsg) {
 		}
 		return
 	}
-	wanted := g.wanted()
+	wanted, missing := m.said, false
 	b := search.Batch{Revision: uint64(g.committed)}
-	missing := ix.catchUp(&b, wanted)
+	changed := b.Revision != m.batch.Revision || len(m.broken)+len(ix.segments) > 0
+	if changed {
+		wanted = g.wanted()
+		missing = ix.catchUp(&b, wanted)
+	}
 	ix.renewal.note(m.batch, b)
 	if err := ix.idx.Apply(b); err != nil {
 		g.log().Error("index not usable", "error", err)
@@ -219,8 +228,10 @@ func (g *kbGrain) indexLoaded(ctx actor.Context, m *indexLoadedMsg) {
 		g.reloadIndex(ix)
 		return
 	}
-	for _, d := range wanted {
-		ix.docs.Store(d.ID, d)
+	if m.docs != nil && !changed {
+		ix.docs = m.docs
+	} else {
+		storeDocuments(ix.docs, wanted)
 	}
 	ix.moved()
 	ix.idx.Use()
@@ -233,6 +244,13 @@ func (g *kbGrain) indexLoaded(ctx actor.Context, m *indexLoadedMsg) {
 	g.renewIndex(ix)
 	g.checkpointIndex()
 	g.startSecond()
+}
+
+func storeDocuments(byID *sync.Map, docs []*kb.Document) *sync.Map {
+	for _, d := range docs {
+		byID.Store(d.ID, d)
+	}
+	return byID
 }
 
 // catchUp adds to b what happened while the index was loading; true when rows

@@ -25,12 +25,14 @@ type indexLoader struct {
 	wanted   []*kb.Document
 	revision uint64
 	first    bool
+	early    *earlyIndex         // nil: the snapshot is not being read yet
 	giveWay  func(*search.Index) // see [search.Options]
 	batch    search.Batch        // what was applied; with its segments only where a renewal may need them
 	fresh    int                 // documents that the snapshot lacked or had too many
 }
 
 func (l *indexLoader) run(ctx context.Context) error {
+	said := descriptionsOf(l.wanted) // while the snapshot is being read early
 	if l.idx == nil {
 		if err := l.restore(ctx); err != nil {
 			return err
@@ -40,13 +42,15 @@ func (l *indexLoader) run(ctx context.Context) error {
 	if err := l.addMissing(ctx); err != nil {
 		return err
 	}
-	l.batch.Remove = forgetOthers(l.loaded, l.wanted)
+	if len(l.broken) > 0 || len(l.loaded) != len(l.wanted) { // else it has just these
+		l.batch.Remove = forgetOthers(l.loaded, l.wanted)
+	}
 	l.fresh += len(l.batch.Remove)
 	if err := l.idx.Apply(search.Batch{Revision: l.revision, Remove: l.batch.Remove}); err != nil {
 		return err
 	}
 	// Neither a snapshot nor a run knows what was said of a document since.
-	l.idx.Describe(descriptionsOf(l.wanted))
+	l.idx.Describe(said)
 	return nil
 }
 

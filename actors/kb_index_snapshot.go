@@ -15,39 +15,44 @@ import (
 
 // restore takes the index snapshot if there is a good one, else starts empty.
 func (l *indexLoader) restore(ctx context.Context) error {
-	opt := l.deps.indexOptions()
-	opt.GiveWay = l.giveWay
 	if l.first {
-		switch err := l.readSnapshot(ctx, opt); {
+		switch err := l.readSnapshot(ctx); {
 		case err == nil || errors.Is(err, journal.ErrFenced):
 			return err
 		case !errors.Is(err, journal.ErrNotFound):
 			l.deps.Logger.Warn("index snapshot not used, reading the chunks", "grain", l.id.String(), "error", err)
 		}
 	}
-	l.idx, l.loaded = search.New(opt), make(map[string]liveKey)
+	l.idx, l.loaded = search.New(l.options()), make(map[string]liveKey)
 	return nil
 }
 
-func (l *indexLoader) readSnapshot(ctx context.Context, opt search.Options) error {
-	r, err := l.deps.Store.OpenIndex(ctx, l.id)
-	if err != nil {
-		return err
+func (l *indexLoader) options() search.Options {
+	opt := l.deps.indexOptions()
+	opt.GiveWay = l.giveWay
+	return opt
+}
+
+// suits tells that a snapshot is neither of a former incarnation nor of another generation.
+func (l *indexLoader) suits(h indexHeader) bool {
+	return h.UID == l.scope.UID && (h.Model == "" || h.Model == vectorsOf(l.deps.Embedder.Model(), l.bare))
+}
+
+func (l *indexLoader) readSnapshot(ctx context.Context) (err error) {
+	var idx *search.Index
+	var h indexHeader
+	if l.early != nil {
+		idx, h = l.early.await(ctx)
 	}
-	defer func() { _ = r.Close() }() // it was only read
-	h, err := readIndexHeader(r)
-	if err != nil {
-		return err
+	if idx == nil {
+		if idx, h, err = l.loadSnapshot(ctx, l.suits); err != nil {
+			return err
+		}
 	}
-	if h.UID != l.scope.UID || h.Model != "" && h.Model != vectorsOf(l.deps.Embedder.Model(), l.bare) {
-		return journal.ErrNotFound // of a former incarnation, or of another generation
-	}
-	idx, err := search.Load(r, opt)
-	if err != nil {
-		return err
-	}
-	// The store's own checks are over at the end only.
-	if _, err = io.Copy(io.Discard, r); err == nil && idx.View().Revision() > l.revision {
+	switch {
+	case !l.suits(h):
+		err = journal.ErrNotFound
+	case idx.View().Revision() > l.revision:
 		err = l.successor(ctx)
 	}
 	if err != nil {
@@ -56,6 +61,32 @@ func (l *indexLoader) readSnapshot(ctx context.Context, opt search.Options) erro
 	}
 	l.adopt(idx, h)
 	return nil
+}
+
+// loadSnapshot reads the stored index; journal.ErrNotFound also if it is not wanted.
+func (l *indexLoader) loadSnapshot(ctx context.Context, wanted func(indexHeader) bool) (*search.Index, indexHeader, error) {
+	r, err := l.deps.Store.OpenIndex(ctx, l.id)
+	if err != nil {
+		return nil, indexHeader{}, err
+	}
+	defer func() { _ = r.Close() }() // it was only read
+	h, err := readIndexHeader(r)
+	if err != nil {
+		return nil, h, err
+	}
+	if !wanted(h) {
+		return nil, h, journal.ErrNotFound
+	}
+	idx, err := search.Load(r, l.options())
+	if err != nil {
+		return nil, h, err
+	}
+	// The store's own checks are over at the end only.
+	if _, err := io.Copy(io.Discard, r); err != nil {
+		idx.Close()
+		return nil, h, err
+	}
+	return idx, h, nil
 }
 
 // adopt notes what the index of a snapshot has.

@@ -37,6 +37,14 @@ func describe(d Description) *described {
 	return out
 }
 
+// is tells whether nothing else is said now.
+func (d *described) is(now Description) bool {
+	return d.version == now.Version && d.name == now.Name && len(d.metadata) == len(now.Metadata) && !slices.ContainsFunc(d.metadata, func(p pair) bool {
+		value, there := now.Metadata[p.key]
+		return !there || value != p.value || now.Types[p.key] != p.typ
+	})
+}
+
 // lookup gives a metadata value, nil when the key is not there.
 func (d *described) lookup(key string) *pair {
 	i, found := slices.BinarySearchFunc(d.metadata, key, func(p pair, k string) int { return cmp.Compare(p.key, k) })
@@ -79,7 +87,9 @@ func (s *segView) describe(said map[string]Description) {
 	}
 	for doc := range s.seg.docs {
 		if d, there := said[s.seg.docs[doc].id]; there && !s.deadDocs.has(uint32(doc)) {
-			s.seg.say(uint32(doc), describe(d))
+			if !s.seg.said[doc].Load().is(d) {
+				s.seg.say(uint32(doc), describe(d))
+			}
 		}
 	}
 }

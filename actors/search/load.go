@@ -85,7 +85,7 @@ func (d *decoder) run(v *View) error {
 	}
 	sum := d.sum.sum
 	d.left = 4
-	if got := d.u32(); d.err == nil && got != sum {
+	if got := d.u32(); d.err == nil && !d.authentic && got != sum {
 		d.fail("wrong checksum")
 	}
 	if d.err == nil && !d.authentic && !uniqueLive(v.segs) {
@@ -151,15 +151,27 @@ func (d *decoder) fill(p []byte) bool {
 	if d.err != nil {
 		return false
 	}
-	switch _, err := io.ReadFull(d.r, p); {
+	switch err := d.read(p); {
+	case err == nil:
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 		d.fail("cut short")
-	case err != nil:
+	default:
 		d.err = fmt.Errorf("search: read snapshot: %w", err)
 	}
-	_, _ = d.sum.Write(p) // never fails
+	if !d.authentic {
+		_, _ = d.sum.Write(p) // never fails
+	}
 	d.left -= uint64(len(p))
 	return d.err == nil
+}
+
+func (d *decoder) read(p []byte) (err error) {
+	if len(p) <= d.r.Buffered() { // as the many small values are
+		_, err = d.r.Read(p)
+	} else {
+		_, err = io.ReadFull(d.r, p)
+	}
+	return err
 }
 
 // number reads n ≤ 8 bytes as a little-endian number.

@@ -55,6 +55,9 @@ func dataSource(path string, writer bool) string {
 
 // openDB opens a pool of up to n connections.
 func openDB(path string, writer bool, n int) (*sql.DB, error) {
+	if err := registerCopyOut(); err != nil {
+		return nil, fmt.Errorf("embedded: %w", err)
+	}
 	c, err := sqlite.NewConnector(dataSource(path, writer))
 	if err != nil {
 		return nil, fmt.Errorf("embedded: %w", err)

@@ -245,15 +245,9 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 		return nil, err
 	}
 	fetch := func(n int, buf []byte) ([]byte, error) {
-		err := s.read.each(ctx, `
-			SELECT data FROM index_parts WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = ?4 AND part = ?5`,
-			[]any{id.Tenant, id.Kind, id.ID, row.gen, n}, func(rows *sql.Rows) error {
-				var part sql.RawBytes
-				err := rows.Scan(&part)
-				buf = append(buf, part...)
-				return classify(err)
-			})
-		return buf, err
+		return s.read.copyOut(ctx, buf, `
+			SELECT copy_out(?6, data) FROM index_parts WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = ?4 AND part = ?5`,
+			id.Tenant, id.Kind, id.ID, row.gen, n)
 	}
 	return s.codec.Open(codec.Parts{Name: "search index of " + id.String(), Inline: row.inline, Count: row.parts, Sum: row.sum, Fetch: fetch}), nil
 }

@@ -58,16 +58,21 @@ func (s *Store) sealFrame(ctx context.Context, tenant string, b, plain, thing []
 
 // tryFrame opens the ciphertext of a frame. The caller tells of a failure.
 func (s *Store) tryFrame(ctx context.Context, tenant string, body, thing []byte, n int64, last bool) ([]byte, error) {
+	return s.tryFrameBy(ctx, (*keys).openBody, tenant, body, thing, n, last)
+}
+
+func (s *Store) tryFrameBy(ctx context.Context, open func(k *keys, body, at []byte) ([]byte, error), tenant string, body, thing []byte, n int64, last bool,
+) ([]byte, error) {
 	at := framePlace(thing, n, last)
 	at[0] = formatOne
 	k, err := s.ring.of(ctx, tenant)
 	var plain []byte
 	if err == nil {
-		plain, err = k.openBody(body, at)
+		plain, err = open(k, body, at)
 	}
 	if errors.Is(err, errUnknownKey) {
 		if k, err = s.ring.read(ctx, tenant); err == nil {
-			plain, err = k.openBody(body, at)
+			plain, err = open(k, body, at)
 		}
 	}
 	return plain, err
@@ -83,6 +88,7 @@ type frameReader struct {
 	left   int64 // frames
 	next   int64 // number of the next
 	body   []byte
+	opener inPlace
 	plain  []byte // what is left of the last one
 	err    error
 	again  func(ctx context.Context, offset int64) error // reads the thing again from there; nil: it cannot change
@@ -133,7 +139,10 @@ func (r *frameReader) try() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.s.tryFrame(r.ctx, r.tenant, body, r.thing, r.next, r.left == 1)
+	if r.next == 0 { // most things have one frame, and are not worth a cipher of their own
+		return r.s.tryFrame(r.ctx, r.tenant, body, r.thing, r.next, r.left == 1)
+	}
+	return r.s.tryFrameBy(r.ctx, r.opener.openBody, r.tenant, body, r.thing, r.next, r.left == 1)
 }
 
 // errRead says that bytes could not be read, whatever they are.
