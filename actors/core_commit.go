@@ -195,7 +195,18 @@ func (c *core) flush() {
 	}
 	// What is cut off may owe work that the state, which has it all, does not.
 	c.setWakeup(&b, c.grain.owes() || len(c.queue) > 0 && c.id.Kind == KindKB)
-	go c.commit(of.In(context.Background()), c.fence, c.owned, b)
+	ctx := of.In(context.Background())
+	if c.unhurried(b) {
+		ctx = journal.Unhurried(ctx)
+	}
+	go c.commit(ctx, c.fence, c.owned, b)
+}
+
+// unhurried tells that a batch has only steps of a backlog, and that no answer waits for it yet.
+func (c *core) unhurried(b journal.Batch) bool {
+	g, ok := c.grain.(interface{ backlogged() bool })
+	return ok && len(c.queue) == 0 && !slices.ContainsFunc(b.Events, func(e journal.Event) bool { return e.Principal != system.principal }) &&
+		!slices.ContainsFunc(c.inflight, func(w *write) bool { return len(w.based) > 0 }) && g.backlogged()
 }
 
 // without gives those of a list that are not named.

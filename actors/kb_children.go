@@ -198,6 +198,7 @@ func (g *kbGrain) workerProps(d *kb.Document, place *place) *actor.Props {
 		call.Chunking = *d.Chunking
 	}
 	j := g.newJob(d, g.deps.of(g.kb), g.effective(call), place)
+	j.unhurried = g.backlogged()
 	if ix := g.work.index; ix != nil && d.Error == nil { // else the stored ones may be wrong
 		j.chunked = ix.chunked[d.Attempt]
 	}

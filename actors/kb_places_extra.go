@@ -36,3 +36,11 @@ func (g *kbGrain) wantExtraPlaces(all wants) {
 		g.deps.places.want(g.placeKey(), g.extraAsker(), extraRuns, w, func() { g.tell(&wakeMsg{}) })
 	}
 }
+
+// backlogRuns of a tenant on a node keep its processors busy while some of them wait for the store.
+const backlogRuns = 12
+
+// backlogged tells whether the writes of runs are [journal.Unhurried].
+func (g *kbGrain) backlogged() bool {
+	return g.work != nil && len(g.work.children) > 0 && g.deps.places.running(g.placeKey()) >= backlogRuns
+}

@@ -143,6 +143,16 @@ func (p *places) leased(key placeKey) bool {
 	return t != nil && time.Now().Before(t.until)
 }
 
+// running counts the runs of a tenant.
+func (p *places) running(key placeKey) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t := p.tenants[key]; t != nil {
+		return len(t.running)
+	}
+	return 0
+}
+
 // room is how many runs may begin.
 func (t *tenantPlaces) room(now time.Time) int64 {
 	if !now.Before(t.until) {
@@ -257,7 +267,7 @@ func (pl *place) adopt(got *place) {
 func (p *places) look(key placeKey, t *tenantPlaces) {
 	switch {
 	case t.asking:
-	case t.wanted() > t.granted && !t.full, time.Until(t.until) < placeTTL-placeRenew && t.wanted() > 0:
+	case !t.full && t.wanted() > t.granted, time.Until(t.until) < placeTTL-placeRenew && t.wanted() > 0:
 		p.ask(key, t)
 	default:
 		p.later(key, t)

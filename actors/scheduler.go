@@ -3,6 +3,7 @@ package actors
 import (
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -64,8 +65,9 @@ type share struct {
 
 // slotQueue shares a tenant's slots between its knowledge bases.
 type slotQueue struct {
-	kbs   map[string]*share
-	clock time.Duration // virtual time of the last grant
+	kbs     map[string]*share
+	waiting []*share      // those of them that have waiters, in the order in which they got them
+	clock   time.Duration // virtual time of the last grant
 }
 
 // queue is where work waits.
@@ -155,7 +157,17 @@ func (s *Scheduler) enqueue(tenant, kb string, w *waiter) {
 	if k.running == 0 && len(k.waiters) == 0 {
 		k.used = max(k.used, q.clock)
 	}
+	if len(k.waiters) == 0 {
+		q.waiting = append(q.waiting, k)
+	}
 	k.waiters = append(k.waiters, w)
+}
+
+// leave takes a waiter of a knowledge base out.
+func (q *slotQueue) leave(k *share, at int) {
+	if k.waiters = slices.Delete(k.waiters, at, at+1); len(k.waiters) == 0 {
+		q.waiting = slices.DeleteFunc(q.waiting, func(o *share) bool { return o == k })
+	}
 }
 
 // grant hands free slots to the least served.
@@ -168,7 +180,7 @@ func (s *Scheduler) grant() {
 		}
 		q, k := t.next()
 		w := k.waiters[0]
-		k.waiters = k.waiters[1:]
+		q.leave(k, 0)
 		s.clock, q.clock = max(s.clock, t.used), max(q.clock, k.used)
 		s.free--
 		t.granted = time.Now()
@@ -277,8 +289,8 @@ func (s *Scheduler) active(now time.Time) int {
 func (h *share) next() (q *slotQueue, best *share) {
 	for i := range h.queues {
 		q = &h.queues[i]
-		for _, k := range q.kbs {
-			if len(k.waiters) > 0 && (best == nil || k.key() < best.key()) {
+		for _, k := range q.waiting {
+			if best == nil || k.key() < best.key() {
 				best = k
 			}
 		}
@@ -359,8 +371,7 @@ func (s *Scheduler) tidyTenant(tenant string, t *share) {
 const maxShares = 1024
 
 func (h *share) waited() bool {
-	q, _ := h.next()
-	return q != nil
+	return len(h.queues[0].waiting)+len(h.queues[1].waiting)+len(h.queues[2].waiting) > 0
 }
 
 // forget removes a waiter; false when it was granted already.
@@ -375,7 +386,7 @@ func (s *Scheduler) forget(tenant, kb string, w *waiter) bool {
 	k := q.kbs[kb]
 	for i, o := range k.waiters {
 		if o == w {
-			k.waiters = append(k.waiters[:i:i], k.waiters[i+1:]...)
+			q.leave(k, i)
 			s.tidy(tenant, t, q, kb)
 			return true
 		}

@@ -37,6 +37,7 @@ type job struct {
 	progressed bool     // this run stored vectors
 	share      float64  // of the chunks that are embedded
 	later      bool     // nobody waits for the document
+	unhurried  bool     // it is one of a backlog
 }
 
 // Reports of a run to its knowledge base. All carry the run they are of, so
@@ -138,6 +139,9 @@ func (j *job) guard(ctx context.Context, crash func(error)) {
 			crash(fmt.Errorf("panic: %v\n%s", p, debug.Stack()))
 		}
 	}()
+	if j.unhurried {
+		ctx = journal.Unhurried(ctx)
+	}
 	ctx, flow := j.flow(ctx)
 	failure := kb.ReasonCrashed
 	defer func() { flow.End(failure) }()

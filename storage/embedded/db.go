@@ -22,7 +22,7 @@ const (
 	// kernel caches the file for all of them, and each commit walks through the writer's and
 	// empties those of the readers. A reader's holds the inner pages of a search's three trees; with
 	// four times as much, a search of 100,000 chunks took a tenth longer.
-	writerCache = 8 << 10
+	writerCache = 2 << 10
 	readerCache = 512
 	// readers is the number of connections for reading; reads are short.
 	readers = 8

@@ -3,6 +3,7 @@ package embedded
 import (
 	"container/heap"
 	"math"
+	"slices"
 	"sync"
 	"time"
 )
@@ -29,6 +30,10 @@ const (
 	// have used whose operations go into the same transaction: those of many small
 	// users share a commit, those of a great one do not make it longer for them.
 	rides = 2 * time.Millisecond
+	// lingers is how long an unhurried operation waits for others, unless lingerOps are there. A
+	// commit costs as much processor time as two of them, and leaves a processor idle.
+	lingers   = 6 * time.Millisecond
+	lingerOps = 16
 	// opWeight is the fixed part of an operation's cost, in bytes.
 	opWeight = 2 << 10
 )
@@ -54,6 +59,7 @@ type line struct {
 	used        time.Duration // virtual time it has reached
 	small, bulk []*op
 	last        time.Time // when an operation came or was answered
+	hurried     time.Time // the same, of those that may not wait
 	expected    bool      // its operations were answered and no other came yet
 }
 
@@ -76,7 +82,9 @@ func (q *queue) put(o *op) bool {
 	if !l.busy() {
 		l.used = max(l.used, q.clock-credit)
 	}
-	l.last, l.expected = time.Now(), false
+	if l.last, l.expected = time.Now(), false; o.due.IsZero() {
+		l.hurried = l.last
+	}
 	if o.cost > smallCost {
 		l.bulk = append(l.bulk, o)
 	} else {
@@ -113,6 +121,9 @@ func (q *queue) next(most int) (group []*op, wait time.Duration) {
 		return nil, 0
 	}
 	first, now := waiting[0], time.Now()
+	if wait := waiting.lingering(now); wait > 0 {
+		return nil, wait
+	}
 	if wait := q.expecting(first, now); wait > 0 {
 		return nil, wait
 	}
@@ -180,6 +191,23 @@ func (t *turns) Pop() any {
 	return last
 }
 
+// lingering tells how long all that waits may wait for more.
+func (t turns) lingering(now time.Time) time.Duration {
+	wait, ops := lingers, 0
+	for _, l := range t {
+		if ops += len(l.small); ops >= lingerOps || len(l.bulk) > 0 {
+			return 0
+		}
+		for _, o := range l.small {
+			if !o.due.After(now) {
+				return 0
+			}
+			wait = min(wait, o.due.Sub(now))
+		}
+	}
+	return wait
+}
+
 func (l *line) take(bulk bool) (o *op) {
 	if len(l.small) > 0 {
 		o, l.small = l.small[0], l.small[1:]
@@ -221,16 +249,23 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// shared tells whether another tenant than the one of first is at work.
+// shared tells whether several tenants are at work, and not only at backlogs.
 func (q *queue) shared(first *line, now time.Time) bool {
+	others, hurried := false, first.hurries(now)
 	for tenant, l := range q.lines {
-		switch {
-		case l == first || tenant == "":
-		case l.busy() || now.Sub(l.last) < atWork:
-			return true
+		if l != first && tenant != "" && (l.busy() || now.Sub(l.last) < atWork) {
+			if others, hurried = true, hurried || l.hurries(now); hurried {
+				break
+			}
 		}
 	}
-	return false
+	return others && hurried
+}
+
+// hurries tells whether an operation that may not wait is there, or was a moment ago.
+func (l *line) hurries(now time.Time) bool {
+	hurried := func(o *op) bool { return o.due.IsZero() }
+	return now.Sub(l.hurried) < atWork || slices.ContainsFunc(l.small, hurried) || slices.ContainsFunc(l.bulk, hurried)
 }
 
 func (q *queue) guess(cost int) time.Duration {
@@ -253,7 +288,9 @@ func (q *queue) done(group []*op, work, commit time.Duration) {
 			continue // closed meanwhile
 		}
 		l.used += time.Duration(float64(work)*float64(o.cost+opWeight)/float64(weight)) + commit/time.Duration(len(group)) - q.guess(o.cost)
-		l.last, l.expected = now, !l.busy() && o.tenant != ""
+		if l.last = now; o.due.IsZero() {
+			l.hurried, l.expected = now, !l.busy() && o.tenant != ""
+		}
 	}
 	q.pace += (float64(work)/float64(weight) - q.pace) / 8
 	for tenant, l := range q.lines {

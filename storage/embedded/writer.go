@@ -39,7 +39,8 @@ const (
 type op struct {
 	tenant string // who is charged; "" is the store itself
 	run    func(*txn) error
-	cost   int // bytes it writes, roughly
+	cost   int       // bytes it writes, roughly
+	due    time.Time // until when it may wait for others; zero: not at all
 	state  atomic.Int32
 	done   chan error // capacity 1
 	err    error      // the writer's own: result of run
@@ -92,6 +93,9 @@ func (w *writer) submit(ctx context.Context, tenant string, cost int, run func(*
 		return err
 	}
 	o := &op{tenant: tenant, run: run, cost: cost, done: make(chan error, 1)}
+	if journal.IsUnhurried(ctx) {
+		o.due = time.Now().Add(lingers)
+	}
 	if !w.queue.put(o) {
 		return errClosed()
 	}
