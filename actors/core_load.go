@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ type loadedMsg struct {
 // longLoadMsg says that the grain is this node's, and that its state may take a while to read.
 type longLoadMsg struct{}
 
-// longJournal is the number of events from which that is so: those of some 500 documents.
+// longJournal is the default of [Deps.LongJournal].
 const longJournal = 2000
 
 // load reads the grain's state on a goroutine of its own.
@@ -61,7 +62,7 @@ func (c *core) read(ctx context.Context) *loadedMsg {
 		return m
 	}
 	m.owned = true
-	if m.head >= longJournal {
+	if m.head >= cmp.Or(c.deps.LongJournal, longJournal) {
 		c.tell(&longLoadMsg{})
 	}
 	if m.err = c.fold(ctx, m); m.err == nil && (c.id.Kind == KindTenant || endsIdle(m.state)) {

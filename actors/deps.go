@@ -142,6 +142,8 @@ type Deps struct {
 
 	ChildrenPerKB int            // documents a knowledge base processes at a time; 0: three more than processors, at most 9
 	LargeIndex    int            // chunks for which an index is saved while it is in use; 0: 16,384
+	LongJournal   int64          // events from which a search has the index read beside the state; 0: 2,000, those of some 400 documents
+	Growing       func()         // is told when that begins; may be nil
 	Retry         kb.RetryPolicy // zero means kb.DefaultRetry
 	Now           func() time.Time
 	Jitter        func() float64 // [0, 1)

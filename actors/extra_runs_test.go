@@ -2,9 +2,12 @@ package actors_test
 
 import (
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/actors/kb"
 )
 
@@ -40,4 +43,45 @@ func TestExtraRunsTakeNobodysPlace_K5(t *testing.T) {
 			}
 		})
 	}
+}
+
+// P3: the steps of a backlog may wait for each other's commits. What a caller waits for may not,
+// nor may a document that comes alone.
+func TestOnlyTheWritesOfABacklogAreUnhurried(t *testing.T) {
+	bubble(t, setup{children: 4, slots: 64, tier: kb.TierEnterprise}, func(t *testing.T, w *world) {
+		const docs = 100
+		var unhurried atomic.Int32
+		w.faults.on("Append", func(o op, do func() error) error {
+			if journal.IsUnhurried(o.ctx) {
+				unhurried.Add(1)
+				if slices.ContainsFunc(o.batch.Events, func(e journal.Event) bool { return e.Type == "document.added" }) {
+					t.Error("a caller waits for a write that is unhurried")
+				}
+			}
+			return do()
+		})
+		c := w.created("notes")
+		c.mustAdd("alone", "a note that comes alone")
+		if c.ready("alone"); unhurried.Load() > 0 {
+			t.Error("a document that comes alone is not hurried")
+		}
+		goOn := make(chan struct{})
+		w.faults.on("Passages", func(o op, do func() error) error {
+			select {
+			case <-goOn:
+				return do()
+			case <-o.ctx.Done():
+				return o.ctx.Err()
+			}
+		})
+		for i := range docs {
+			c.mustAdd(fmt.Sprint("note", i), fmt.Sprint("the note of day ", i))
+		}
+		time.Sleep(10 * time.Second)
+		close(goOn)
+		time.Sleep(10 * time.Second)
+		if c.ready(fmt.Sprint("note", docs-1)); unhurried.Load() == 0 {
+			t.Error("no write of a backlog is unhurried")
+		}
+	})
 }

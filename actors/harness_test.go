@@ -58,6 +58,9 @@ type setup struct {
 	retry    kb.RetryPolicy
 	slots    int
 	children int
+
+	longJournal int64
+
 	waker    bool
 	tier     kb.Tier
 	metered  bool                            // calls and vector operations are counted
@@ -132,7 +135,7 @@ func (w *world) start() {
 		Chunks: &chunks{w.disk, f}, Asker: grainAsker, Parser: parser{f}, Fetcher: fetcher{f}, Sites: site.New(w.web), Courier: w.mail, Embedder: embedder{f: f},
 		Slots: actors.NewScheduler(orDefault(w.setup.slots, 4)), EmbedSlots: actors.NewScheduler(orDefault(w.setup.slots, 4)), Logger: log, Tier: w.setup.tier,
 		ChildrenPerKB: w.setup.children, Retry: w.setup.retry, Jitter: func() float64 { return 0 }, Meters: w.meters(), Full: w.setup.full, Outage: w.setup.outage, Reranker: w.setup.reranker}
-	deps.Indexes, deps.LargeIndex = w.capIndexes(log), w.setup.largeIndex
+	deps.Indexes, deps.LargeIndex, deps.LongJournal = w.capIndexes(log), w.setup.largeIndex, w.setup.longJournal
 	if w.setup.outside {
 		deps.Vectors, deps.NewVectors = &points{w.points, f}, kb.VectorsQdrant
 	}

@@ -38,7 +38,9 @@ func (g *kbGrain) readEarly() {
 	go func() {
 		defer close(e.done)
 		defer cancel()
-		l.deps.Indexes.Growing()
+		if l.deps.Growing != nil {
+			l.deps.Growing()
+		}
 		e.idx, e.header, _ = l.loadSnapshot(ctx, func(indexHeader) bool { return true }) // who needs it reads it again, and hears why
 	}()
 }

@@ -93,7 +93,7 @@ func (g *kbGrain) search(c call, r *granaryv1.SearchRequest, stale bool) {
 	}))
 }
 
-// growStack gives a new goroutine the stack that a search needs, while there is nothing on it. To
+// growStack gives a new goroutine the stack that a search or a run needs, while there is nothing on it. To
 // move it from deep inside a call of the embedding service takes a fiftieth of a search.
 //
 //go:noinline

@@ -204,6 +204,12 @@ func piecesOf(text string) (n int) {
 	run, lower := 0, false
 	for _, r := range text {
 		switch {
+		case r >= 'a' && r <= 'z': // as most are
+			if run%letters == 0 {
+				n++
+			}
+			run, lower = run+1, true
+			continue
 		case unicode.IsSpace(r):
 			run = 0
 			continue

@@ -115,6 +115,7 @@ func (w *worker) Receive(ctx actor.Context) {
 		ended := w.job.deps.runs.begin(w.job.scope, w.job.doc.Attempt)
 		go func() {
 			defer ended()
+			growStack(0)
 			defer w.job.place.release()
 			if w.job.place.enter(runCtx) != nil {
 				return

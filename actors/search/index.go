@@ -21,8 +21,8 @@ type Options struct {
 	// GiveWay asks the owner to close the index, since others need its room. It must not
 	// block, and the owner may decline. Nil: the index stays.
 	GiveWay func(*Index)
-	// Authentic tells [Load] that its reader fails where a snapshot is damaged or forged. Neither
-	// the checksum nor every posting is checked then.
+	// Authentic tells [Load] that nobody can have forged the snapshot. Its checksum then stands
+	// in for the checks that read every posting.
 	Authentic bool
 }
 

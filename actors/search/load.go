@@ -49,8 +49,11 @@ type decoder struct {
 	scratch   [256]byte
 }
 
+// readPiece is how many bytes are read at a time. Most go past the buffer.
+const readPiece = 64 << 10
+
 func newDecoder(r io.Reader) *decoder {
-	return &decoder{r: bufio.NewReaderSize(r, 64<<10), sum: newChecksum(), left: uint64(snapshotHeader)}
+	return &decoder{r: bufio.NewReaderSize(r, readPiece/16), sum: newChecksum(), left: uint64(snapshotHeader)}
 }
 
 func (d *decoder) run(v *View) error {
@@ -85,7 +88,7 @@ func (d *decoder) run(v *View) error {
 	}
 	sum := d.sum.sum
 	d.left = 4
-	if got := d.u32(); d.err == nil && !d.authentic && got != sum {
+	if got := d.u32(); d.err == nil && got != sum {
 		d.fail("wrong checksum")
 	}
 	if d.err == nil && !d.authentic && !uniqueLive(v.segs) {
@@ -158,20 +161,20 @@ func (d *decoder) fill(p []byte) bool {
 	default:
 		d.err = fmt.Errorf("search: read snapshot: %w", err)
 	}
-	if !d.authentic {
-		_, _ = d.sum.Write(p) // never fails
-	}
 	d.left -= uint64(len(p))
 	return d.err == nil
 }
 
-func (d *decoder) read(p []byte) (err error) {
-	if len(p) <= d.r.Buffered() { // as the many small values are
-		_, err = d.r.Read(p)
-	} else {
-		_, err = io.ReadFull(d.r, p)
+// read sums up each piece while it is in the processor's cache.
+func (d *decoder) read(p []byte) error {
+	for len(p) > 0 {
+		n, err := d.r.Read(p[:min(len(p), readPiece)])
+		_, _ = d.sum.Write(p[:n]) // never fails
+		if p = p[n:]; err != nil && len(p) > 0 {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // number reads n ≤ 8 bytes as a little-endian number.

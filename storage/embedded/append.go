@@ -75,24 +75,22 @@ func batchCost(b journal.Batch) int {
 
 func appendBatch(t *txn, f journal.Fence, b journal.Batch, now int64) error {
 	id := f.Identity
-	var erasures int64
-	found, err := t.row(`
+	moved, err := t.changed(`
 		UPDATE owner SET head = head + ?1, hash = CASE WHEN ?1 > 0 THEN ?8 ELSE hash END
 		WHERE tenant = ?2 AND kind = ?3 AND id = ?4
-		  AND epoch = ?5 AND activation = ?6 AND released = 0 AND head = ?7
-		RETURNING erasures`,
-		[]any{len(b.Events), id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation, b.Head, lastHash(b)}, &erasures)
+		  AND epoch = ?5 AND activation = ?6 AND released = 0 AND head = ?7`,
+		len(b.Events), id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation, b.Head, lastHash(b))
 	if err != nil {
 		return err
 	}
-	if !found {
+	if moved == 0 {
 		return fenced(f)
 	}
 	if err := insertEvents(t, id, b.Events); err != nil {
 		return err
 	}
 	for _, r := range b.Idempotency {
-		if err := recordKey(t, id, r, erasures, now); err != nil {
+		if err := recordKey(t, id, r, now); err != nil {
 			return err
 		}
 	}
@@ -166,16 +164,16 @@ func insertEvents(t *txn, id journal.Identity, events []journal.Event) error {
 
 // recordKey keeps the first response of a key: only an expired or erased
 // record gives way.
-func recordKey(t *txn, id journal.Identity, r journal.Idempotency, erasures, now int64) error {
+func recordKey(t *txn, id journal.Identity, r journal.Idempotency, now int64) error {
 	n, err := t.changed(`
 		INSERT INTO idempotency
 			(tenant, kind, id, principal, method, key, erasures, request_hash, response, expires)
-		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, (SELECT erasures FROM owner WHERE tenant = ?1 AND kind = ?2 AND id = ?3), ?7, ?8, ?9)
 		ON CONFLICT (tenant, kind, id, principal, method, key) DO UPDATE SET
 			erasures = excluded.erasures, request_hash = excluded.request_hash,
 			response = excluded.response, expires = excluded.expires
-		WHERE idempotency.expires <= ?11 OR idempotency.erasures <> excluded.erasures`,
-		id.Tenant, id.Kind, id.ID, r.Principal, r.Method, r.Key, erasures,
+		WHERE idempotency.expires <= ?10 OR idempotency.erasures <> excluded.erasures`,
+		id.Tenant, id.Kind, id.ID, r.Principal, r.Method, r.Key,
 		r.RequestHash, blob(r.Response), micros(r.Expires), now)
 	if err != nil {
 		return err

@@ -156,3 +156,40 @@ func TestACrowdOfTenantsIsServedInTurnByFewTransactions_A5(t *testing.T) {
 		}
 	})
 }
+
+// P3: unhurried operations wait for each other, but not for long, and never keep another waiting.
+func TestUnhurriedOperationsShareATransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue()
+		put := func(n int, due time.Time) {
+			for i := range n {
+				q.put(&op{tenant: fmt.Sprint("t", i%3), cost: 100, due: due, done: make(chan error, 1)})
+			}
+		}
+		want := func(what string, ops int, wait time.Duration) {
+			t.Helper()
+			group, waits := q.next(groupOps)
+			if len(group) != ops || waits != wait {
+				t.Fatalf("%s: %d operations and a wait of %v, want %d and %v", what, len(group), waits, ops, wait)
+			}
+			if ops > 0 {
+				q.done(group, time.Millisecond, time.Millisecond)
+				time.Sleep(2 * time.Second)
+			}
+		}
+		put(1, time.Now().Add(lingers))
+		want("one", 0, lingers)
+		time.Sleep(lingers / 3)
+		put(8, time.Now().Add(lingers))
+		want("more", 0, lingers*2/3)
+		time.Sleep(lingers * 2 / 3)
+		want("when the first is due", 9, 0)
+
+		put(lingerOps, time.Now().Add(lingers))
+		want("many", lingerOps, 0)
+
+		put(9, time.Now().Add(lingers))
+		put(1, time.Time{})
+		want("beside one that is hurried", sharedOps, 0)
+	})
+}

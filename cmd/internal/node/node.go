@@ -171,6 +171,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 		return err
 	}
 	deps.Courier = n.courier
+	deps.Growing = pauseCollector
 	if deps.Indexes, err = n.capIndexes(); err != nil {
 		return err
 	}

@@ -32,11 +32,12 @@ type partReader struct {
 	coming     []chan fetched
 	part, rest []byte
 	read       uint32 // checksum so far
+	sealed     bool   // the parts prove themselves to who unseals them
 	err        error
 }
 
 // Open reads the parts in order. The reader fails with journal.ErrCorrupt where one is
-// missing, and at the end if the checksum is another.
+// missing, and at the end if the checksum is another and they are not sealed.
 func (c *Codec) Open(p Parts) io.ReadCloser {
 	r := &partReader{Parts: p, codec: c, rest: p.Inline, read: c.Sum(p.Inline)}
 	for range partsAhead {
@@ -72,7 +73,7 @@ func (r *partReader) Read(p []byte) (int, error) {
 
 func (r *partReader) next() error {
 	if len(r.coming) == 0 {
-		if r.read != r.Sum {
+		if !r.sealed && r.read != r.Sum {
 			return fmt.Errorf("%w: %s", journal.ErrCorrupt, r.Name)
 		}
 		return io.EOF
@@ -81,8 +82,13 @@ func (r *partReader) next() error {
 	if r.coming = r.coming[1:]; got.err != nil {
 		return got.err
 	}
+	if r.part == nil {
+		r.sealed = Sealed(got.data)
+	}
 	r.ask(r.part[:0])
-	r.part, r.rest, r.read = got.data, got.data, r.codec.SumMore(r.read, got.data)
+	if r.part, r.rest = got.data, got.data; !r.sealed {
+		r.read = r.codec.SumMore(r.read, got.data)
+	}
 	return nil
 }
 

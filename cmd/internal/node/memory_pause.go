@@ -1,4 +1,4 @@
-package search
+package node
 
 import (
 	"math"
@@ -15,12 +15,12 @@ const (
 // lastPause is of the process, as the collector is: when it ended, in Unix nanoseconds; the far future while it lasts.
 var lastPause atomic.Int64
 
-// Growing says that a large knowledge base is being loaded for somebody who waits. Go's collector
+// pauseCollector is for when a large knowledge base is loaded for somebody who waits. Go's collector
 // would run each time that the heap of a young process doubles, find next to nothing, and take a
 // third of the time. So it pauses for a moment, unless GOMEMLIMIT is reached.
-func (m *Memory) Growing() {
+func pauseCollector() {
 	last, now := lastPause.Load(), time.Now().UnixNano()
-	if m == nil || now-last < int64(collectorRuns) || !lastPause.CompareAndSwap(last, math.MaxInt64) {
+	if now-last < int64(collectorRuns) || !lastPause.CompareAndSwap(last, math.MaxInt64) {
 		return
 	}
 	percent := debug.SetGCPercent(-1)

@@ -1,0 +1,122 @@
+package actors_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/journal"
+)
+
+// saved gives a knowledge base whose node was stopped and started: it has snapshots, and sleeps.
+func (w *world) saved(docs int) *client {
+	c := w.created("notes")
+	for i := range docs {
+		c.mustAdd(fmt.Sprint("d", i), page(fmt.Sprint("alpha w", i), 2))
+		c.ready(fmt.Sprint("d", i))
+	}
+	w.restart()
+	return c
+}
+
+func ofKnowledgeBase(o op) bool { return o.grain.Kind == actors.KindKB }
+
+func (c *client) wantAnswer(found <-chan answer, want ...string) {
+	c.t.Helper()
+	got := <-found
+	docs := documentsOf(got.reply.GetSearch())
+	if slices.Sort(docs); got.err != nil || !slices.Equal(docs, want) {
+		c.t.Errorf("found %v, %v; want %v", docs, got.err, want)
+	}
+}
+
+func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
+	for long, want := range map[int64]int{1: 1, 1000: 0} {
+		bubble(t, setup{longJournal: long}, func(t *testing.T, w *world) {
+			c := w.saved(2)
+			owner, state := w.faults.hold("Owner", ofKnowledgeBase), w.faults.hold("LoadSnapshot", ofKnowledgeBase)
+			found := c.ask(searchCall("alpha", 0))
+			synctest.Wait() // the search is in the mailbox
+			owner.release()
+			<-state.entered
+			synctest.Wait()
+			if got := w.faults.count("LoadIndex"); got != want {
+				t.Errorf("long from %d events on: the index was read %d times before the state, want %d", long, got, want)
+			}
+			state.release()
+			c.wantAnswer(found, "d0@1", "d1@1")
+			if loads, rows := w.faults.count("LoadIndex"), w.faults.count("Chunks"); loads != 1 || rows != 0 {
+				t.Errorf("the snapshot was read %d times, and rows %d times", loads, rows)
+			}
+		})
+	}
+}
+
+// wakeBySearch has a search wait for the knowledge base before that is acquired.
+func (w *world) wakeBySearch(c *client) <-chan answer {
+	owner := w.faults.hold("Owner", ofKnowledgeBase)
+	found := c.ask(searchCall("alpha", 0))
+	synctest.Wait()
+	owner.release()
+	return found
+}
+
+func TestWhatIsDeletedWhileTheIndexIsReadEarlyIsNotFound_INV8(t *testing.T) {
+	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
+		c := w.saved(3)
+		read, goOn := make(chan struct{}), make(chan struct{})
+		w.faults.on("LoadIndex", func(_ op, do func() error) error {
+			err := do()
+			close(read)
+			<-goOn
+			return err
+		})
+		found := w.wakeBySearch(c)
+		<-read
+		if err := c.remove("d1"); err != nil {
+			t.Fatal(err)
+		}
+		c.mustAdd("new", page("alpha new", 1))
+		c.ready("new")
+		close(goOn)
+		c.wantAnswer(found, "d0@1", "d2@1", "new@1")
+	})
+}
+
+func TestAnEarlyReadThatFailsIsMadeAgain(t *testing.T) {
+	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
+		c := w.saved(2)
+		w.faults.on("LoadIndex", func(op, func() error) error {
+			w.faults.on("LoadIndex", nil)
+			return journal.ErrUnavailable
+		})
+		c.wantAnswer(w.wakeBySearch(c), "d0@1", "d1@1")
+		if loads, rows := w.faults.count("LoadIndex"), w.faults.count("Chunks"); loads != 2 || rows != 0 {
+			t.Errorf("the snapshot was read %d times, and rows %d times", loads, rows)
+		}
+	})
+}
+
+func TestAnEarlyReadOfAFormerIncarnationIsNotUsed_INV8(t *testing.T) {
+	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
+		c := w.saved(2)
+		former, err := w.disk.LoadIndex(t.Context(), identity("notes"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.deleteKB(); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		w.saved(1)
+		w.stop()
+		w.rewriteIndex("notes", func([]byte) []byte { return former })
+		w.start()
+		c.wantAnswer(w.wakeBySearch(c), "d0@1")
+		if loads, rows := w.faults.count("LoadIndex"), w.faults.count("Chunks"); loads != 1 || rows == 0 {
+			t.Errorf("the snapshot was read %d times, and rows %d times", loads, rows)
+		}
+	})
+}
