@@ -101,6 +101,9 @@ func (g *Gateway) accessLog(next connect.ServerFunc) connect.ServerFunc {
 		}
 		c := callOf(ctx)
 		g.observe(ctx, spec, c, code, err, took)
+		if !g.log.Enabled(ctx, level) {
+			return err
+		}
 		attrs := []slog.Attr{
 			slog.String("method", strings.TrimPrefix(spec.Procedure, "/")), slog.String("code", code),
 			slog.Duration("duration", took), slog.String("request_id", c.requestID),

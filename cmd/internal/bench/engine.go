@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -195,18 +196,25 @@ func (r engineRun) atRest(ctx context.Context) (resident, error) {
 	return r.server.resident()
 }
 
-// firstAnswer starts the server, and asks it before anything else has woken the knowledge base.
+// firstAnswer starts the server a few times, and asks it before anything else has woken the knowledge base.
 func (r engineRun) firstAnswer(ctx context.Context) error {
-	const goal = 200 * time.Millisecond
-	if err := r.server.start(ctx); err != nil {
-		return err
+	const goal, starts = 200 * time.Millisecond, 5
+	var took, cpu []time.Duration
+	for range starts {
+		r.server.stop()
+		if err := r.server.start(ctx); err != nil {
+			return err
+		}
+		first, err := underLoad(1, 1, r.server.cpu, func() error {
+			_, err := r.server.search(ctx, r.request(byBoth))
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		took, cpu = append(took, first.p50), append(cpu, first.cpu)
 	}
-	first, err := underLoad(1, 1, r.server.cpu, func() error {
-		_, err := r.server.search(ctx, r.request(byBoth))
-		return err
-	})
-	if err == nil {
-		r.row("first answer after a restart", fmt.Sprintf("%s, %s CPU", ms(first.p50), first.cpu), "goal at 100,000: "+goal.String(), times(first.p50, goal))
-	}
-	return err
+	r.row("first answer after a restart", fmt.Sprintf("median of %d: %s, %s CPU; slowest %s", starts, ms(quantile(took, 0.5)), quantile(cpu, 0.5), ms(slices.Max(took))),
+		"goal at 100,000: "+goal.String(), times(quantile(took, 0.5), goal))
+	return nil
 }

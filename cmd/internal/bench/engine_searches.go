@@ -79,9 +79,16 @@ func (r engineRun) byGoClient(ctx context.Context, mode granaryv1.SearchMode, n 
 }
 
 func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) error {
-	many, err := r.together(ctx, mode, asProtobuf, r.questions)
-	if err != nil {
-		return err
+	// The texts that a search shows stay in memory, so a server that has just started is slower.
+	var first, many loaded
+	for round := range 5 {
+		var err error
+		if many, err = r.together(ctx, mode, asProtobuf, r.questions); err != nil {
+			return err
+		}
+		if round == 0 {
+			first = many
+		}
 	}
 	one, err := underLoad(1, r.questions/4, r.server.cpu, func() error {
 		_, err := r.server.search(ctx, r.request(mode))
@@ -97,8 +104,8 @@ func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) erro
 	case r.chunks <= 100_000:
 		goal, ratio = "goal 2 ms CPU", times(many.cpu, 2*time.Millisecond)
 	}
-	r.row("new questions "+modeNames[mode], fmt.Sprintf("%d connections: %s; one: p50 %s, p99 %s, %s CPU",
-		engineConnections, many, ms(one.p50), ms(one.p99), ms(one.cpu)), goal, ratio)
+	r.row("new questions "+modeNames[mode], fmt.Sprintf("%d connections: the first %d %s, the fifth %s; one: p50 %s, p99 %s, %s CPU",
+		engineConnections, r.questions, first, many, ms(one.p50), ms(one.p99), ms(one.cpu)), goal, ratio)
 	return r.steps(ctx, mode)
 }
 
@@ -160,6 +167,9 @@ func (r engineRun) measureRates(ctx context.Context) error {
 			break // the service takes any words alike
 		}
 		r.plain = c.words != ""
+		if _, err := r.together(ctx, c.mode, asProtobuf, c.n/4); err != nil { // loads models and texts
+			return err
+		}
 		binary, err := r.together(ctx, c.mode, asProtobuf, c.n)
 		if err != nil {
 			return err
