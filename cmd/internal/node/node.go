@@ -171,7 +171,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 		return err
 	}
 	deps.Courier = n.courier
-	deps.Growing = pauseCollector
+	deps.Growing = growing
 	if deps.Indexes, err = n.capIndexes(); err != nil {
 		return err
 	}
