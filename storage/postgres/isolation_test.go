@@ -44,8 +44,11 @@ func insertRow(ctx context.Context, q querier, table, tenant string) (string, er
 	var name, typ string
 	_, err = pgx.ForEachRow(rows, []any{&name, &typ}, func() error {
 		value, ok := values[typ]
-		if name == "tenant" {
+		switch {
+		case name == "tenant":
 			value, ok = "'"+tenant+"'", true
+		case table == "usage_users" && name == "last": // a store that starts forgets who called long ago
+			value = "1000000"
 		}
 		if !ok {
 			return fmt.Errorf("a value of type %s for %s.%s is needed here", typ, table, name)
@@ -363,8 +366,6 @@ func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 		_, err = runAs(t.Context(), s.wide, sql)
 		check(t, err)
 	}
-	_, err = runAs(t.Context(), s.wide, "UPDATE usage_users SET last = 1000000") // who called long ago is forgotten at the next start
-	check(t, err)
 	look := func(when string) {
 		t.Helper()
 		for _, table := range tables {

@@ -67,7 +67,10 @@ func (s *suite) fight(w int, id journal.Identity) ([]acked, error) {
 	var out []acked
 	rng := rand.New(rand.NewPCG(uint64(w), 42))
 	f, head, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: fmt.Sprint("node-", w)})
-	for n := 0; n < s.opts.Commits && err == nil; n++ {
+	for n := 0; (n < s.opts.Commits || len(out) == 0) && err == nil; n++ {
+		if n >= s.opts.Commits && rng.IntN(2) == 0 { // writers in step can fence each other every time
+			time.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
+		}
 		if rng.IntN(8) == 0 {
 			f, head, err = s.Journal.Acquire(s.ctx, id, journal.Claim{Node: f.Node})
 			continue
