@@ -21,7 +21,7 @@ const (
 	// writerCache and readerCache are page caches per connection, in KiB. They are small: the
 	// kernel caches the file for all of them, and each commit walks through the writer's and
 	// empties those of the readers. A reader's holds the inner pages of a search's three trees; with
-	// four times as much, a search of 100,000 chunks took a tenth longer.
+	// four times as much, a search of 100,000 chunks by words took a tenth longer.
 	writerCache = 2 << 10
 	readerCache = 512
 	// readers is the number of connections for reading; reads are short.
