@@ -65,20 +65,12 @@ func TestOnlyTheWritesOfABacklogAreUnhurried(t *testing.T) {
 		if c.ready("alone"); unhurried.Load() > 0 {
 			t.Error("a document that comes alone is not hurried")
 		}
-		goOn := make(chan struct{})
-		w.faults.on("Passages", func(o op, do func() error) error {
-			select {
-			case <-goOn:
-				return do()
-			case <-o.ctx.Done():
-				return o.ctx.Err()
-			}
-		})
+		goOn := w.faults.stall("Passages")
 		for i := range docs {
 			c.mustAdd(fmt.Sprint("note", i), fmt.Sprint("the note of day ", i))
 		}
 		time.Sleep(10 * time.Second)
-		close(goOn)
+		goOn()
 		time.Sleep(10 * time.Second)
 		if c.ready(fmt.Sprint("note", docs-1)); unhurried.Load() == 0 {
 			t.Error("no write of a backlog is unhurried")

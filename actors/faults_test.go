@@ -225,6 +225,20 @@ func (h *held) fail(err error) { h.let <- err }
 
 // ofKB matches operations of knowledge bases; carrying those whose batch has an
 // event of this type.
+// stall has all operations of a name wait until goOn is called.
+func (f *faults) stall(name string) (goOn func()) {
+	let := make(chan struct{})
+	f.on(name, func(o op, do func() error) error {
+		select {
+		case <-let:
+			return do()
+		case <-o.ctx.Done():
+			return o.ctx.Err()
+		}
+	})
+	return func() { close(let) }
+}
+
 func ofKB(o op) bool { return o.grain.Kind == "kb" }
 
 func carrying(typ string) func(op) bool {

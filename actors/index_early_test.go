@@ -6,7 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/journal"
 )
 
@@ -21,8 +20,6 @@ func (w *world) saved(docs int) *client {
 	return c
 }
 
-func ofKnowledgeBase(o op) bool { return o.grain.Kind == actors.KindKB }
-
 func (c *client) wantAnswer(found <-chan answer, want ...string) {
 	c.t.Helper()
 	got := <-found
@@ -36,10 +33,8 @@ func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
 	for long, want := range map[int64]int{1: 1, 1000: 0} {
 		bubble(t, setup{longJournal: long}, func(t *testing.T, w *world) {
 			c := w.saved(2)
-			owner, state := w.faults.hold("Owner", ofKnowledgeBase), w.faults.hold("LoadSnapshot", ofKnowledgeBase)
-			found := c.ask(searchCall("alpha", 0))
-			synctest.Wait() // the search is in the mailbox
-			owner.release()
+			state := w.faults.hold("LoadSnapshot", ofKB)
+			found := w.wakeBySearch(c)
 			<-state.entered
 			synctest.Wait()
 			if got := w.faults.count("LoadIndex"); got != want {
@@ -56,7 +51,7 @@ func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
 
 // wakeBySearch has a search wait for the knowledge base before that is acquired.
 func (w *world) wakeBySearch(c *client) <-chan answer {
-	owner := w.faults.hold("Owner", ofKnowledgeBase)
+	owner := w.faults.hold("Owner", ofKB)
 	found := c.ask(searchCall("alpha", 0))
 	synctest.Wait()
 	owner.release()

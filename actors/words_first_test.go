@@ -42,15 +42,7 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 	for _, bases := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d knowledge bases", bases), func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) { // starter: 5 at a time
-				embedder := make(chan struct{})
-				w.faults.on("Passages", func(o op, do func() error) error {
-					select {
-					case <-embedder:
-						return do()
-					case <-o.ctx.Done():
-						return o.ctx.Err()
-					}
-				})
+				goOn := w.faults.stall("Passages")
 				var all []*client
 				for i := range bases {
 					c := w.created(fmt.Sprint("kb", i))
@@ -74,7 +66,7 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 				if on := r.GetOnTheWay(); on.GetNotFound() != 0 || on.GetFoundByWords() != 7 {
 					t.Errorf("on the way: %v", on)
 				}
-				close(embedder)
+				goOn()
 				for _, c := range all {
 					for j := range 6 {
 						c.ready(fmt.Sprint("long", j))

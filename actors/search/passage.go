@@ -7,7 +7,7 @@ import (
 )
 
 // Passage is a text whose terms and sentences are known, for all questions that find it. To make
-// one costs about as much as to show the text ten times. It never changes.
+// one stems each of its words, and so pays for a text that is shown often. It never changes.
 type Passage struct {
 	text, language string
 	terms          []uint64    // hashes, token by token

@@ -146,8 +146,8 @@ func (c *RemoteConfig) body(texts []string, as role, f form) ([]byte, error) {
 
 type embeddingResponse struct {
 	Data []struct {
-		Index     int       `json:"index"`
-		Embedding []float32 `json:"embedding"`
+		Index     int     `json:"index"`
+		Embedding numbers `json:"embedding"`
 	} `json:"data"`
 	Embeddings struct { // Cohere
 		Float [][]float32 `json:"float"`
@@ -156,8 +156,8 @@ type embeddingResponse struct {
 
 // vectors reads n vectors of one length, in the order of the texts.
 func (c *RemoteConfig) vectors(data []byte, n int) ([][]float32, error) {
-	answer, err := readAnswer(data)
-	if err != nil {
+	var answer embeddingResponse
+	if err := json.Unmarshal(data, &answer); err != nil {
 		return nil, err
 	}
 	out := answer.Embeddings.Float

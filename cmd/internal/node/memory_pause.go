@@ -14,8 +14,13 @@ const (
 	collectorRuns  = 10 * time.Second       // at least, between two pauses
 )
 
-// lastPause is of the process, as the collector is: when it ended, in Unix nanoseconds; the far future while it lasts.
-var lastPause atomic.Int64
+// collector is Go's, of which a process has one.
+var collector = pausable{setPercent: debug.SetGCPercent}
+
+type pausable struct {
+	setPercent func(int) int
+	ended      atomic.Int64 // the last pause, in Unix nanoseconds; the far future while it lasts
+}
 
 // growing is for when a large knowledge base is loaded for somebody who waits. Go's collector
 // would run each time that the heap of a young process doubles, find next to nothing, and take a
@@ -23,19 +28,19 @@ var lastPause atomic.Int64
 func growing() {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	if metrics.Read(live); live[0].Value.Uint64() < youngHeap {
-		pauseCollector()
+		collector.pause()
 	}
 }
 
-// pauseCollector stops it for a moment, unless GOMEMLIMIT is reached.
-func pauseCollector() {
-	last, now := lastPause.Load(), time.Now().UnixNano()
-	if now-last < int64(collectorRuns) || !lastPause.CompareAndSwap(last, math.MaxInt64) {
+// pause stops collections for a moment, unless GOMEMLIMIT is reached.
+func (c *pausable) pause() {
+	ended := c.ended.Load()
+	if time.Now().UnixNano()-ended < int64(collectorRuns) || !c.ended.CompareAndSwap(ended, math.MaxInt64) {
 		return
 	}
-	percent := debug.SetGCPercent(-1)
+	percent := c.setPercent(-1)
 	time.AfterFunc(collectorPause, func() {
-		debug.SetGCPercent(percent)
-		lastPause.Store(time.Now().UnixNano())
+		c.setPercent(percent)
+		c.ended.Store(time.Now().UnixNano())
 	})
 }

@@ -1,37 +1,28 @@
 package node
 
 import (
-	"math"
-	"runtime/metrics"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func collectorPercent() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
-}
-
-func awaitCollector() {
-	for lastPause.Load() == math.MaxInt64 {
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
 // Loads that follow each other do not keep the collector from running.
 func TestTheCollectorPausesOnceAndGoesOnAsItWasSet(t *testing.T) {
-	awaitCollector()
-	lastPause.Store(0)
-	set, began := collectorPercent(), time.Now()
-	pauseCollector()
-	pauseCollector()
-	if during := collectorPercent(); during != math.MaxUint64 && time.Since(began) < collectorPause {
-		t.Errorf("the collector runs at %d %% during its pause", during)
-	}
-	awaitCollector()
-	pauseCollector()
-	if after := collectorPercent(); after != set && time.Since(began) < collectorRuns {
-		t.Errorf("the collector runs at %d %%, and was set to %d %%", after, set)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const set, paused = 80, -1
+		var percent atomic.Int64
+		percent.Store(set)
+		c := pausable{setPercent: func(p int) int { return int(percent.Swap(int64(p))) }}
+		for i, load := range []struct {
+			after time.Duration
+			want  int64
+		}{{0, paused}, {collectorPause / 2, paused}, {collectorPause / 2, set}, {collectorRuns - 1, set}, {1, paused}, {collectorPause, set}} {
+			time.Sleep(load.after)
+			synctest.Wait()
+			if c.pause(); percent.Load() != load.want {
+				t.Errorf("after load %d the collector runs at %d %%, want %d", i, percent.Load(), load.want)
+			}
+		}
+	})
 }
