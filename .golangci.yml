@@ -27,11 +27,11 @@ linters:
       # package may not reach.
       rules:
         domain:
-          files: ["**/actors/kb/*.go", "**/actors/journal/*.go", "!$test"]
+          files: ["**/internal/domain/kb/*.go", "**/internal/domain/journal/*.go", "!$test"]
           list-mode: strict
           allow: [$gostd]
         pipeline:
-          files: ["**/actors/pipeline/**/*.go", "**/actors/search/*.go", "!$test"]
+          files: ["**/internal/pipeline/**/*.go", "**/internal/search/*.go", "!$test"]
           deny:
             - {pkg: granary.dev/granary/proto, desc: "plain functions know no transport"}
             - {pkg: granary.dev/granary/cluster, desc: "nothing imports upwards"}
@@ -47,11 +47,11 @@ linters:
             - {pkg: granary.dev/granary/storage, desc: "ports are declared beside their consumer"}
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
         tokens:
-          files: ["**/actors/tokens/*.go", "!$test"]
+          files: ["**/actors/ratelimit/*.go", "!$test"]
           list-mode: strict
-          allow: [$gostd, granary.dev/granary/actors/kb]
+          allow: [$gostd, granary.dev/granary/internal/domain/kb]
         breaker:
-          files: ["**/actors/breaker/*.go", "!$test"]
+          files: ["**/internal/breaker/*.go", "!$test"]
           list-mode: strict
           allow: [$gostd, github.com/failsafe-go/failsafe-go]
         protocol:
@@ -92,8 +92,8 @@ linters:
         storage:
           files: ["**/storage/**/*.go", "!$test"]
           deny:
-            - {pkg: granary.dev/granary/actors/search, desc: "adapters know the ports and the domain only"}
-            - {pkg: granary.dev/granary/actors/pipeline, desc: "adapters know the ports and the domain only"}
+            - {pkg: granary.dev/granary/internal/search, desc: "adapters know the ports and the domain only"}
+            - {pkg: granary.dev/granary/internal/pipeline, desc: "adapters know the ports and the domain only"}
             - {pkg: granary.dev/granary/gateway, desc: "nothing imports upwards"}
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
             - {pkg: granary.dev/granary/proto, desc: "adapters speak domain types"}
@@ -103,8 +103,8 @@ linters:
           deny:
             - {pkg: granary.dev/granary/cluster, desc: "the gateway reaches grains through its own port"}
             - {pkg: granary.dev/granary/storage, desc: "ports are declared beside their consumer"}
-            - {pkg: granary.dev/granary/actors/search, desc: "the gateway knows the API and the domain's errors"}
-            - {pkg: granary.dev/granary/actors/pipeline, desc: "the gateway knows the API and the domain's errors"}
+            - {pkg: granary.dev/granary/internal/search, desc: "the gateway knows the API and the domain's errors"}
+            - {pkg: granary.dev/granary/internal/pipeline, desc: "the gateway knows the API and the domain's errors"}
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
             - {pkg: github.com/asynkron/protoactor-go, desc: "only in actors and cluster"}
         prometheus:
@@ -135,8 +135,8 @@ linters:
           # verified without a server; the tools of assistants are clients, too; answers are judged
           # by the same pure functions as in a server's test runs.
           list-mode: lax
-          allow: [granary.dev/granary/actors/kb, granary.dev/granary/actors/journal/trail, granary.dev/granary/cluster/scaling/backtest,
-            granary.dev/granary/gateway/mcp/tools, granary.dev/granary/actors/quality$]
+          allow: [granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/journal/trail, granary.dev/granary/cluster/scaling/backtest,
+            granary.dev/granary/gateway/mcp/tools, granary.dev/granary/internal/domain/quality$]
           deny:
             - {pkg: granary.dev/granary/actors, desc: "the command line is a client of the public API"}
             - {pkg: granary.dev/granary/gateway, desc: "the command line is a client of the public API"}
@@ -165,10 +165,10 @@ linters:
       - path: _test\.go
         linters: [forbidigo, noctx, bodyclose, errcheck, errorlint, usestdlibvars]
       # Type names an event; the package says what it is for.
-      - path: ^actors/kb/(event|tenant_events|site_events|generation_events|erasure)\.go
+      - path: ^internal/domain/kb/(event|tenant_events|site_events|generation_events|erasure)\.go
         text: 'exported method \w+\.Type should have comment'
       # Names that say more than Entry or Registered would.
-      - path: ^actors/kb/
+      - path: ^internal/domain/kb/
         text: 'stutters'
       - path: (^|/)storagetest/
         linters: [forbidigo]

@@ -7,10 +7,10 @@ import (
 	"runtime/debug"
 	"slices"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search"
 )
 
 // build makes what a generation shows of a document, from the version that searches see.

@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/service"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/service"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

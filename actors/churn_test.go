@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

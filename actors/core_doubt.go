@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // What becomes of a commit without an answer. The grain is acquired again: from

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // loadedMsg is what load read.

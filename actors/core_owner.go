@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // lone is the ownership of a node that shares its store with nobody.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // readers are reads that memory alone may not answer: they wait until the store

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // at gives the place of a snapshot that is made now, when the grain is quiet.

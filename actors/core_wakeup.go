@@ -3,7 +3,7 @@ package actors
 import (
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // setWakeup keeps the row in step: for work that is there, or else for the next

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // deadLetter adds to b what an event means for the list of work that was given

@@ -12,15 +12,15 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors/cache"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/pipeline/service"
-	"granary.dev/granary/actors/pipeline/site"
-	"granary.dev/granary/actors/search"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/service"
+	"granary.dev/granary/internal/pipeline/site"
+	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/tracing"
 )
 
 // The kinds of grain.

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // unknown checks that err says that nobody knows what became of a write.

@@ -5,9 +5,9 @@ import (
 	"hash/maphash"
 	"time"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/chunk"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
 )
 
 // cuts are what sources of drafts come to when they are cut, by the settings they are cut

@@ -5,9 +5,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/chunk"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/chunk"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // draftStore keeps the drafts of a knowledge base on the shelf: of each a head, and pages

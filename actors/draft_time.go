@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline/chunk"
-	"granary.dev/granary/actors/pipeline/embed"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/pipeline/embed"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

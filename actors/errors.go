@@ -5,11 +5,11 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/fetch"
-	"granary.dev/granary/actors/pipeline/service"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/service"
 )
 
 // busyError refuses a call because too many wait.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // K5, P3: of a long queue more small documents are at work, if the tier has room. While they

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // host runs the grains of a node as package cluster does: one activation of an

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // saved gives a knowledge base whose node was stopped and started: it has snapshots, and sleeps.

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/search"
 )
 
 // capIndexes gives the cap that the test wants, which holds until the test ends.

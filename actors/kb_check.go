@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )

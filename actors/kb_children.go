@@ -10,11 +10,11 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline/chunk"
-	"granary.dev/granary/actors/search"
 	"granary.dev/granary/actors/supervise"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/search"
 )
 
 // wakeMsg: look for work that is due.

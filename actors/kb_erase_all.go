@@ -3,8 +3,8 @@ package actors
 import (
 	"context"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // eraseAll finishes the deletion of the knowledge base: what there is is counted

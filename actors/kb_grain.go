@@ -8,11 +8,11 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"granary.dev/granary/actors/cache"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/quality/searchlog"
 	"granary.dev/granary/actors/supervise"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/quality/searchlog"
 )
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }

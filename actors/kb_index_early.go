@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

@@ -1,6 +1,6 @@
 package actors
 
-import "granary.dev/granary/actors/search"
+import "granary.dev/granary/internal/search"
 
 // indexOptions are those of every index on this node. Snapshots are authentic, since they are
 // sealed (INV15).

@@ -3,8 +3,8 @@ package actors
 import (
 	"context"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
 )
 
 // renewal makes an index anew beside one whose words follow the rules of a former

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // indexSnapshots is what a knowledge base knows of storing its index.

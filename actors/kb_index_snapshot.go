@@ -9,8 +9,8 @@ import (
 	"io"
 	"maps"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/search"
 )
 
 // restore takes the index snapshot if there is a good one, else starts empty.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // atRest reports whether nothing is under way that needs this activation.

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
 )
 
 // turnAside has a query ask the revision or generation that its request names, if any. It

@@ -3,7 +3,7 @@ package actors
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // placeLostMsg: a run has lost its place, since its tenant could not be reached for too

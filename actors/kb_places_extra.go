@@ -1,6 +1,6 @@
 package actors
 
-import "granary.dev/granary/actors/kb"
+import "granary.dev/granary/internal/domain/kb"
 
 // A small document waits for the store longer than it works, and holds little memory. So of a long
 // queue more small ones are at work: they share their commits, and keep the processors busy.

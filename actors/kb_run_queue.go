@@ -1,6 +1,6 @@
 package actors
 
-import "granary.dev/granary/actors/kb"
+import "granary.dev/granary/internal/domain/kb"
 
 // runQueue is the documents that are owed a run, in a queue for each thing they may lack.
 type runQueue struct {

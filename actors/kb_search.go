@@ -7,16 +7,16 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/cache"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/quality/searchlog"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/quality/searchlog"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/tracing"
 )
 
 // kbIndexRetry is what a caller is told to wait when the index is not there.

@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors/cache"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

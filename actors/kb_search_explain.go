@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/search"
 )
 
 // Reranker judges how well texts answer a question, 0..1.

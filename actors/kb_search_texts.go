@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"granary.dev/granary/actors/cache"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/search"
 )
 
 // chunkBytes is about what a chunk takes beside its texts.

@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/search"
 )
 
 // Second is a stronger model than the [Embedder], for one language. It costs several times as

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

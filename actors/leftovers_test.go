@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/tokens"
+	"granary.dev/granary/actors/ratelimit"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -19,7 +19,7 @@ func (w *world) meters() actors.Meters {
 	if !w.setup.metered {
 		return nil
 	}
-	return tokens.New(fmt.Sprint("node-1#", w.boot), lessor{w})
+	return ratelimit.New(fmt.Sprint("node-1#", w.boot), lessor{w})
 }
 
 // lessor asks the test's tenant, as the node's wiring does.

@@ -1,6 +1,6 @@
 package actors
 
-import "granary.dev/granary/actors/kb"
+import "granary.dev/granary/internal/domain/kb"
 
 // of returns what the parts of a knowledge base share: d, with the embedder that it has,
 // because vectors of two models cannot be compared. A model that this node does not

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // nemesis troubles two nodes over one store: statements are late, lost before

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors/pipeline/service"
+	"granary.dev/granary/internal/pipeline/service"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 	"unicode"
 
-	"granary.dev/granary/actors/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/embed"
 )
 
 // paces are what the work on documents takes of this node, as it turned out. Whoever works has

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // Page tokens are opaque to clients: kind and position, encoded.

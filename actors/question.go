@@ -6,9 +6,9 @@ import (
 	"errors"
 	"math"
 
-	"granary.dev/granary/actors/cache"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/embed"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/embed"
 )
 
 // question embeds a question of a tenant, unless the tenant asked it a moment ago. Equal

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // F1: the node's queue is that of the knowledge bases it has, whatever way they came and went.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Reranking is what reranking cost and brought in a knowledge base.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // runs knows which pipeline runs of this node have not ended. A run that was

@@ -3,7 +3,7 @@ package actors
 import (
 	"time"
 
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

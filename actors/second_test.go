@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/embed"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )

@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/fetch"
-	"granary.dev/granary/actors/pipeline/site"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/site"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

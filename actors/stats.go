@@ -3,8 +3,8 @@ package actors
 import (
 	"sync/atomic"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
 )
 
 // Stats count what the grains of a node did since its start, and what they do now.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/tracing"
 )
 
 // Step is a part of the processing of documents whose time is measured.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // outbox is what one webhook is yet to be told. The journals have the events, so that what is

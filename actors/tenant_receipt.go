@@ -3,8 +3,8 @@ package actors
 import (
 	"context"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // purgeProof is the receipt of a tenant whose knowledge bases are erased: what theirs

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/tracing"
 )
 
 // Names of spans, in the order in which a version of a document has them.

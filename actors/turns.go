@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // asker is who asks for places: a knowledge base for its documents, or a run that crashed

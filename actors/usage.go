@@ -3,8 +3,8 @@ package actors
 import (
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // tally notes what a decision adds to the sums by which people report and bill. They are in its

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

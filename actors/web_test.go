@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/fetch"
 )
 
 // web is what the nodes of a test find below https://example.com. Its sitemap lists what

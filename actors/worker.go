@@ -9,12 +9,12 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/chunk"
-	"granary.dev/granary/actors/search"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/tracing"
 )
 
 // job is one run of the pipeline over one version of a document.

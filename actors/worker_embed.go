@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/chunk"
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/search"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/tracing"
 )
 
 // embedBatch is how many chunks are embedded between two checkpoints, and so how many a crash

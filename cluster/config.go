@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
-	"granary.dev/granary/tracing"
 )
 
 // Identity names a grain; see [protocol.Identity].

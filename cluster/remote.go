@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
-	"granary.dev/granary/tracing"
 )
 
 // attemptRemote sends the call to the node that owns the grain and waits for the

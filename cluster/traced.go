@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
-	"granary.dev/granary/tracing"
 )
 
 // Calls between nodes have two spans: that of the caller, with the way there and back, and that

@@ -45,7 +45,7 @@ onnx() {
 		fi
 		export GRANARY_BENCH_PYTHON="$work/onnx/bin/python"
 	fi
-	gobench "all-MiniLM-L6-v2, one thread each, in turns; cosines to the floats" ./actors/pipeline/embed BesideONNX 10x
+	gobench "all-MiniLM-L6-v2, one thread each, in turns; cosines to the floats" ./internal/pipeline/embed BesideONNX 10x
 }
 
 "$bench" header >"$table"
@@ -53,14 +53,14 @@ part p1 gobench "one node, 64-byte calls, medians of $p1_time rounds" ./cluster/
 part p1 gobench "two nodes over loopback in one process, 64-byte calls, medians of $p1_time rounds" ./cluster/bench 'AskRemote_P1' "$p1_time"
 part p2 gobench "calls with and without their audit on the disk, no network; ratio = audited / bare" ./gateway '^BenchmarkAudited$' "$store_time"
 part p2 gobench "one node, no network, JSON, a grain that answers at once; beside the same without the quota check" ./gateway '^BenchmarkUnary_P2$' "$p2_time"
-part p3 gobench "the built-in models, one thread" ./actors/pipeline/embed '^BenchmarkEmbed$' "$p4_time"
+part p3 gobench "the built-in models, one thread" ./internal/pipeline/embed '^BenchmarkEmbed$' "$p4_time"
 part p3 onnx
 part p3 "$bench" ingest -docs "$p3_docs" -latency-docs "$p3_latency"
 part p3 "$bench" flood -granary "$granary" -docs "$flood_docs"
-part p4 gobench "10 best, 384 dimensions or 80 words a chunk" ./actors/search 'P4' "$p4_time"
-part p4 gobench "built-in model, 512 dimensions" ./actors/search '^BenchmarkRecall$' 1x # skipped without GRANARY_BENCH_TEXTS
-part p4 gobench "clusters and codes of one segment, 384 dimensions" ./actors/search/codes '^BenchmarkBuild$' 1x
-part p4 gobench "hybrid, 10,000 chunks of 384 dimensions of which 1 % changed since; without the store" ./actors/search 'N3_Past' "$p4_time"
+part p4 gobench "10 best, 384 dimensions or 80 words a chunk" ./internal/search 'P4' "$p4_time"
+part p4 gobench "built-in model, 512 dimensions" ./internal/search '^BenchmarkRecall$' 1x # skipped without GRANARY_BENCH_TEXTS
+part p4 gobench "clusters and codes of one segment, 384 dimensions" ./internal/search/codes '^BenchmarkBuild$' 1x
+part p4 gobench "hybrid, 10,000 chunks of 384 dimensions of which 1 % changed since; without the store" ./internal/search 'N3_Past' "$p4_time"
 part p4 "$bench" hot -granary "$granary"
 part p4 "$bench" levels # beside Debian's Redis
 part p4 "$bench" vectors # skipped unless GRANARY_TEST_QDRANT names a Qdrant
@@ -78,7 +78,7 @@ part console "$bench" console -granary "$granary" -docs "$console_docs"
 part store gobench "encrypted beside plain, embedded store, in turns; ratio = plain time / sealed time" ./storage/sealed '^BenchmarkSealed(Append|Activate)$' "$store_time"
 part store gobench "encrypted beside plain, embedded store; 2,000 chunks with vectors, blobs of 8 MiB, an index of 16 MiB" ./storage/sealed '^BenchmarkSealed(Chunks|Blobs|Index)$' "$bulk_time"
 part store gobench "embedded store, encrypted, 25,000 chunks of 800 bytes" ./storage/sealed '^BenchmarkTenHits$' "$store_time"
-part store gobench "the state of 20,000 documents from its snapshot" ./actors/kb '^BenchmarkRestore$' "$bulk_time"
+part store gobench "the state of 20,000 documents from its snapshot" ./internal/domain/kb '^BenchmarkRestore$' "$bulk_time"
 part store gobench "SQLite, synchronous=FULL, 300-byte events" ./storage/embedded '^Benchmark(Append|Activate)$' "$store_time"
 part store gobench "SQLite, events in a hash chain beside events without, 16 writers; ratio = chained / bare" ./storage/embedded '^BenchmarkChained$' "$store_time"
 part store gobench "SQLite, 2,000 rows of 1 KB or 384 dimensions an operation" ./storage/embedded '^BenchmarkPut(Chunks|Vectors)$' "$bulk_time"

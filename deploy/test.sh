@@ -34,7 +34,7 @@ export GOFLAGS="-trimpath ${GOFLAGS:-}"
 
 # The quick tests: without clusters, databases, other programs and the race detector.
 if [ "${1:-}" = short ]; then
-	slow='/(deploy/e2e|cmd/granary|cmd/internal/node|storage/(postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|actors/pipeline/sandbox)$'
+	slow='/(deploy/e2e|cmd/granary|cmd/internal/node|storage/(postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|internal/pipeline/sandbox)$'
 	go test -short -vet=off -p 3 ${TESTFLAGS:-} $(go list ./... | grep -vE "$slow")
 	exit
 fi
@@ -110,8 +110,8 @@ rm -rf "$scratch"
 # Packages that start no goroutine, and import none of ours that does, have no races. The
 # detector would make them five to eight times slower for nothing.
 calm=(
-	./actors/search/codes ./actors/search/english ./actors/search/simd
-	./actors/journal ./actors/kb ./actors/pipeline/chunk ./actors/pipeline/embed/uselite ./actors/pipeline/parse
+	./internal/search/codes ./internal/search/english ./internal/search/simd
+	./internal/domain/journal ./internal/domain/kb ./internal/pipeline/chunk ./internal/pipeline/embed/uselite ./internal/pipeline/parse
 	./cluster/protocol ./cluster/protocol/sim ./cluster/scaling ./cluster/scaling/backtest ./gateway/archive
 )
 
@@ -150,8 +150,8 @@ compute+='|^Test(WindowsFindAnswersInLongPassages|ParaphrasesAreFoundByTheModel_
 compute+='|^Test(QueriesGoToEverySpaceThatMayAnswer|PassagesGoToTheSpaceOfTheirLanguage_N1)$'
 compute+='|^TestI1_(WhatIsRetiredIsGone|RetirementThatDies|EveryFieldOfEveryRow|RetiredTrailThatIsChanged)'
 apart=(
-	./storage/sealed ./storage/postgres ./storage/embedded ./cmd/granary ./actors/pipeline/sandbox
-	./actors/pipeline/embed ./actors/pipeline/embed/minilm ./actors/pipeline/embed/usemulti ./actors/search ./actors/journal/trail
+	./storage/sealed ./storage/postgres ./storage/embedded ./cmd/granary ./internal/pipeline/sandbox
+	./internal/pipeline/embed ./internal/pipeline/embed/minilm ./internal/pipeline/embed/usemulti ./internal/search ./internal/domain/journal/trail
 )
 
 # The detector waits a second at the end of each program, for races of goroutines that are
@@ -182,8 +182,8 @@ run go test -vet=off ${TESTFLAGS:-} "${calm[@]}"
 run go test -vet=off ${TESTFLAGS:-} "${apart[@]}" -run "$compute|Conformance|Memory|PDF"
 # Those below actors compute for minutes, and go first. Beside them and the programs, whole nodes
 # would wait seconds for a processor, and lose their leases.
-first=$(go list ./actors/... | grep -vxF "$(go list "${calm[@]}")")
-rest=$(go list "${long[@]}" ./... | grep -vxF "$(go list ./deploy/e2e ./actors/... "${calm[@]}")")
+first=$(go list ./actors/... ./internal/... | grep -vxF "$(go list "${calm[@]}")")
+rest=$(go list "${long[@]}" ./... | grep -vxF "$(go list ./deploy/e2e ./actors/... ./internal/... "${calm[@]}")")
 for packages in "$first" "$rest"; do
 	# Memory is collected less often, which takes a fifteenth less of the processors.
 	GOGC=300 run go test "${race[@]}" -skip "$compute" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $packages

@@ -3,7 +3,7 @@
 # published ones. What comes out is byte for byte what is committed. Needs npm and Python 3.11.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-models=actors/pipeline/embed
+models=internal/pipeline/embed
 work=build/weights
 
 go run ./cmd/internal/uselite-pack -out "$models/uselite/weights.bin"

@@ -17,10 +17,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/audit"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

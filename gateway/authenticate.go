@@ -10,8 +10,8 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 

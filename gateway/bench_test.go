@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/tokens"
+	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // BenchmarkUnary_P2 is what the gateway itself costs a JSON call: no network, a grain
@@ -27,13 +27,13 @@ func BenchmarkUnary_P2(b *testing.B) {
 
 // counting is a node's meter over an owner with tokens for all.
 func counting(b *testing.B) gateway.Meters {
-	h := tokens.New("n1", plenty{})
+	h := ratelimit.New("n1", plenty{})
 	b.Cleanup(func() { h.Close(context.Background()) })
 	return metersOf{h}
 }
 
 // metersOf is the holder as the gateway wants it, as in cmd/internal/node.
-type metersOf struct{ holder *tokens.Holder }
+type metersOf struct{ holder *ratelimit.Holder }
 
 func (m metersOf) Account(tenant string, k kb.Meter) gateway.Account {
 	return m.holder.Account(tenant, k)

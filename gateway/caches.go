@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

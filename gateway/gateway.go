@@ -18,12 +18,12 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"connectrpc.com/grpcreflect/v2"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/inside"
 	"granary.dev/granary/gateway/plain"
 	"granary.dev/granary/gateway/reference"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
-	"granary.dev/granary/tracing"
 )
 
 // Sizes of messages and uploads.

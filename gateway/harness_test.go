@@ -24,9 +24,9 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )

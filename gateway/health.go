@@ -15,7 +15,7 @@ import (
 	health "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // readyTime bounds one check of readiness; probes come every few seconds.

@@ -12,10 +12,10 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/tracing"
 )
 
 // fill creates the knowledge base and adds the documents.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/archive"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // receiver reads the data messages of an import.

@@ -13,8 +13,8 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 

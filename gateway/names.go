@@ -3,7 +3,7 @@ package gateway
 import (
 	"strings"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"connectrpc.com/connect/v2"
 	"connectrpc.com/connect/v2/connecthttp"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/tracing"
 )
 
 // Observer hears how calls end and why credentials are refused, to count them. It is

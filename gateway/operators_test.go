@@ -14,9 +14,9 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 const (

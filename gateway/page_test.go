@@ -54,9 +54,9 @@ func TestThePageOfTheAPIHasAnExampleOfEveryMethod(t *testing.T) {
 func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
 	page := readAPIPage(t)
 	for heading, files := range map[string][]string{
-		"Reasons": {"../actors/kb/errors.go"},
-		"Reasons of documents": {"../actors/errors.go", "../actors/worker.go", "../actors/worker_embed.go", "../actors/kb/processing.go", "../actors/pipeline/fetch/*.go", "../actors/pipeline/parse/*.go",
-			"../actors/pipeline/ocr/doc.go", "../actors/pipeline/chunk/*.go", "../actors/pipeline/embed/remote_errors.go", "../actors/journal/vectors.go"},
+		"Reasons": {"../internal/domain/kb/errors.go"},
+		"Reasons of documents": {"../actors/errors.go", "../actors/worker.go", "../actors/worker_embed.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/*.go",
+			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/domain/journal/vectors.go"},
 	} {
 		known, told := reasonsOf(t, files), reasonsTold(page, heading)
 		for _, reason := range slices.Sorted(maps.Keys(known)) {

@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // Kinds of grains.

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/quality"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/quality"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )

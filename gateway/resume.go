@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // maxResumeToken is what the field of the request takes.

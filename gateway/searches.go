@@ -3,7 +3,7 @@ package gateway
 import (
 	"context"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"

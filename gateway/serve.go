@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"time"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/plain"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 const (

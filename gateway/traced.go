@@ -7,8 +7,8 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
-	"granary.dev/granary/tracing"
 )
 
 // traced makes a span of each call, below the one that its client names. It stands outside of

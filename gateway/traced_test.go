@@ -12,10 +12,10 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/tracing"
 )
 
 // A client's trace, as its header names it.

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/journal/trail"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )

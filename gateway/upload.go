@@ -6,8 +6,8 @@ import (
 	"io"
 	"strconv"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // uploadLife is how long an upload in parts may take; unclaimed blobs are

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/report"
+	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

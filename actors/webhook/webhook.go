@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/fetch"
 )
 
 const secretPrefix = "whsec_"

@@ -14,7 +14,7 @@ import (
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/actors/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/fetch"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

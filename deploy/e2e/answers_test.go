@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"granary.dev/granary/actors/pipeline/answer/answertest"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
 )
 
 // People and OpenAI's packages get answers with citations from a server that has a model.

@@ -24,8 +24,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"granary.dev/granary/internal/tracing/tracingtest"
 	"granary.dev/granary/storage/pgtest"
-	"granary.dev/granary/tracing/tracingtest"
 )
 
 // aviary is a lone node or a cluster, set up as in production (no --dev), at debug

@@ -16,8 +16,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	stored "granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	stored "granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/pgtest"
 	"granary.dev/granary/storage/sealed/sealedtest"
 )

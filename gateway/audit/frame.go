@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // A segment is the mark and then frames: length of the record, checksum, record, hash.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 const (

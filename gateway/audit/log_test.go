@@ -19,7 +19,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
 )

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 const (

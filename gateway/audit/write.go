@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // write is the goroutine that writes for callers that come together: it takes what

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // MaxLeeway is the most that may be allowed for clocks that differ.

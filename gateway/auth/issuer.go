@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 const (

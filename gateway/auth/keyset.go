@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // Times of a key set. A set is read again beside the calls that use it, and never

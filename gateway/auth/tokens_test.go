@@ -15,8 +15,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 func TestTokensOfAnIssuerVerifyWithEachAlgorithm_B1(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )

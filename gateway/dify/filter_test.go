@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/search"
 )
 
 func filterOf(t *testing.T, text string) (string, error) {

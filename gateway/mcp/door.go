@@ -8,9 +8,9 @@ import (
 	"connectrpc.com/connect/v2"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/inside"
 	"granary.dev/granary/gateway/mcp/tools"
+	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/actors/search"
 	"granary.dev/granary/gateway/openai/wire"
+	"granary.dev/granary/internal/search"
 )
 
 func filterText(t *testing.T, text string) (string, error) {

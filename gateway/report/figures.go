@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Append implements journal.Store. A batch that names a key already applied is

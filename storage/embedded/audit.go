@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // PutAccesses implements journal.AuditStore.

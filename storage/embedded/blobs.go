@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/crashpoint"
 )
 

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // The tests below run this test binary again as another process: one that is

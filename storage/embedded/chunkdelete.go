@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // deleteRows bounds what one step of a deletion removes.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // chunkColumns is what scanChunk reads.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"database/sql"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Owners implements journal.Directory.

@@ -3,7 +3,7 @@ package embedded
 import (
 	"context"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // eraseRows bounds what one step of an erasure removes.

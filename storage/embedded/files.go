@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Files implements journal.FileStore.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 var _ journal.KeyStore = (*Store)(nil)

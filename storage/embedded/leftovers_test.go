@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func testChunks(n int) []journal.Chunk {

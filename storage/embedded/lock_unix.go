@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // lockFolder takes DIR/LOCK for this process and writes its pid there for

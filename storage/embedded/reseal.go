@@ -10,7 +10,7 @@ import (
 	"os"
 	"strings"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 var _ journal.ResealStore = (*Store)(nil)

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // PutShelf implements journal.Shelf.

@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 	"strings"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Rows of chunks and vectors are many, so their keys are short: numbers stand for scope, attempt

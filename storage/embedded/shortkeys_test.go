@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // A4, INV13: rows of before the short keys are found, each by its own tenant, and can be deleted.

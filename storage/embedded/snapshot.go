@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // ownerRow is what an operation under a fence needs to know of the grain.

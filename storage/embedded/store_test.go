@@ -18,7 +18,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func TestSecondOpenIsRefusedAndNamesTheHolder(t *testing.T) {

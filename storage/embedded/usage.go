@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/tally"
 )
 

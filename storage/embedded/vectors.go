@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // PutVectors implements journal.ChunkStore. Many vectors are written in parts:

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // openQuiet opens a store whose collector has ended: nothing but the test writes.

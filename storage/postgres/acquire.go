@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // acquire is for a node that is alone: no view is asked.

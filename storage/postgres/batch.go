@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func appendArgs(f journal.Fence, b journal.Batch) (shape int, args []any) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // A reader of more than one part holds a lease on the bytes, so that it can

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func count(t *testing.T, s *Store, query string, args ...any) (n int) {

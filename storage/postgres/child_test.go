@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // childEnv makes the test binary the old owner: a process of its own, which

@@ -3,7 +3,7 @@ package postgres
 import (
 	"context"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // DeleteAttempts implements journal.ChunkStore. Each attempt goes in one

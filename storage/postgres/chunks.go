@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"hash/fnv"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Renew makes or extends a node's lease and surveys those of all members:

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // BenchmarkCluster: p50 and p99 of what a cluster of ten asks of the store, with

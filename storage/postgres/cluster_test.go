@@ -13,8 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func nodeID(name string) protocol.NodeID { return protocol.NodeID{Name: name, Boot: "1"} }

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"granary.dev/granary/actors/breaker"
+	"granary.dev/granary/internal/breaker"
 )
 
 // Secret is a string that prints as [redacted]. Convert it to use it.

@@ -3,7 +3,7 @@ package postgres
 import (
 	"context"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Erase implements journal.Store. One commit makes everything invisible; then

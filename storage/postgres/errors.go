@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Codes granary_refuse raises, of a class that PostgreSQL does not use.

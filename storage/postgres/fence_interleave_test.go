@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // held is a grain of the old owner that a new one takes over.

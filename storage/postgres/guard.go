@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/breaker"
+	"granary.dev/granary/internal/breaker"
 )
 
 // slowRead is how long a read may take before it counts against the server that its caller

@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/pgtest"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/pgtest"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // The statements of this package against the functions of cluster/protocol that

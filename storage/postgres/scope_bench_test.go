@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // BenchmarkIsolation: what naming the tenant costs. The same statements run as the

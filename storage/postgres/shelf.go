@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // PutShelf implements journal.Shelf. The database's clock says when the time is over, so

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // holderRow is the owner row under its fence, locked until the transaction

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // viewBody is what of a view is stored as JSON; the rest has columns of its own.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // A change of the view is played against what depends on the view, in every

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/qdranttest"
 	"granary.dev/granary/storage/storagetest"

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // guard leaves a server alone that does not answer. Searches have a breaker of their own: a

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/qdranttest"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	qd "github.com/qdrant/go-client/qdrant"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // A request that writes has at most so many points, and about so many bytes of vectors.

@@ -6,7 +6,7 @@ import (
 
 	qd "github.com/qdrant/go-client/qdrant"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // oversampling is how many times the points wanted are looked at by their quantised vectors

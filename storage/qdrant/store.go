@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/tracing"
 )
 
 // Quantization is how Qdrant keeps vectors in memory.

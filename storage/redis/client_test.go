@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/redistest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // The note beside a sealed blob is the sealed SHA-256 and size of what it holds. That of a blob in

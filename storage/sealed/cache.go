@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Cache puts encryption before a cache that nodes share. Values are sealed with their

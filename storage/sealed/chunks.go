@@ -7,7 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // storedHash is what the store keeps in place of a chunk's hash.

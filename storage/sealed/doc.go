@@ -1,5 +1,5 @@
 // Package sealed encrypts what a store keeps. It stands between the grains and
-// a store as a decorator of the ports in actors/journal, and passes their
+// a store as a decorator of the ports in internal/domain/journal, and passes their
 // conformance suite over every store.
 //
 //	master key (a file, the environment, or a key service)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func filePlace(tenant, id string) []byte { return place("file", tenant, id) }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Large things are sealed in frames, each a length and tink's ciphertext. A frame is

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
 )
 

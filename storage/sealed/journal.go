@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func grainPlace(what string, id journal.Identity, more ...string) []byte {

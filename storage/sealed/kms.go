@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // KMS is a key of a key service. It wraps the master key, not tenants' keys: a node

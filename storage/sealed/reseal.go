@@ -13,7 +13,7 @@ import (
 
 	"github.com/tink-crypto/tink-go/v2/keyset"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // ring holds the keys of the tenants that are in use.

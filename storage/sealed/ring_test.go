@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // oneRow is a key store with one tenant, whose changes may be unreachable.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // ErrUnknownTenant says that the tenant has no keys.

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/sealed"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // secretKey stands for the id of the key that seals in records of secrets, which have none.

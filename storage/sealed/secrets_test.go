@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/sealed"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // failure is a way in which encryption can fail.

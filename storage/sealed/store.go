@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
 )
 

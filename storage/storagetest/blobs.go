@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // blobSizes are around every place where a store may change how it keeps one.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func chainPromises() []promise {

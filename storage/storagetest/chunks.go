@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func scope(tenant, uid string) journal.Scope { return journal.Scope{Tenant: tenant, UID: uid} }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func counterPromises() []promise {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func directoryPromises() []promise {

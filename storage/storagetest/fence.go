@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func fencePromises() []promise {

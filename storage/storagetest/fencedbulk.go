@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func fencedBulkPromises() []promise {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func fencedReadPromises() []promise {

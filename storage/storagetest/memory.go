@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Memory is a [journal.VectorStore] in memory, for tests of those who use one. It compares all

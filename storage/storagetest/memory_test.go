@@ -3,7 +3,7 @@ package storagetest_test
 import (
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/storagetest"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // RunVectors runs what holds for every [journal.VectorStore]. open is called once for each

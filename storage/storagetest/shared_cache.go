@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // SharedCache is one in memory, for tests of what stands before it.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // RunShelf runs the promises of a shelf, which need not be part of a store. open is called

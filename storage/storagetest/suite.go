@@ -1,4 +1,4 @@
-// Package storagetest is the conformance suite of the ports in actors/journal.
+// Package storagetest is the conformance suite of the ports in internal/domain/journal.
 // Every adapter below storage/ passes it against the real thing it adapts to:
 // no mocks. Each test is named by what it proves: INV1 and the like are invariants
 // (ARCHITECTURE.md), A4, C2 and the like are promises (PROMISES.md).
@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Stores is one freshly opened, empty store under test. The opener closes it

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // vectorsOf makes vectors for the hashes of chunks; every second has two windows.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Counts how often letters follow one another, for package charsetguess.
 
-    count.py /usr/share/locale actors/pipeline/parse/charsetguess/letters.bin
+    count.py /usr/share/locale internal/pipeline/parse/charsetguess/letters.bin
 
 It reads the translations (*.mo) that a Debian system has, and keeps nothing of them but frequencies.
 The file is a row of languages, each with these fields, numbers in big-endian order:

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/embed"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/embed"
 )
 
 const dims = 384

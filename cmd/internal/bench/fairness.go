@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 const (

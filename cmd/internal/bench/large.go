@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // large measures how long a large knowledge base takes from not being in memory

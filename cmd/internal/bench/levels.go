@@ -13,11 +13,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/cache"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/search"
 	"granary.dev/granary/storage/redis"
 	"granary.dev/granary/storage/redistest"
 	"granary.dev/granary/storage/sealed"

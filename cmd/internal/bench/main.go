@@ -36,7 +36,7 @@ import (
 	"runtime"
 	"strings"
 
-	"granary.dev/granary/actors/pipeline/sandbox"
+	"granary.dev/granary/internal/pipeline/sandbox"
 )
 
 func main() {

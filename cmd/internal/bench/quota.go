@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/tokens"
+	"granary.dev/granary/actors/ratelimit"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 type quotaFlags struct {
@@ -53,7 +53,7 @@ func quota(ctx context.Context, args []string) error {
 // cost compares CPU times, over few tenants and over all.
 func (f quotaFlags) cost(ctx context.Context, names []string) error {
 	before := heap()
-	h := tokens.New("n1", plenty{})
+	h := ratelimit.New("n1", plenty{})
 	defer h.Close(ctx)
 	for _, t := range names {
 		if _, err := h.Take(ctx, t, kb.MeterCalls); err != nil {
@@ -67,7 +67,7 @@ func (f quotaFlags) cost(ctx context.Context, names []string) error {
 	}
 	for _, active := range []int{16, len(names)} {
 		order := make([]string, 1<<16)
-		callers := make([]*tokens.Account, len(order))
+		callers := make([]*ratelimit.Account, len(order))
 		for i := range order {
 			order[i] = names[rand.IntN(min(active, len(names)))]
 			callers[i] = h.Account(order[i], kb.MeterCalls)
@@ -75,7 +75,7 @@ func (f quotaFlags) cost(ctx context.Context, names []string) error {
 		var kept, named, theirs, objects []int64
 		for range f.rounds {
 			start := mallocs()
-			k, err := timeChecks(f.checks, callers, func(a *tokens.Account) error { _, err := a.Take(ctx); return err })
+			k, err := timeChecks(f.checks, callers, func(a *ratelimit.Account) error { _, err := a.Take(ctx); return err })
 			if err != nil {
 				return err
 			}
@@ -120,11 +120,11 @@ func (f quotaFlags) exact(ctx context.Context, names []string) error {
 	m := newMeter()
 	for n := range 3 {
 		wg.Go(func() {
-			h := tokens.New(fmt.Sprint("n", n, "#", boots.Add(1)), owner)
+			h := ratelimit.New(fmt.Sprint("n", n, "#", boots.Add(1)), owner)
 			for i := range checks {
 				if n == 0 && i == checks/2 { // the owner of all, and this node with tokens in hand
 					lost.Store(owner.crash())
-					h = tokens.New(fmt.Sprint("n", n, "#", boots.Add(1)), owner)
+					h = ratelimit.New(fmt.Sprint("n", n, "#", boots.Add(1)), owner)
 				}
 				t := rand.IntN(len(names))
 				if _, err := h.Take(ctx, names[t], kb.MeterCalls); err == nil {
@@ -151,7 +151,7 @@ func (f quotaFlags) exact(ctx context.Context, names []string) error {
 // lease does.
 type plenty struct{}
 
-// Lease implements tokens.Lessor.
+// Lease implements ratelimit.Lessor.
 func (plenty) Lease(_ context.Context, _ string, _ kb.Meter, _ string, q kb.TokenRequest) (kb.TokenLease, string, error) {
 	return kb.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<30, Base: 1 << 30, Remaining: 1 << 30}, "all", nil
 }
@@ -169,7 +169,7 @@ func newLedger(base int64) *ledger {
 	return &ledger{base: base, rates: make(map[string]*kb.Rate), kept: make(map[string]kb.RateRecord)}
 }
 
-// Lease implements tokens.Lessor.
+// Lease implements ratelimit.Lessor.
 func (l *ledger) Lease(_ context.Context, tenant string, m kb.Meter, lessor string, q kb.TokenRequest) (kb.TokenLease, string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,13 +12,13 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/chunk"
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/pipeline/sandbox"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/search"
 	"granary.dev/granary/storage/sealed"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/qdranttest"
 )

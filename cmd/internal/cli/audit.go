@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/actors/journal/trail"
+	"granary.dev/granary/internal/domain/journal/trail"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/journal/trail"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/journal/trail"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 	"granary.dev/granary/storage/embedded"

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/quality"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/quality"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

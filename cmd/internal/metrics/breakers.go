@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"granary.dev/granary/actors/breaker"
+	"granary.dev/granary/internal/breaker"
 )
 
 // breakers shows the breakers that there are at a scrape: each comes to be with the first call.

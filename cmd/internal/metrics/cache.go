@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"granary.dev/granary/actors/cache"
+	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/storage/redis"
 )
 

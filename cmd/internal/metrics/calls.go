@@ -121,7 +121,7 @@ func (t *tenant) count(code string) {
 	}
 }
 
-// mostReasons is more than there are; see actors/kb/errors.go.
+// mostReasons is more than there are; see internal/domain/kb/errors.go.
 const mostReasons = 150
 
 // words bounds the values of a label: reasons may come from a node of a later version,

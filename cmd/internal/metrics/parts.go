@@ -4,9 +4,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/journal/trail"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/gateway/audit"
+	"granary.dev/granary/internal/domain/journal/trail"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/sealed"
 )

@@ -12,13 +12,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/fetch"
-	"granary.dev/granary/actors/pipeline/parse"
-	"granary.dev/granary/actors/pipeline/sandbox"
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/sandbox"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/answer"
-	"granary.dev/granary/actors/pipeline/service"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/service"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -16,11 +16,11 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline/answer/answertest"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/journal/trail"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/gateway/audit"
+	"granary.dev/granary/internal/domain/journal/trail"
 )
 
 // auditStop is the longest wait for the store to take what the audit still holds; the

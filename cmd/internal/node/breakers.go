@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/pipeline/answer"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/pipeline/answer"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/sealed"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"granary.dev/granary/actors/cache"
+	"granary.dev/granary/internal/cache"
 )
 
 // CacheConfig bounds what a node keeps in memory because it may be asked for again.

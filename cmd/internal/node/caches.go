@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -17,15 +17,15 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/pipeline/fetch"
-	"granary.dev/granary/actors/pipeline/ocr"
-	"granary.dev/granary/actors/pipeline/rerank"
-	"granary.dev/granary/actors/pipeline/sandbox"
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/ocr"
+	"granary.dev/granary/internal/pipeline/rerank"
+	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/sealed"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/pipeline/service"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/service"
 )
 
 // EmbedderConfig names the embedding model.

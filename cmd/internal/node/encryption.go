@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/sealed"
 )
 

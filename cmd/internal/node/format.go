@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/postgres"
 )
 

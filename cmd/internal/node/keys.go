@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/sealed"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/scaling"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // loads is the history of the cluster's load, which all nodes read and one writes. It stands

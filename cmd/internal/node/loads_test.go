@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/scaling"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // shelf keeps values in memory.

@@ -23,10 +23,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"granary.dev/granary/actors/pipeline/answer/answertest"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"runtime/debug"
 
-	"granary.dev/granary/actors/pipeline/sandbox"
-	"granary.dev/granary/actors/search"
 	"granary.dev/granary/cmd/internal/container"
 	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/search"
 )
 
 // leastParser is what a parser of PDFs needs.

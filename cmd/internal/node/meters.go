@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

@@ -8,10 +8,10 @@ import (
 	"net"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/tracing"
 )
 
 // MetricsConfig says where a node shows what it counts.

@@ -18,16 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/cache"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/journal/trail"
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline/embed"
-	"granary.dev/granary/actors/pipeline/fetch"
-	"granary.dev/granary/actors/pipeline/sandbox"
-	"granary.dev/granary/actors/pipeline/site"
-	"granary.dev/granary/actors/tokens"
+	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/transport"
@@ -38,10 +29,19 @@ import (
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/console/signin"
 	"granary.dev/granary/gateway/report"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/pipeline/site"
+	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/redis"
 	"granary.dev/granary/storage/sealed"
-	"granary.dev/granary/tracing"
 )
 
 // Node is one running node.
@@ -68,7 +68,7 @@ type Node struct {
 	receipts ed25519.PrivateKey // signs proofs of erasures
 	courier  *webhook.Sender
 	asker    *asker
-	meters   *tokens.Holder
+	meters   *ratelimit.Holder
 	cache    *cache.Cache
 	redis    *redis.Client // nil: nodes share no cache
 	reads    gateway.Reads
@@ -164,7 +164,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	fetch := n.newFetcher()
 	n.asker, n.work = &asker{}, newWork()
 	own := &ownership{}
-	n.meters = tokens.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
+	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
 	deps := actors.Deps{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, Shelf: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
 		Parser: parse, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, Former: former, Reranker: reranker, Cache: n.cache, Slots: actors.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, Took: n.metrics.Steps.Took, Filled: n.metrics.Steps.Filled, Searched: n.searched, Usage: n.store}
 	if err := n.openCourier(ctx); err != nil {
@@ -260,7 +260,7 @@ func (n *Node) startMeters() {
 }
 
 // meters is what the node holds of limits, as the gateway asks for it.
-type meters struct{ holder *tokens.Holder }
+type meters struct{ holder *ratelimit.Holder }
 
 // Account implements gateway.Meters.
 func (m meters) Account(tenant string, k kb.Meter) gateway.Account {

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/actors/pipeline/ocr"
-	"granary.dev/granary/actors/pipeline/parse"
-	"granary.dev/granary/actors/pipeline/sandbox"
-	"granary.dev/granary/actors/pipeline/service"
+	"granary.dev/granary/internal/pipeline/ocr"
+	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/pipeline/service"
 )
 
 // OCRConfig says what reads the text of pictures and scanned pages.

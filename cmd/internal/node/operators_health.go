@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // storeTime bounds how long the store may take to show that it is there.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/breaker"
-	"granary.dev/granary/actors/cache"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/storage/redis"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/pipeline/rerank"
-	"granary.dev/granary/actors/pipeline/service"
+	"granary.dev/granary/internal/pipeline/rerank"
+	"granary.dev/granary/internal/pipeline/service"
 )
 
 // RerankConfig names a service that puts hits in their last order.

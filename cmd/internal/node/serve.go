@@ -16,11 +16,11 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
-	"granary.dev/granary/actors/pipeline/sandbox"
 	"granary.dev/granary/cmd/internal/login"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/tracing"
 )
 
 // ServeCommand is `granary serve`.

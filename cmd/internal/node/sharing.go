@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"

@@ -9,10 +9,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

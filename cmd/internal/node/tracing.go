@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cmd/internal/otlp"
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/tracing"
 )
 
 // TracingConfig says where traces are sent. Without Endpoint, and without the standard variables

@@ -16,9 +16,9 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/tracing"
+	"granary.dev/granary/internal/tracing/tracingtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/tracing"
-	"granary.dev/granary/tracing/tracingtest"
 )
 
 // traced sends all traces of a node to a receiver.

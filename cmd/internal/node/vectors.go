@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/actors/journal"
-	"granary.dev/granary/actors/kb"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/qdrant"
 )
 

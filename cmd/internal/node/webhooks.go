@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"granary.dev/granary/actors/pipeline/fetch"
 	"granary.dev/granary/actors/webhook"
+	"granary.dev/granary/internal/pipeline/fetch"
 )
 
 // webhookTimeout is how long an address has for its answer: to take a message is all that it

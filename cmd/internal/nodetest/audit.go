@@ -11,8 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/actors/journal"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/postgres"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/actors/pipeline/sandbox"
 	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/storage/embeddedtest"
 )
 

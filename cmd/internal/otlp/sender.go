@@ -17,7 +17,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"google.golang.org/grpc/credentials"
 
-	"granary.dev/granary/tracing"
+	"granary.dev/granary/internal/tracing"
 )
 
 const (

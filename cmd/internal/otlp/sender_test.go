@@ -14,8 +14,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/tracing"
-	"granary.dev/granary/tracing/tracingtest"
+	"granary.dev/granary/internal/tracing"
+	"granary.dev/granary/internal/tracing/tracingtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/kb"
-	"granary.dev/granary/actors/pipeline"
-	"granary.dev/granary/actors/pipeline/chunk"
-	"granary.dev/granary/actors/search"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/search"
 )
 
 // Speed is compared with that of the last release by a few steps that need no disk, network or

@@ -12,7 +12,7 @@ import (
 	"os"
 	"strings"
 
-	"granary.dev/granary/actors/pipeline/embed/uselite"
+	"granary.dev/granary/internal/pipeline/embed/uselite"
 )
 
 // maxUnpacked bounds the tarball; the real one has 28.5 MB.

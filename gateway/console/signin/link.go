@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // LinkLife is how long a link can be used.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"math"
 
-	"granary.dev/granary/actors/kb"
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // mistake is what is wrong with a call of a tool, in a sentence for the model that made it.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 func newCodec(t testing.TB) *Codec {

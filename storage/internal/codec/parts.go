@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // Parts is something that is stored in a row, or in numbered parts beside it.

@@ -1,6 +1,6 @@
 package tally
 
-import "granary.dev/granary/actors/journal"
+import "granary.dev/granary/internal/domain/journal"
 
 const (
 	// month is for how many days somebody who called counts as active.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // columns are the sums of a day as tables have them, in the order of [Values].

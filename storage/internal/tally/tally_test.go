@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors/journal"
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // F2: whatever order the days of users come in, and however often, each counts once in its day

@@ -38,7 +38,7 @@ func others(ctx context.Context, root string) ([]Component, error) {
 		{"Universal Sentence Encoder Lite", "", "uselite"},
 		{"all-MiniLM-L6-v2", "", "minilm"},
 	} {
-		files, err := licenceFiles(filepath.Join(root, "actors/pipeline/embed", m.folder))
+		files, err := licenceFiles(filepath.Join(root, "internal/pipeline/embed", m.folder))
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,191 @@
+package kb_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// frozen is the state as a snapshot has it.
+func frozen(t *testing.T, k *kb.KB) string {
+	t.Helper()
+	data, err := k.Freeze()()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+func sourceOf(text string) kb.Source {
+	return kb.Source{Blob: "blob-" + text, Size: int64(len(text)), SHA256: fmt.Sprintf("%064x", text)}
+}
+
+// library is a knowledge base with some documents, few enough or too many to be looked at one by one.
+func library(t *testing.T, documents int) *kb.KB {
+	t.Helper()
+	k := kb.New("notes")
+	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	apply := func(events []kb.Event, err error) {
+		t.Helper()
+		for _, e := range events {
+			if err == nil {
+				err = k.Apply(k.Revision()+1, now, e)
+			}
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	apply(k.Create("uid", kb.Patch{}))
+	for i := range documents {
+		a, err := k.Add(request(fmt.Sprintf("old-%d", i), fmt.Sprintf("text %d", i)))
+		apply(a.Events, err)
+	}
+	return k
+}
+
+func request(id, text string) kb.AddRequest {
+	limits, _ := kb.LimitsOf(kb.TierStarter)
+	return kb.AddRequest{ID: id, NewID: "new", Name: id + ".txt", Source: sourceOf(text), Limits: limits,
+		Now: time.Date(2026, 2, 3, 4, 5, 6, 0, time.UTC), TTL: time.Hour}
+}
+
+// C3: a list of additions is decided as one after the other would be, and the state is as
+// it was until the events are applied.
+func TestC3_AddAllDecidesEachOnTopOfThoseBefore(t *testing.T) {
+	for _, documents := range []int{2, 8, 30} {
+		k, one := library(t, documents), library(t, documents)
+		list := []kb.AddRequest{request("a", "alpha"), request("old-1", "text 1"), request("old-0", "changed"), request("b", "beta"),
+			request("a", "alpha two"), request("b", "beta")}
+		list[3].ID, list[3].Origin = "b", "file:///b"
+		list[5].ID, list[5].Origin = "b", "file:///other" // its id is taken by the one before
+		before := frozen(t, k)
+		added, err := k.AddAll(list)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if after := frozen(t, k); after != before {
+			t.Fatalf("%d documents: deciding changed the state from\n%s\nto\n%s", documents, before, after)
+		}
+		for i, r := range list {
+			want, err := one.Add(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if fmt.Sprintf("%+v", added[i].Events) != fmt.Sprintf("%+v", want.Events) && len(want.Events) != len(added[i].Events) || added[i].ID != want.ID || added[i].There != want.There {
+				t.Errorf("addition %d is %+v, want %+v", i, added[i], want)
+			}
+			for j := range want.Events {
+				for _, x := range []*kb.KB{k, one} {
+					if err := x.Apply(x.Revision()+1, r.Now, want.Events[j]); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+		}
+		if frozen(t, k) != frozen(t, one) {
+			t.Error("the state went another way")
+		}
+		if d := k.Document("a"); d.Version != 2 || !added[1].There || added[0].There {
+			t.Errorf("a is %+v", d)
+		}
+		if !strings.HasPrefix(added[5].ID, "b-") {
+			t.Errorf("the second b is %s", added[5].ID)
+		}
+	}
+}
+
+// C3: if one does not fit, none is added, and the error says which and why.
+func TestC3_AddAllRefusesAllForOne(t *testing.T) {
+	k := library(t, 998)
+	before := frozen(t, k)
+	list := []kb.AddRequest{request("a", "alpha"), request("b", "beta"), request("c", "gamma")}
+	_, err := k.AddAll(list)
+	no, ok := errors.AsType[*kb.NotAdded](err)
+	if !ok || no.Index != 2 || !kb.Is(err, kb.ReasonDocumentLimit) {
+		t.Fatalf("got %v", err)
+	}
+	if frozen(t, k) != before {
+		t.Error("the state changed")
+	}
+	if _, err := k.AddAll(list[:2]); err != nil {
+		t.Errorf("at the edge: %v", err)
+	}
+	granted := k.SourceBytes() + 4
+	for i := range list {
+		list[i].Granted = &granted
+	}
+	_, err = k.AddAll(list[:2])
+	if short, ok := errors.AsType[*kb.StorageShort](err); !ok || short.More != int64(len("alpha"+"beta"))-4 {
+		t.Errorf("beyond what is granted: %v", err)
+	}
+	if frozen(t, k) != before {
+		t.Error("the state changed")
+	}
+}
+
+func TestC3_ASourceTakesThePlaceOfTheSameDocumentsInItsDraft(t *testing.T) {
+	d := &kb.Draft{ID: "d"}
+	put := func(r kb.AddRequest) (*kb.DraftSource, *kb.DraftSource) {
+		t.Helper()
+		s, err := kb.NewDraftSource(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		was, err := d.Put(s, 1<<40)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s, was
+	}
+	from := func(origin, id, name, text string) kb.AddRequest {
+		r := request(id, text)
+		r.Origin, r.Name = origin, name
+		return r
+	}
+	a, _ := put(from("file:///a", "x", "a", "one"))
+	b, was := put(from("file:///a", "y", "b", "two"))
+	if was != a || b.ID != a.ID || len(d.Sources) != 1 {
+		t.Errorf("the same origin: %+v", b)
+	}
+	if _, was = put(from("file:///b", "x", "a", "one")); was != nil {
+		t.Errorf("another origin replaced %+v", was)
+	}
+	for _, r := range []kb.AddRequest{from("", "x", "", "one"), from("", "", "n", "same")} {
+		first, was := put(r)
+		if was != nil {
+			t.Errorf("%+v replaced %+v", first, was)
+		}
+		if second, was := put(r); was != first || second.ID != first.ID {
+			t.Errorf("%+v did not replace %+v", second, first)
+		}
+	}
+	if _, err := d.Remove("2"); err != nil || len(d.Sources) != 3 {
+		t.Errorf("%d sources left, %v", len(d.Sources), err)
+	}
+	if s, _ := put(from("", "", "later", "t")); s.ID != "5" {
+		t.Errorf("a number is used twice: %s", s.ID)
+	}
+	for len(d.Sources) < kb.MaxDraftSources {
+		put(from("", fmt.Sprintf("n%d", len(d.Sources)), "", "t"))
+	}
+	s, _ := kb.NewDraftSource(from("", "one-more", "", "t"))
+	if _, err := d.Put(s, 1<<40); !kb.Is(err, kb.ReasonTooMany) {
+		t.Errorf("one source too many: %v", err)
+	}
+	large := from("", "n10", "", "t")
+	large.Source.Size = 100
+	s, _ = kb.NewDraftSource(large)
+	if _, err := d.Put(s, 1000); !kb.Is(err, kb.ReasonStorageLimit) {
+		t.Errorf("more than the tenant may store: %v", err)
+	}
+	large.Source.Size = kb.MaxDraftBytes
+	s, _ = kb.NewDraftSource(large)
+	if _, err := d.Put(s, 1<<60); !kb.Is(err, kb.ReasonTooMany) {
+		t.Errorf("more bytes than a draft has: %v", err)
+	}
+}

@@ -1,0 +1,222 @@
+package answer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/pipeline/service"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func writer(t *testing.T, s *answertest.Server, change ...func(*Config)) *Writer {
+	t.Helper()
+	breakers := breaker.New(breaker.Config{})
+	t.Cleanup(breakers.Close)
+	c := Config{Provider: OpenAI, BaseURL: s.URL, Model: "small", APIKey: answertest.Key, Breakers: breakers}
+	for _, f := range change {
+		f(&c)
+	}
+	w, err := New(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(w.Close)
+	return w
+}
+
+// write returns the answer with the numbers of its passages.
+func write(ctx context.Context, w *Writer, q Question) (string, End, error) {
+	return writeAnd(ctx, w, q, func() {})
+}
+
+// writeAnd is write that calls told with each statement.
+func writeAnd(ctx context.Context, w *Writer, q Question, told func()) (string, End, error) {
+	var b strings.Builder
+	end, err := w.Write(ctx, q, func(s Statement) error {
+		told()
+		b.WriteString(strings.TrimSpace(s.Text) + fmt.Sprint(s.Passages))
+		return nil
+	})
+	return b.String(), end, err
+}
+
+var hours = Question{Text: "When does the office open?", Passages: somePassages}
+
+func TestL3_AnswersAreReadFromWhateverServersSend(t *testing.T) {
+	s := answertest.Start(t, "")
+	refuse := func(allowed func(answertest.Request) bool, text string) func(http.ResponseWriter, *http.Request, answertest.Request) {
+		return func(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+			switch {
+			case !allowed(q):
+				http.Error(w, `{"error":{"code":"unsupported_parameter"}}`, http.StatusBadRequest)
+			case q.Stream:
+				answertest.Begin(w)
+				answertest.Piece(w, text)
+				answertest.End(w)
+			default:
+				answertest.Whole(w, text)
+			}
+		}
+	}
+	const text, want = "It opens at 8 [2].", "It opens at 8.[2]"
+	for name, serve := range map[string]func(http.ResponseWriter, *http.Request, answertest.Request){
+		"as it should be":       refuse(func(answertest.Request) bool { return true }, text),
+		"no max_tokens":         refuse(func(q answertest.Request) bool { return q.MaxTokens == 0 }, text),
+		"no streams":            refuse(func(q answertest.Request) bool { return !q.Stream }, text),
+		"whole, though streams": func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) { answertest.Whole(w, text) },
+		"thinks aloud":          refuse(func(answertest.Request) bool { return true }, "<think>\nThe user wants hours. [1]\n</think>\n\n"+text),
+		"a slow first word, no usage, no end": func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
+			answertest.Begin(w)
+			_, _ = io.WriteString(w, ": still here\n\n")
+			time.Sleep(20 * time.Millisecond)
+			answertest.Event(w, `{"choices":[{"delta":{"content":[{"type":"thinking","thinking":[]},{"type":"text","text":"It opens at 8 [2]."}]}}]}`)
+			answertest.Event(w, `{"choices":[{"delta":{},"finish_reason":"stop"}],"usage":null}`)
+		},
+	} {
+		s.Behave(serve)
+		w := writer(t, s)
+		for range 2 { // what the service wants is known the second time
+			got, end, err := write(t.Context(), w, hours)
+			if err != nil || got != want || end.Cited != 1 || end.Refused {
+				t.Errorf("%s: %q, %+v, %v", name, got, end, err)
+			}
+		}
+	}
+}
+
+func TestL3_ModelsSayThatPassagesHoldNoAnswer(t *testing.T) {
+	s := answertest.Start(t, "")
+	w := writer(t, s)
+	for text, want := range map[string]string{
+		"NO_ANSWER":                            "",
+		"**NO_ANSWER**. The rest":              "",
+		"I am afraid I cannot say. NO_ANSWER":  "I am afraid I cannot say.[]",
+		"It opens at 8 [2]. Closes: NO_ANSWER": "It opens at 8.[2]",
+		"None of them says so.":                "None of them says so.[]",
+	} {
+		s.Say(text)
+		got, end, err := write(t.Context(), w, hours)
+		if refused := !strings.Contains(text, "[2]") && strings.Contains(text, "NO_ANSWER"); err != nil || got != want || end.Refused != refused {
+			t.Errorf("%q: %q, %+v, %v", text, got, end, err)
+		}
+	}
+}
+
+// Whatever a server does, the answer ends, and says how. The key is nowhere.
+func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
+	s := answertest.Start(t, "")
+	status := func(code int, headers ...string) func(http.ResponseWriter, *http.Request, answertest.Request) {
+		return func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
+			for i := 0; i < len(headers); i += 2 {
+				w.Header().Set(headers[i], headers[i+1])
+			}
+			http.Error(w, "you sent "+r.Header.Get("Authorization"), code)
+		}
+	}
+	begun := func(then func(http.ResponseWriter, *http.Request)) func(http.ResponseWriter, *http.Request, answertest.Request) {
+		return func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
+			answertest.Begin(w)
+			answertest.Piece(w, "It opens at 8 [2]. And it ")
+			then(w, r)
+		}
+	}
+	for name, c := range map[string]struct {
+		serve  func(http.ResponseWriter, *http.Request, answertest.Request)
+		reason string
+		told   bool
+	}{
+		"401":                {status(401), "ANSWERS_UNAUTHORIZED", false},
+		"404":                {status(404), "ANSWERS_NOT_FOUND", false},
+		"400":                {status(400), "ANSWERS_REJECTED", false},
+		"429":                {status(429, "Retry-After", "7"), "ANSWERS_RATE_LIMITED", false},
+		"500":                {status(500), "ANSWERS_UNAVAILABLE", false},
+		"a page of a proxy":  {status(200, "Content-Type", "text/html"), "ANSWERS_BAD_RESPONSE", false},
+		"silence":            {func(_ http.ResponseWriter, r *http.Request, _ answertest.Request) { <-r.Context().Done() }, "ANSWERS_TIMEOUT", false},
+		"silence in between": {begun(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), "ANSWERS_TIMEOUT", true},
+		"broken JSON":        {begun(func(w http.ResponseWriter, _ *http.Request) { answertest.Event(w, `{"choices":[{"del`) }), "ANSWERS_BAD_RESPONSE", true},
+		"an error in between": {begun(func(w http.ResponseWriter, _ *http.Request) {
+			answertest.Event(w, `{"error":{"message":"overloaded"}}`)
+		}), "ANSWERS_UNAVAILABLE", true},
+		"a broken connection": {begun(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }), "ANSWERS_UNAVAILABLE", true},
+		"no end":              {begun(func(http.ResponseWriter, *http.Request) {}), "ANSWERS_UNAVAILABLE", true},
+		"an endless line": {begun(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, "data: "+strings.Repeat("x", 2<<20))
+		}),
+			"ANSWERS_BAD_RESPONSE", true},
+	} {
+		s.Behave(c.serve)
+		w := writer(t, s)
+		hurry := func() {
+			if strings.HasPrefix(name, "silence") {
+				w.config.Silence = 100 * time.Millisecond
+			}
+		}
+		if !c.told { // else from the first statement on, which may take its time
+			hurry()
+		}
+		got, _, err := writeAnd(t.Context(), w, hours, hurry)
+		if pipeline.ReasonOf(err) != c.reason || (got == "It opens at 8.[2]") != c.told {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+		var log strings.Builder
+		slog.New(slog.NewTextHandler(&log, nil)).Error("x", "error", err)
+		if strings.Contains(log.String(), answertest.Key) {
+			t.Errorf("%s: the log has the key: %s", name, log.String())
+		}
+		if after, asked := service.RetryAfter(err); asked != (name == "429") || asked && after != 7*time.Second {
+			t.Errorf("%s: come back after %v", name, after)
+		}
+	}
+}
+
+func TestL3_AnEndlessAnswerIsCut(t *testing.T) {
+	s := answertest.Start(t, "")
+	gone := make(chan struct{})
+	s.Behave(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
+		defer close(gone)
+		answertest.Begin(w)
+		for r.Context().Err() == nil {
+			answertest.Piece(w, strings.Repeat("It opens at 8 [2]. ", 50))
+		}
+	})
+	_, end, err := write(t.Context(), writer(t, s, func(c *Config) { c.MaxTokens = 10 }), hours)
+	if err != nil || !end.Cut || end.Cited < 50 {
+		t.Errorf("%+v, %v", end, err)
+	}
+	<-gone
+}
+
+func TestL3_WhoeverAskedMayLeave(t *testing.T) {
+	s := answertest.Start(t, "")
+	s.Behave(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
+		answertest.Begin(w)
+		answertest.Piece(w, "It opens at 8 [2]. And ")
+		<-r.Context().Done()
+	})
+	w := writer(t, s)
+	ctx, leave := context.WithCancel(t.Context())
+	_, err := w.Write(ctx, hours, func(Statement) error { leave(); return nil })
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("%v", err)
+	}
+	gone := errors.New("nobody listens")
+	if _, err := w.Write(t.Context(), hours, func(Statement) error { return gone }); err != gone {
+		t.Errorf("%v", err)
+	}
+	if state := w.calls.State(); state.Failures != 0 || state.Underway != 0 {
+		t.Errorf("the service is blamed: %+v", state)
+	}
+}

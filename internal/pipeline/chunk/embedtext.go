@@ -1,0 +1,36 @@
+package chunk
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// maxHeading is how long a title or heading may be, in bytes, to stand in front of
+// what is embedded: longer ones would drown the text.
+const maxHeading = 200
+
+// EmbedText returns the text of c as it is embedded: behind the document's title and
+// the headings that c stands under, unless it has them itself.
+func EmbedText(c pipeline.Chunk, docTitle string) string {
+	var lines []string
+	for _, h := range append([]string{docTitle}, c.Headings...) {
+		if h != "" && len(h) <= maxHeading && !strings.Contains(c.Text, h) && !slices.Contains(lines, h) {
+			lines = append(lines, h)
+		}
+	}
+	return strings.Join(append(lines, c.Text), "\n")
+}
+
+// Hash identifies what is embedded: the SHA-256, in hex, of the chunk's language
+// and its [EmbedText]. Equal hashes may share one embedding of one model.
+func Hash(c pipeline.Chunk, docTitle string) string {
+	h := sha256.New()
+	h.Write([]byte(c.Language))
+	h.Write([]byte{0})
+	h.Write([]byte(EmbedText(c, docTitle)))
+	return hex.EncodeToString(h.Sum(nil))
+}

@@ -1,0 +1,208 @@
+package chunk
+
+import (
+	"strings"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// maxNameBytes is how much of a column's name, or of the cell that names a row,
+// is repeated before a part of the row.
+const maxNameBytes = 100
+
+// wideRows cuts the rows of one table that fit no chunk, between their cells.
+// Each part repeats the names of its columns and the first cell, which mostly
+// names the row: it reads as a small table of its own.
+type wideRows struct {
+	*packer
+	block  pipeline.Block
+	header span
+	lines  []span   // of the header, which name the columns; none where each row does
+	names  [][]name // their cells, read when the first row asks for them
+}
+
+// name is a column's name as one line of the header has it.
+type name struct {
+	text string
+	cost int
+}
+
+// add cuts a row. The first one may begin with the header.
+func (w *wideRows) add(row span) {
+	opening := row.start
+	if len(w.lines) > 0 && opening == w.header.start {
+		row = trim(w.doc.Text, span{w.header.end, row.end})
+	}
+	text := w.doc.Text
+	for _, line := range w.lines[len(w.names):] {
+		w.names = append(w.names, namesIn(text, line))
+	}
+	parts := cells(text, row, len(w.lines) > 0)
+	key := newName(text[parts[0].start:parts[0].end], len(w.lines) > 0)
+	parts[0].start = opening
+	for from := 0; from < len(parts); {
+		size := len(w.lines) * costWord // of the bars that close the names
+		if from > 0 {
+			size += key.cost + w.nameCost(0)
+		}
+		to := from
+		for ; to < len(parts); to++ {
+			more := cost(text[parts[to].start:parts[to].end]) + w.nameCost(to)
+			if size+more > w.maxPlain {
+				break
+			}
+			size += more
+		}
+		if to < len(parts) && cost(text[parts[to].start:parts[to].end]) > w.maxPlain/2 {
+			w.text(key, parts, from, to, w.maxPlain-size-w.nameCost(to))
+			to++
+		} else {
+			to = max(to, from+1)
+			w.part(span{parts[from].start, parts[to-1].end}, w.context(key, from, to))
+		}
+		from = to
+	}
+}
+
+// text adds the cells from to at and the long one there, which is cut between
+// its sentences. room is what the first part has left for it.
+func (w *wideRows) text(key name, parts []span, from, at, room int) {
+	label := w.label(parts[at])
+	again := w.context(key, at, at+1) + label
+	if cost(again) > w.maxPlain/2 {
+		again = ""
+	}
+	var first []span
+	if from < at {
+		first = []span{{parts[from].start, parts[at-1].end}}
+	}
+	context := w.context(key, from, at+1)
+	for _, s := range w.fitting(parts[at], room, w.maxPlain-cost(again), first) {
+		w.part(s, context)
+		context = again
+	}
+}
+
+// label is what stands before the rest of a cell that was cut.
+func (w *wideRows) label(cell span) string {
+	if len(w.lines) > 0 {
+		return "| "
+	}
+	start := w.doc.Text[cell.start:min(cell.end, cell.start+maxNameBytes)]
+	name, _, ok := strings.Cut(start, ": ")
+	if !ok {
+		return ""
+	}
+	return name + ": "
+}
+
+// fitting cuts at into runs of whole sentences of at most limit quarter words,
+// after the runs in out, the last of which has room for so many.
+func (w *wideRows) fitting(at span, room, limit int, out []span) []span {
+	for _, s := range sentences(w.doc.Text, at, nil) {
+		size := cost(w.doc.Text[s.start:s.end])
+		switch {
+		case len(out) > 0 && size <= room:
+			out[len(out)-1].end = s.end
+			room -= size
+		case size <= limit:
+			out = append(out, s)
+			room = limit - size
+		default:
+			out = pieces(w.doc.Text, s, limit, out)
+			room = 0
+		}
+	}
+	return out
+}
+
+// part adds one part of a row as a chunk of its own.
+func (w *wideRows) part(at span, context string) {
+	at = trim(w.doc.Text, at)
+	if at.start == at.end {
+		return
+	}
+	size := cost(w.doc.Text[at.start:at.end])
+	u := w.addUnit(w.block, at, size, false)
+	if len(w.lines) > 0 && at.start == w.header.start {
+		return // with the header itself before it
+	}
+	u.apart = true
+	if size+cost(context) <= w.maxPlain && context != "" && w.pay(len(context)) {
+		w.heads = append(w.heads, head{text: context, cost: cost(context), paid: true})
+		u.head = len(w.heads) - 1
+	}
+}
+
+// context is what stands before the cells [from, to) of a row with that key.
+func (w *wideRows) context(key name, from, to int) string {
+	var b strings.Builder
+	for _, names := range w.names {
+		if from > 0 && len(names) > 0 {
+			b.WriteString(names[0].text)
+		}
+		for i := from; i < min(to, len(names)); i++ {
+			b.WriteString(names[i].text)
+		}
+		b.WriteString("|\n")
+	}
+	if from > 0 {
+		b.WriteString(key.text)
+	}
+	return b.String()
+}
+
+// nameCost is what the names of a column weigh.
+func (w *wideRows) nameCost(column int) int {
+	sum := 0
+	for _, names := range w.names {
+		if column < len(names) {
+			sum += names[column].cost
+		}
+	}
+	return sum
+}
+
+func namesIn(text string, line span) []name {
+	parts := cells(text, line, true)
+	names := make([]name, len(parts))
+	for i, c := range parts {
+		names[i] = newName(text[c.start:c.end], true)
+	}
+	return names
+}
+
+// newName makes a name of a cell, with one space after it.
+func newName(cell string, barred bool) name {
+	cell = strings.TrimRight(cell, " \t")
+	if barred {
+		cell = strings.TrimRight(strings.TrimSuffix(cell, "|"), " \t")
+	}
+	if len(cell) > maxNameBytes {
+		cut := maxNameBytes
+		for !utf8.RuneStart(cell[cut]) {
+			cut--
+		}
+		cell = cell[:cut] + "…"
+	}
+	cell += " "
+	return name{text: cell, cost: cost(cell)}
+}
+
+// cells cuts a row into cells that touch each other. Barred rows are those of
+// Markdown, where each cell but the first begins with its bar and a backslash
+// makes a bar text; other rows have "; " or " | " after a cell.
+func cells(text string, row span, barred bool) []span {
+	var out []span
+	start := row.start
+	for i := row.start + 1; i < row.end; i++ {
+		switch {
+		case barred && text[i] == '|' && text[i-1] != '\\' && i+1 < row.end,
+			!barred && text[i-1] == ' ' && i-2 > start && (text[i-2] == ';' || text[i-2] == '|'):
+			out = append(out, span{start, i})
+			start = i
+		}
+	}
+	return append(out, span{start, row.end})
+}

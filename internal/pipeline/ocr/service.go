@@ -1,0 +1,78 @@
+package ocr
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/service"
+)
+
+// Service recognises by a service that takes a picture in JSON and answers with its text.
+type Service struct {
+	client    *service.Client
+	languages []string
+	pageTime  time.Duration
+}
+
+// NewService makes a client of the service at an address that [service.Address] accepts.
+func NewService(address string, key service.Secret, languages []string, pageTime time.Duration) *Service {
+	client := service.Client{Name: "OCR service", Settings: "ocr", Stage: "parse", Prefix: "OCR", Endpoint: address, Key: key}
+	return &Service{client: client.Open(), languages: languages, pageTime: pageTime}
+}
+
+// Close closes idle connections.
+func (s *Service) Close() { s.client.Close() }
+
+type question struct {
+	Image     []byte   `json:"image"`
+	MediaType string   `json:"media_type"`
+	Languages []string `json:"languages,omitempty"`
+}
+
+// Recognize implements parse.Recognizer.
+func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recognized, error) {
+	body, err := json.Marshal(question{Image: p.Data, MediaType: parse.PictureType(p.Data), Languages: s.languages})
+	if err != nil {
+		return nil, fmt.Errorf("ask for OCR: %w", err)
+	}
+	limit := s.pageTime * time.Duration(p.Pages)
+	data, err := s.client.Post(ctx, body, limit, maxAnswer)
+	if service.Hiccup(err) { // one broken connection shall not cost all pages before this one
+		data, err = s.client.Post(ctx, body, limit, maxAnswer)
+	}
+	if err != nil {
+		return nil, s.refusal(err)
+	}
+	var answer struct {
+		Text *string `json:"text"`
+	}
+	if json.Unmarshal(data, &answer) != nil || answer.Text == nil {
+		return nil, s.client.BadAnswer(errors.New(`no JSON with "text"`)) // the decoder's error may quote a tenant's text
+	}
+	var pages []parse.Recognized
+	for _, text := range strings.SplitN(*answer.Text, "\f", p.Pages) {
+		pages = append(pages, parse.Recognized{Text: text})
+	}
+	return pages, nil
+}
+
+// refusal tells what is wrong with the picture from what is wrong with the service.
+func (s *Service) refusal(err error) error {
+	status, ok := errors.AsType[*service.StatusError](err)
+	if !ok {
+		return err
+	}
+	switch status.Code {
+	case http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity:
+		return unreadable(status)
+	case http.StatusNotFound:
+		return s.client.Error("NOT_FOUND", status, "is not at its address. An operator must put ocr.url right.")
+	}
+	return err
+}

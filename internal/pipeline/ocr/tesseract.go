@@ -1,0 +1,178 @@
+package ocr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/sandbox"
+)
+
+// Runner runs a program where it can do no harm.
+type Runner interface {
+	Run(ctx context.Context, p sandbox.Program) ([]byte, error)
+}
+
+// Tesseract recognises by that program.
+type Tesseract struct {
+	Runner    Runner
+	Path      string
+	DataDir   string        // of its languages; "": where it looks by itself
+	Languages []string      // none: those that are installed, if they are few, or else English
+	PageTime  time.Duration // of the processor
+
+	chosen atomic.Pointer[string] // languages, once they are known to be there
+}
+
+// Ways of tesseract to find the lines of a page.
+const (
+	upright   = "3"
+	anyWayUp  = "1"
+	fewEnough = 4 // languages; each takes its time
+)
+
+// Recognize implements parse.Recognizer.
+func (t *Tesseract) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recognized, error) {
+	if parse.PictureType(p.Data) == "" {
+		return nil, unreadable(nil) // tesseract would take it for a list of files and addresses
+	}
+	languages, err := t.languages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pages, err := t.read(ctx, p, languages, upright)
+	if errors.Is(err, sandbox.ErrProgramFailed) {
+		t.chosen.Store(nil)
+		if _, err := t.languages(ctx); err != nil { // it is not the picture's fault
+			return nil, err
+		}
+	}
+	if errors.Is(err, sandbox.ErrProgramFailed) || err == nil && len(pages) == 0 {
+		return nil, unreadable(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// To find out which way is up takes as long as reading, and most pages are upright.
+	if slices.ContainsFunc(pages, func(p page) bool { return p.doubtful() }) {
+		turned, _ := t.read(ctx, p, languages, anyWayUp) // without it, the first reading stands
+		for i := range min(len(pages), len(turned)) {
+			if turned[i].sure > pages[i].sure {
+				pages[i] = turned[i]
+			}
+		}
+	}
+	out := make([]parse.Recognized, len(pages))
+	for i, p := range pages {
+		out[i] = parse.Recognized{Text: string(p.text), Doubtful: p.doubtful()}
+	}
+	return out, nil
+}
+
+func (t *Tesseract) read(ctx context.Context, p parse.Picture, languages, mode string) ([]page, error) {
+	table, err := t.run(ctx, p.Data, t.PageTime*time.Duration(p.Pages), "stdin", "stdout", "-l", languages, "--psm", mode, "-c", "tessedit_create_tsv=1")
+	return pagesOf(string(table), p.Pages), err
+}
+
+func (t *Tesseract) run(ctx context.Context, input []byte, limit time.Duration, args ...string) ([]byte, error) {
+	env := []string{"OMP_THREAD_LIMIT=1"}
+	if t.DataDir != "" {
+		env = append(env, "TESSDATA_PREFIX="+t.DataDir)
+	}
+	return t.Runner.Run(ctx, sandbox.Program{Args: append([]string{t.Path}, args...), Env: env, Input: input, CPUTime: limit, Output: maxAnswer})
+}
+
+// languages asks which are installed: tesseract would go on without one that is missing.
+func (t *Tesseract) languages(ctx context.Context) (string, error) {
+	if chosen := t.chosen.Load(); chosen != nil {
+		return *chosen, nil
+	}
+	list, err := t.run(ctx, nil, time.Minute, "--list-langs")
+	if err != nil {
+		return "", unavailable(err, "The program tesseract does not run. An operator must install it again.")
+	}
+	_, names, _ := strings.Cut(string(list), "\n")
+	installed := slices.DeleteFunc(strings.Fields(names), func(l string) bool { return l == "osd" || l == "equ" })
+	wanted := t.Languages
+	if len(wanted) == 0 {
+		if wanted = installed; len(wanted) == 0 || len(wanted) > fewEnough {
+			wanted = []string{"eng"}
+		}
+	}
+	for _, l := range wanted {
+		if !slices.Contains(installed, l) {
+			return "", unavailable(nil, fmt.Sprintf("The program tesseract lacks the language %q. An operator must install it (Debian: tesseract-ocr-%s), or put ocr.languages right.",
+				l, strings.ReplaceAll(l, "_", "-")))
+		}
+	}
+	chosen := strings.Join(wanted, "+")
+	t.chosen.Store(&chosen)
+	return chosen, nil
+}
+
+func unavailable(cause error, message string) error {
+	return &pipeline.Error{Stage: "parse", Reason: ReasonUnavailable, Message: message, Retryable: true, Err: cause}
+}
+
+// page is what tesseract has read of one.
+type page struct {
+	text         []byte
+	sure, unsure int // bytes of words
+}
+
+func (p page) doubtful() bool { return p.unsure*3 > p.sure }
+
+// pagesOf reads tesseract's table: a row for each page, block, paragraph, line and word.
+func pagesOf(table string, most int) []page {
+	const (
+		level, number, confidence, text = 0, 1, 10, 11 // columns
+		sureFrom                        = 60           // per cent
+	)
+	var pages []page
+	for row := range strings.Lines(table) {
+		f := strings.Split(strings.TrimRight(row, "\r\n"), "\t")
+		if len(f) <= text {
+			continue
+		}
+		n, err := strconv.Atoi(f[number])
+		if err != nil || n < 1 || n > most {
+			continue
+		}
+		for len(pages) < n {
+			pages = append(pages, page{})
+		}
+		p, word := &pages[n-1], strings.TrimSpace(f[text])
+		switch {
+		case f[level] == "3" || f[level] == "4": // so a paragraph opens with an empty line
+			p.text = append(p.text, '\n')
+		case f[level] == "5" && word != "":
+			p.add(word)
+			if c, err := strconv.ParseFloat(f[confidence], 64); err == nil && c >= sureFrom {
+				p.sure += len(word)
+			} else {
+				p.unsure += len(word)
+			}
+		}
+	}
+	return pages
+}
+
+// add appends a word. Chinese and Japanese have no spaces between theirs.
+func (p *page) add(word string) {
+	before, _ := utf8.DecodeLastRune(p.text)
+	next, _ := utf8.DecodeRuneInString(word)
+	dense := func(r rune) bool { return unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana) }
+	if before != '\n' && (!dense(before) || !dense(next)) {
+		p.text = append(p.text, ' ')
+	}
+	p.text = append(p.text, word...)
+}

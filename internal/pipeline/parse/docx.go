@@ -1,0 +1,241 @@
+package parse
+
+import (
+	"encoding/xml"
+	"strconv"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// docxReader reads a Word document.
+type docxReader struct {
+	*officeReader
+	styles    docxStyles
+	numbering docxNumbering
+	title     officeTitle
+	rels      map[string]relation // of the part that is being read
+
+	marks   map[string]string // of the notes that the text refers to, by kind and id
+	counts  map[string]int    // of these, by kind
+	margins []docxMargin
+	section map[string]docxMargin // those that the next section inherits
+
+	fields    []docxField
+	carried   string // text whose paragraph goes on in the next one
+	stress    officeStress
+	cellProps *xmlNode // of the open cell
+	inside    int      // how many boxes, notes and margins are open
+}
+
+// docxMargin is a header or footer of a section.
+type docxMargin struct{ part, pages string }
+
+// parseDOCX extracts the body of a Word document, then its notes, comments, headers and footers.
+func (j *job) parseDOCX() (*pipeline.Parsed, error) {
+	d := &docxReader{
+		officeReader: j.newOfficeReader(), styles: docxStyles{},
+		marks: map[string]string{}, counts: map[string]int{}, section: map[string]docxMargin{},
+	}
+	d.numbering = docxNumbering{styles: d.styles, definitions: map[string]*docxListDefinition{}, lists: map[string]*docxList{}}
+	b := j.newBuilder()
+	if err := d.document(b); err != nil {
+		return nil, err
+	}
+	meta, err := j.zip.coreProperties()
+	if err := d.excuse("what the file says of itself", err); err != nil {
+		return nil, err
+	}
+	out := b.done(typeDOCX)
+	out.Metadata, out.Warnings = meta, d.warnings
+	out.Title = firstOf(meta["title"], d.title.styled, d.title.heading)
+	return out, nil
+}
+
+func (d *docxReader) document(b *builder) error {
+	a := d.job.zip
+	rels, err := a.relations(a.main)
+	if err != nil {
+		return err
+	}
+	side := func(kind, what string, root func(*xmlWalk, xml.StartElement) error) error {
+		return d.excuse(what, d.part(a.relatedOr(rels, kind, resolve(a.main, kind+".xml")), root))
+	}
+	if err := side("styles", "what the styles say of headings and lists", d.styles.read); err != nil {
+		return err
+	}
+	if err := side("numbering", "the numbering of lists", d.numbering.read); err != nil {
+		return err
+	}
+	if err := d.part(a.main, func(w *xmlWalk, _ xml.StartElement) error { return d.story(w, b) }); err != nil {
+		return err
+	}
+	d.inside++
+	for _, kind := range []string{"footnotes", "endnotes", "comments"} {
+		if err := side(kind, "the text of the "+kind, func(w *xmlWalk, _ xml.StartElement) error { return d.notes(w, b) }); err != nil {
+			return err
+		}
+	}
+	settings, err := a.partTree(a.relatedOr(rels, "settings", ""))
+	if err := d.excuse("the header of even pages, if there is one,", err); err != nil {
+		return err
+	}
+	return d.addMargins(b, settings.at("evenAndOddHeaders").on())
+}
+
+// part reads a part, if there is one, with its relations at hand.
+func (d *docxReader) part(name string, root func(*xmlWalk, xml.StartElement) error) (err error) {
+	if name == "" {
+		return nil
+	}
+	if d.rels, err = d.job.zip.relations(name); err != nil {
+		return err
+	}
+	return d.job.zip.walkPart(name, root)
+}
+
+// story reads a body, cell, text box, note or margin: a text that no paragraph runs out of.
+func (d *docxReader) story(w *xmlWalk, b *builder) error {
+	if err := d.blocks(w, b); err != nil {
+		return err
+	}
+	rest := d.carried
+	d.carried = ""
+	return b.paragraph(rest)
+}
+
+// aside reads a story that has fields of its own.
+func (d *docxReader) aside(w *xmlWalk, b *builder) error {
+	fields, carried := d.fields, d.carried
+	d.fields, d.carried = nil, ""
+	d.inside++
+	err := d.story(w, b)
+	d.inside--
+	d.fields, d.carried = fields, carried
+	return err
+}
+
+func (d *docxReader) blocks(w *xmlWalk, b *builder) error {
+	return w.children(func(e xml.StartElement) error {
+		switch e.Name.Local {
+		case "p":
+			return d.paragraph(w, b)
+		case "tbl":
+			return d.table(w, b)
+		case "altChunk":
+			return d.chunk(b, attr(e, "id"))
+		case "AlternateContent":
+			return d.alternatives(w, func() error { return d.blocks(w, b) })
+		case "tcPr":
+			n, err := w.tree(e)
+			d.cellProps = n
+			return err
+		case "sectPr":
+			n, err := w.tree(e)
+			if err == nil {
+				d.endSection(n)
+			}
+			return err
+		case "del", "moveFrom":
+			d.warn(warnOfficeChanges)
+			return nil
+		case "r", "oMath", "oMathPara": // outside of a paragraph, as some programs write them
+			p := &docxParagraph{after: d.job.newBuilder()}
+			if err := d.inline(w, e, p); err != nil {
+				return err
+			}
+			return d.endParagraph(p, b)
+		}
+		return d.blocks(w, b)
+	})
+}
+
+// alternatives reads the first form of something that gives text.
+func (d *docxReader) alternatives(w *xmlWalk, read func() error) error {
+	before := d.spent
+	return w.children(func(xml.StartElement) error {
+		if d.spent > before {
+			return nil
+		}
+		return read()
+	})
+}
+
+// chunk adds a body in another format, which Word converts when it opens the document.
+func (d *docxReader) chunk(b *builder, id string) error {
+	part := d.rels[id].target
+	mediaType, err := d.job.zip.contentType(part)
+	if err := d.excuse("the type of an embedded body", err); err != nil {
+		return err
+	}
+	p, err := d.inner("an embedded body", part, mediaType)
+	if p == nil || err != nil {
+		return err
+	}
+	return b.include(p, 0)
+}
+
+// mark numbers a foot- or endnote where the text refers to it.
+func (d *docxReader) mark(kind, id string) string {
+	key := kind + id
+	if d.marks[key] == "" {
+		d.counts[kind]++
+		number := strconv.Itoa(d.counts[kind])
+		if kind == "endnote" {
+			number = listNumeral(d.counts[kind], "lowerRoman")
+		}
+		d.marks[key] = "[" + number + "]"
+	}
+	return d.marks[key]
+}
+
+// notes adds the footnotes, endnotes or comments of a part.
+func (d *docxReader) notes(w *xmlWalk, b *builder) error {
+	return w.children(func(e xml.StartElement) error {
+		if kind := attr(e, "type"); kind != "" && kind != "normal" {
+			return nil // the line above the notes
+		}
+		body := d.job.newBuilder()
+		if err := d.aside(w, body); err != nil {
+			return err
+		}
+		if e.Name.Local == "comment" {
+			return b.note(officeCommentLabel("Comment", attr(e, "author")), body)
+		}
+		return b.note(d.marks[e.Name.Local+attr(e, "id")], body)
+	})
+}
+
+// endSection notes the headers and footers that a section shows. Word keeps others, too.
+func (d *docxReader) endSection(section *xmlNode) {
+	for _, kind := range []string{"headerReference", "footerReference"} {
+		for _, ref := range section.children() {
+			if pages := firstOf(ref.attr("type"), "default"); ref.name() == kind {
+				d.section[kind+pages] = docxMargin{d.rels[ref.attr("id")].target, pages}
+			}
+		}
+		for _, pages := range []string{"first", "default", "odd", "even"} {
+			m := d.section[kind+pages]
+			if d.job.zip.has(m.part) && (pages != "first" || section.at("titlePg").on()) && d.first(pages+" "+m.part) {
+				d.margins = append(d.margins, m)
+			}
+		}
+	}
+}
+
+// addMargins adds each text of a header or footer once.
+func (d *docxReader) addMargins(b *builder, even bool) error {
+	for _, m := range d.margins {
+		if m.pages == "even" && !even {
+			continue
+		}
+		body := d.job.newBuilder()
+		err := d.part(m.part, func(w *xmlWalk, _ xml.StartElement) error { return d.aside(w, body) })
+		if err := d.excuse("a header or footer", err); err != nil {
+			return err
+		}
+		if err := d.margin(b, body); err != nil {
+			return err
+		}
+	}
+	return nil
+}

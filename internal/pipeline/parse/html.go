@@ -1,0 +1,192 @@
+package parse
+
+import (
+	"slices"
+	"strings"
+
+	"golang.org/x/net/html"
+	"golang.org/x/net/html/atom"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// parseHTML extracts a page without its site's navigation. HTML inside of another file has none.
+func (j *job) parseHTML(t decoded) (*pipeline.Parsed, error) {
+	b := j.newBuilder()
+	head, err := b.htmlPage(t.text, j.depth == 0)
+	if err != nil {
+		return nil, err
+	}
+	out := b.done(typeHTML)
+	out.Charset, out.Warnings = t.charset, t.warnings
+	head.describe(out)
+	return out, nil
+}
+
+// htmlPage adds the text of a page. Of a page of a site it leaves out the navigation, unless that is all it has.
+func (b *builder) htmlPage(src string, ofSite bool) (htmlHead, error) {
+	doc, err := b.job.parseDOM(src)
+	if err != nil {
+		return htmlHead{}, err
+	}
+	head, before := readHead(doc), len(b.blocks)
+	pruned := ofSite && dropNavigation(doc)
+	if err := (&htmlWalk{b: b}).blocks(doc); err != nil {
+		return htmlHead{}, err
+	}
+	if pruned && len(b.blocks) == before {
+		return b.htmlPage(src, false)
+	}
+	return head, nil
+}
+
+// fromXHTML writes out what XML has and HTML lacks. To a parser of HTML, <script/> and <title/> only
+// begin an element, which takes the rest of the page with it, and CDATA is a comment. Files do not
+// say reliably which of the two they are, and in HTML neither is written to mean that.
+func fromXHTML(src string) string {
+	if !strings.Contains(src, "/>") && !strings.Contains(src, "<![CDATA[") {
+		return src
+	}
+	var out strings.Builder
+	out.Grow(len(src))
+	z := html.NewTokenizer(strings.NewReader(src))
+	z.AllowCDATA(true)
+	for at := 0; ; {
+		token := z.Next()
+		if token == html.ErrorToken {
+			return out.String() + src[at:]
+		}
+		raw := src[at : at+len(z.Raw())]
+		at += len(raw)
+		switch {
+		case token == html.SelfClosingTagToken:
+			z.NextIsNotRawText()
+			if name, _ := z.TagName(); !isVoidElement(atom.Lookup(name)) {
+				raw = strings.TrimSuffix(raw, "/>") + "></" + string(name) + ">"
+			}
+		case token == html.StartTagToken:
+			if name, _ := z.TagName(); atom.Lookup(name) == atom.Noscript {
+				z.NextIsNotRawText()
+			}
+		case token == html.TextToken && strings.HasPrefix(raw, "<![CDATA[") && strings.HasSuffix(raw, "]]>"):
+			raw = html.EscapeString(raw[len("<![CDATA[") : len(raw)-len("]]>")])
+		}
+		out.WriteString(raw)
+	}
+}
+
+// isVoidElement tells elements that have no end tag, or whose end tag would end the page.
+func isVoidElement(a atom.Atom) bool {
+	switch a {
+	case atom.Area, atom.Base, atom.Br, atom.Col, atom.Embed, atom.Hr, atom.Img, atom.Input, atom.Link, atom.Meta,
+		atom.Param, atom.Source, atom.Track, atom.Wbr, atom.Html, atom.Body:
+		return true
+	}
+	return false
+}
+
+// parseDOM parses HTML and checks its nesting.
+func (j *job) parseDOM(src string) (*html.Node, error) {
+	doc, err := html.ParseWithOptions(strings.NewReader(fromXHTML(src)), html.ParseOptionEnableScripting(false))
+	if err != nil {
+		// Reading from memory, the parser fails on its own cap of nesting only.
+		return nil, fail(ReasonTooDeep, "the page is nested too deep", err)
+	}
+	depth := 0
+	for n := doc; n != nil; {
+		switch {
+		case n.FirstChild != nil:
+			n, depth = n.FirstChild, depth+1
+			if depth > j.lim.Depth+2 { // the document and <html> are not the author's
+				return nil, tooDeep(j.lim)
+			}
+			continue
+		case n.NextSibling != nil:
+			n = n.NextSibling
+			continue
+		}
+		for n = n.Parent; n != nil && n.NextSibling == nil; n = n.Parent {
+			depth--
+		}
+		if n != nil {
+			n, depth = n.NextSibling, depth-1
+		}
+	}
+	return doc, j.alive()
+}
+
+// htmlHead is what the page says of itself.
+type htmlHead struct {
+	title, lang string
+	meta        map[string]string
+}
+
+func (h htmlHead) describe(out *pipeline.Parsed) {
+	out.Metadata = h.meta
+	out.Title = firstOf(h.title, h.meta["title"])
+	out.Language = firstOf(languageTag(h.lang), out.Language)
+}
+
+// readHead reads <title>, <meta> and the language of the page.
+func readHead(doc *html.Node) htmlHead {
+	h := htmlHead{meta: map[string]string{}}
+	for n := range doc.Descendants() {
+		if n.Type != html.ElementNode {
+			continue
+		}
+		switch n.DataAtom {
+		case atom.Html:
+			h.lang = firstOf(attribute(n, "lang"), attribute(n, "xml:lang"))
+		case atom.Title:
+			if h.title == "" && n.Namespace == "" && n.FirstChild != nil {
+				h.title = collapse(stripControl(n.FirstChild.Data))
+			}
+		case atom.Meta:
+			name := strings.ToLower(firstOf(attribute(n, "name"), attribute(n, "property")))
+			if key := metaKey(name); key != "" {
+				setMeta(h.meta, key, attribute(n, "content"))
+			}
+		case atom.Body:
+			return h
+		}
+	}
+	return h
+}
+
+func metaKey(name string) string {
+	switch name {
+	case "author", "description", "keywords":
+		return name
+	case "og:title":
+		return "title"
+	case "article:published_time", "date", "dc.date":
+		return "created"
+	case "article:modified_time":
+		return "modified"
+	}
+	return ""
+}
+
+func attribute(n *html.Node, name string) string {
+	for _, a := range n.Attr {
+		if a.Key == name {
+			return a.Val
+		}
+	}
+	return ""
+}
+
+func hasAttribute(n *html.Node, name string) bool {
+	return slices.ContainsFunc(n.Attr, func(a html.Attribute) bool { return a.Key == name })
+}
+
+// styleOf is the value of a property in the element's own style, in lower case.
+func styleOf(n *html.Node, property string) string {
+	for rule := range strings.SplitSeq(attribute(n, "style"), ";") {
+		if name, value, _ := strings.Cut(rule, ":"); strings.EqualFold(strings.TrimSpace(name), property) {
+			value, _, _ = strings.Cut(value, "!")
+			return strings.ToLower(strings.TrimSpace(value))
+		}
+	}
+	return ""
+}

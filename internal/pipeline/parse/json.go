@@ -1,0 +1,235 @@
+package parse
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// parseJSON flattens JSON into "path: value" lines. A record is a paragraph: an
+// element of the outermost array, a member of the outermost object that is
+// itself an object or array, or one value of JSON Lines.
+func (j *job) parseJSON(t decoded) (*pipeline.Parsed, error) {
+	t = strictJSON(t)
+	switch {
+	case isJSONFeed(t.text):
+		return j.parseJSONFeed(t)
+	case isNotebook(t.text):
+		return j.parseNotebook(t)
+	}
+	return j.flattenJSON(t)
+}
+
+func (j *job) flattenJSON(t decoded) (*pipeline.Parsed, error) {
+	dec := json.NewDecoder(strings.NewReader(t.text))
+	dec.UseNumber()
+	w := &jsonWalk{job: j, src: t.text, dec: dec, b: j.newBuilder()}
+	values := 0
+	for ; ; values++ {
+		tok, err := dec.Token()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, w.invalid(err)
+		}
+		if err := w.value(tok, 0, ""); err != nil {
+			return nil, err
+		}
+		if err := w.flush(); err != nil {
+			return nil, err
+		}
+	}
+	mediaType := typeJSON
+	if values > 1 {
+		mediaType = typeJSONL
+	}
+	out := w.b.done(mediaType)
+	out.Charset, out.Warnings, out.Title = t.charset, t.warnings, w.title
+	return out, nil
+}
+
+// invalid says where the decoder stands.
+func (w *jsonWalk) invalid(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return jsonError(w.src, int64(len(strings.TrimRightFunc(w.src, isSpace))), io.ErrUnexpectedEOF)
+	}
+	rest := strings.TrimLeftFunc(w.src[min(int(w.dec.InputOffset()), len(w.src)):], isSpace)
+	return jsonError(w.src, int64(len(w.src)-len(rest)), err)
+}
+
+func jsonError(src string, offset int64, err error) error {
+	line := 1 + strings.Count(src[:min(int(offset), len(src))], "\n")
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return fail(ReasonMalformed, fmt.Sprintf("the JSON ends in line %d before all of it is closed; was the file cut short?", line), err)
+	}
+	return fail(ReasonMalformed, fmt.Sprintf("the JSON is not valid in line %d: %.100s; mend it, or add the file under a name that ends in .txt", line, err), err)
+}
+
+// eachJSON decodes the elements of an array one by one: a slice of all could be many times the size of
+// the file. What is missing or null has none.
+func eachJSON[T any](j *job, array json.RawMessage, f func(T) error) error {
+	if len(array) == 0 || string(array) == "null" {
+		return nil
+	}
+	dec := json.NewDecoder(bytes.NewReader(array))
+	if tok, err := dec.Token(); err != nil || tok != json.Delim('[') {
+		return fail(ReasonMalformed, "the JSON has something else where its format has a list", err)
+	}
+	for dec.More() {
+		var element T
+		if err := dec.Decode(&element); err != nil {
+			return fail(ReasonMalformed, "a list in the JSON holds something else than its format says", err)
+		}
+		if err := j.alive(); err != nil {
+			return err
+		}
+		if err := f(element); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// jsonWalk flattens values token by token, so that no tree is built.
+type jsonWalk struct {
+	job    *job
+	src    string
+	dec    *json.Decoder
+	b      *builder
+	record strings.Builder
+	title  string
+	count  int
+}
+
+// value handles one value, whose first token has been read.
+func (w *jsonWalk) value(tok json.Token, depth int, path string) error {
+	if w.count++; w.count%4096 == 0 {
+		if err := w.job.alive(); err != nil {
+			return err
+		}
+	}
+	switch t := tok.(type) {
+	case json.Delim:
+		if depth >= w.job.lim.Depth {
+			return tooDeep(w.job.lim)
+		}
+		// At the top, what follows a container is another record.
+		if depth == 1 {
+			if err := w.flush(); err != nil {
+				return err
+			}
+		}
+		var err error
+		if t == '{' {
+			err = w.object(depth, path)
+		} else {
+			err = w.array(depth, path)
+		}
+		if err == nil && depth == 1 {
+			err = w.flush()
+		}
+		return err
+	case string:
+		if depth == 1 && path == "title" {
+			w.title = collapse(stripControl(t))
+		}
+		return w.line(path, t)
+	case json.Number:
+		return w.line(path, t.String())
+	case bool:
+		return w.line(path, strconv.FormatBool(t))
+	}
+	return nil // null says nothing
+}
+
+func (w *jsonWalk) object(depth int, path string) error {
+	for w.dec.More() {
+		key, err := w.dec.Token()
+		if err != nil {
+			return w.invalid(err)
+		}
+		name, _ := key.(string)
+		tok, err := w.dec.Token()
+		if err != nil {
+			return w.invalid(err)
+		}
+		sep := "."
+		if path == "" {
+			sep = ""
+		}
+		name = joinPath(path, sep, name)
+		if err := w.value(tok, depth+1, name); err != nil {
+			return err
+		}
+	}
+	return w.closing()
+}
+
+func (w *jsonWalk) array(depth int, path string) error {
+	for i := 0; w.dec.More(); i++ {
+		tok, err := w.dec.Token()
+		if err != nil {
+			return w.invalid(err)
+		}
+		name := path
+		if depth > 0 {
+			name = joinPath(path, "[", strconv.Itoa(i)+"]")
+		}
+		if err := w.value(tok, depth+1, name); err != nil {
+			return err
+		}
+	}
+	return w.closing()
+}
+
+func (w *jsonWalk) closing() error {
+	if _, err := w.dec.Token(); err != nil {
+		return w.invalid(err)
+	}
+	return nil
+}
+
+// joinPath extends a path, keeping its end when it grows long: a hostile file
+// could make it longer with every level and repeat it for every value.
+func joinPath(path, sep, name string) string {
+	const maxPath = 512
+	if len(name) > maxPath {
+		name = "…" + strings.ToValidUTF8(name[len(name)-maxPath/2:], "")
+	}
+	if len(path)+len(name) > maxPath {
+		path = "…" + strings.ToValidUTF8(path[max(0, len(path)+len(name)-maxPath):], "")
+	}
+	return path + sep + name
+}
+
+// line adds one "path: value" line.
+func (w *jsonWalk) line(path, value string) error {
+	if value = collapse(withoutColours(value)); value == "" {
+		return nil
+	}
+	if w.record.Len() > 0 {
+		w.record.WriteByte('\n')
+	}
+	if path != "" {
+		w.record.WriteString(path)
+		w.record.WriteString(": ")
+	}
+	w.record.WriteString(value)
+	if w.record.Len() > w.job.lim.TextBytes {
+		return textTooLarge(w.job.lim)
+	}
+	return nil
+}
+
+func (w *jsonWalk) flush() error {
+	text := w.record.String()
+	w.record.Reset()
+	return w.b.paragraph(text)
+}

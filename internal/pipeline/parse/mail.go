@@ -1,0 +1,268 @@
+package parse
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// maxMailWarnings is what a document keeps of them, less one for pictures and one that counts the others.
+const maxMailWarnings = 18
+
+// mailFile is an attachment.
+type mailFile struct {
+	name, mediaType string
+	data            []byte
+	load            func() ([]byte, error)           // instead of data, so that one at a time is in memory
+	parse           func() (*pipeline.Parsed, error) // instead of both, for a mail that is no file of its own
+}
+
+// mailContent is what a mail has below its header, whichever format it is kept in.
+type mailContent struct {
+	bodies   []*pipeline.Parsed
+	files    []mailFile
+	pictures []string // names of those that are shown in the body
+}
+
+// mailWriter writes one mail, or those of a mailbox.
+type mailWriter struct {
+	job      *job
+	b        *builder
+	warnings []string
+	omitted  int // warnings beyond those
+	pictures []string
+	charset  string // of the last body that named one
+
+	// Bytes of text and blocks that attachments may still take: the mails themselves come first.
+	roomBytes, roomBlocks int
+
+	parts, held int // of the present mail: its parts, and the bytes of text in its bodies
+}
+
+func (j *job) newMailWriter() *mailWriter {
+	return &mailWriter{job: j, b: j.newBuilder(), roomBytes: j.lim.TextBytes, roomBlocks: j.lim.Blocks}
+}
+
+// parseMail reads a mail, a mailbox, or a page that was saved as a mail.
+func (j *job) parseMail() (*pipeline.Parsed, error) {
+	if isTNEF(j.head) {
+		return j.parseTNEF()
+	}
+	if line, rest := cutMailLine(trimMailStart(j.head)); len(rest) > 0 && isMboxLine(line) && (hasTimeOfDay(line) || readMIME(rest).isMail()) {
+		return j.parseMbox()
+	}
+	data, err := j.readFirst(min(j.in.Size, j.lim.WholeBytes))
+	if err != nil {
+		return nil, err
+	}
+	w := j.newMailWriter()
+	if j.in.Size > j.lim.WholeBytes {
+		w.warnCut()
+	}
+	root := readMIME(plainMail(data))
+	if !root.isMail() {
+		return j.parseHeadless(data)
+	}
+	if j.isSavedPage(root) {
+		return w.savedPage(root)
+	}
+	head, err := w.mime(root)
+	if err != nil {
+		return nil, err
+	}
+	return w.done(typeMail, head), nil
+}
+
+// plainMail undoes what saving did to a mail: UTF-16, the line ends of old Macs, the wrapping of Apple Mail.
+func plainMail(data []byte) []byte {
+	if wideCharset(data) != "" {
+		data = []byte(decodeText(data, "").text)
+	}
+	if !bytes.Contains(data[:min(len(data), 2000)], []byte("\n")) && bytes.Contains(data, []byte("\r")) {
+		data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
+	}
+	data = unwrapEMLX(trimMailStart(data))
+	if line, rest := cutMailLine(data); isMboxLine(bytes.TrimPrefix(line, []byte(">"))) {
+		return rest
+	}
+	return data
+}
+
+func (p mimePart) isMail() bool {
+	for name := range p.fields {
+		if isKnownMailField(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// parseHeadless reads what is only called a mail.
+func (j *job) parseHeadless(data []byte) (*pipeline.Parsed, error) {
+	t := decodeText(data, j.declaredCharset(kindHTML, data))
+	if looksLikeHTML(foldHead(data)) {
+		return j.parseHTML(t)
+	}
+	if len(t.text) > j.lim.TextBytes || j.in.Size > j.lim.WholeBytes {
+		return nil, textTooLarge(j.lim)
+	}
+	if strings.TrimSpace(t.text) != "" {
+		t.warnings = append(t.warnings, "the file does not begin with the header of a mail, and was read as plain text")
+	}
+	return j.parsePlain(t)
+}
+
+// mime adds a mail in the Internet's format.
+func (w *mailWriter) mime(root mimePart) (mailHead, error) {
+	w.parts, w.held, w.charset = 0, 0, ""
+	var c mailContent
+	if err := w.collect(&c, root, mimePlace{}); err != nil {
+		return mailHead{}, err
+	}
+	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !isSevenBit([]byte(raw)) {
+		w.decode([]byte(raw), w.charset) // settles the charset for all fields, and says if that is a guess
+	}
+	head := root.head(w.charset)
+	return head, w.write(head, c)
+}
+
+// write adds a mail: its subject as a heading, its header, its body, and each attachment below its name.
+func (w *mailWriter) write(head mailHead, c mailContent) error {
+	subject := head.subject
+	if len(w.b.blocks) > 0 {
+		subject = firstOf(subject, "(no subject)") // or it would stand in the section of the mail before it
+	}
+	if err := w.b.heading(1, subject); err != nil {
+		return err
+	}
+	if err := w.b.paragraph(head.lines()); err != nil {
+		return err
+	}
+	for _, body := range c.bodies {
+		if err := w.b.include(body, 1); err != nil {
+			return err
+		}
+	}
+	w.pictures = append(w.pictures, c.pictures...)
+	for _, f := range c.files {
+		if err := w.attach(f); err != nil {
+			return err
+		}
+	}
+	return w.job.alive()
+}
+
+// attach adds an attachment. Whatever is wrong with it is a warning.
+func (w *mailWriter) attach(f mailFile) error {
+	p, err := w.parseAttachment(f)
+	if alive := w.job.alive(); alive != nil {
+		return alive
+	}
+	name := mailFileName(f.name)
+	if name == "" {
+		kind, _, _ := strings.Cut(f.mediaType, ";")
+		name = "unnamed " + firstOf(mailFileName(kind), "file")
+		if kind == typeMail || kind == typeMSG {
+			name = "Attached mail"
+		}
+	}
+	if err := w.b.heading(2, name); err != nil {
+		return err
+	}
+	if err == nil && !w.takeRoom(p) {
+		err = failf(ReasonTextTooLarge, "its text is too long to be kept with the mail; add it as a file of its own")
+	}
+	if err != nil {
+		w.warn("attachment “%s” was not read: %s", name, messageOfFailure(err))
+		return nil
+	}
+	for _, warning := range p.Warnings {
+		w.warn("attachment “%s”: %s", name, warning)
+	}
+	if len(p.Blocks) == 0 && len(p.Warnings) == 0 {
+		w.warn("attachment “%s” has no text", name)
+	}
+	return w.b.include(p, 2)
+}
+
+// takeRoom leaves a sixteenth of the limits to the names of further attachments.
+func (w *mailWriter) takeRoom(p *pipeline.Parsed) bool {
+	size, lim := len(p.Text)+2*len(p.Blocks), w.job.lim
+	if size > min(w.roomBytes, lim.TextBytes-lim.TextBytes/16-w.b.text.Len()) || len(p.Blocks) > min(w.roomBlocks, lim.Blocks-lim.Blocks/16-len(w.b.blocks)) {
+		return false
+	}
+	w.roomBytes, w.roomBlocks = w.roomBytes-size, w.roomBlocks-len(p.Blocks)
+	return true
+}
+
+func (w *mailWriter) parseAttachment(f mailFile) (p *pipeline.Parsed, err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			p, err = nil, fail(ReasonCrashed, "the parser failed on this file", fmt.Errorf("panic: %v", r))
+		}
+	}()
+	if f.parse != nil {
+		return f.parse()
+	}
+	if f.load != nil {
+		if f.data, err = f.load(); err != nil {
+			return nil, err
+		}
+	}
+	if len(f.data) == 0 {
+		return nil, failf(ReasonMalformed, "it is empty, or was not saved with the mail")
+	}
+	return w.job.parseInside(f.name, f.mediaType, f.data)
+}
+
+// mailFileName is without the folders that some senders leave in it, and fit for a message.
+func mailFileName(name string) string {
+	name = collapse(stripControl(strings.ToValidUTF8(name[strings.LastIndexByte(name, '\\')+1:], "\uFFFD")))
+	return strings.ToValidUTF8(name[:min(len(name), 255)], "")
+}
+
+func messageOfFailure(err error) string {
+	if e, ok := errors.AsType[*pipeline.Error](err); ok {
+		return e.Message
+	}
+	return "it is damaged"
+}
+
+func (w *mailWriter) warn(format string, args ...any) {
+	switch text := fmt.Sprintf(format, args...); {
+	case slices.Contains(w.warnings, text):
+	case len(w.warnings) < maxMailWarnings:
+		w.warnings = append(w.warnings, text)
+	default:
+		w.omitted++
+	}
+}
+
+func (w *mailWriter) warnCut() {
+	w.warn("only the first %d bytes of a mail were read; add its large attachments as files of their own", w.job.lim.WholeBytes)
+}
+
+func (w *mailWriter) warnEncrypted() {
+	w.warn("the mail is encrypted, so only its header was read; save it decrypted from your mail program")
+}
+
+func (w *mailWriter) done(mediaType string, head mailHead) *pipeline.Parsed {
+	out := w.b.done(mediaType)
+	out.Title, out.Metadata, out.Warnings = head.subject, head.metadata(), w.warnings
+	out.Title = strings.ToValidUTF8(out.Title[:min(len(out.Title), maxMetadataValue)], "")
+	if n := len(w.pictures); n > 0 {
+		names := strings.Join(w.pictures[:min(n, 3)], ", ")
+		if n > 3 {
+			names += fmt.Sprintf(" and %d more", n-3)
+		}
+		out.Warnings = append(out.Warnings, "pictures in the body of the mail were not read: "+names)
+	}
+	if w.omitted > 0 {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%d more attachments or parts were not read, or not whole", w.omitted))
+	}
+	return out
+}

@@ -1,0 +1,162 @@
+package parse
+
+import (
+	"strings"
+
+	"golang.org/x/net/html"
+	"golang.org/x/net/html/atom"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// body adds a part that is text of the mail itself.
+func (w *mailWriter) body(c *mailContent, p mimePart) error {
+	data, whole := p.content()
+	if !whole {
+		w.warn("the body of the mail is cut short or damaged")
+	}
+	isHTML := p.mediaType == typeHTML || p.mediaType != typePlain && looksLikeHTML(foldHead(data))
+	charset := p.params["charset"]
+	if isHTML && canonicalCharset(charset) == "" {
+		charset = firstOf(htmlCharset(data), charset)
+	} else if !isHTML {
+		var files []mailFile
+		data, files = cutUUEncoded(data)
+		c.files = append(c.files, files...)
+	}
+	if isBinary(data[:min(len(data), sniffBytes)]) {
+		c.files = append(c.files, mailFile{data: data})
+		return nil
+	}
+	t := w.decode(data, charset)
+	switch {
+	case isHTML:
+		return w.htmlBody(c, t)
+	case p.mediaType == "text/enriched", p.mediaType == "text/richtext":
+		return w.htmlBody(c, strings.NewReplacer("<<", "&lt;", "\r\n\r\n", "<br>", "\n\n", "<br>", "<param>", "<style>", "</param>", "</style>", "<nl>", "<br>").Replace(t))
+	case strings.EqualFold(p.params["format"], "flowed"):
+		t = unflow(t, strings.EqualFold(p.params["delsp"], "yes"))
+	}
+	return w.plainBody(c, t)
+}
+
+// htmlCharset is the charset that a page names itself.
+func htmlCharset(data []byte) string { return (&job{}).declaredCharset(kindHTML, data) }
+
+func (w *mailWriter) decode(data []byte, charset string) string {
+	t := decodeMailText(data, charset)
+	for _, warning := range t.warnings {
+		w.warn("%s", warning)
+	}
+	if t.charset != charsetUTF8 {
+		w.charset = t.charset
+	} else if w.charset == "" && !strings.Contains(strings.ToLower(charset), "ascii") {
+		w.charset = canonicalCharset(charset)
+	}
+	return t.text
+}
+
+// unflow joins the lines that the sender's program has broken (RFC 3676).
+func unflow(text string, dropSpace bool) string {
+	var out strings.Builder
+	open := -1 // depth of quotation of a line that goes on
+	for line := range strings.Lines(text) {
+		line = strings.TrimRight(line, "\r\n")
+		words := strings.TrimLeft(line, ">")
+		depth := len(line) - len(words)
+		words = strings.TrimPrefix(words, " ")
+		if depth != open {
+			out.WriteString("\n" + line[:depth] + " "[:min(depth, 1)])
+		}
+		if open = -1; strings.HasSuffix(words, " ") && words != "-- " {
+			if open = depth; dropSpace {
+				words = words[:len(words)-1]
+			}
+		}
+		out.WriteString(words)
+	}
+	return out.String()
+}
+
+func (w *mailWriter) plainBody(c *mailContent, text string) error {
+	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
+	text, _ = cutArmour(text, "SIGNATURE")
+	text, encrypted := cutArmour(text, "MESSAGE")
+	if encrypted {
+		w.warn("text in the mail is encrypted and was not read; save it decrypted from your mail program")
+	}
+	b, start := w.job.newBuilder(), 0
+	text += "\n\n"
+	for pos, line := range lines(text) {
+		if strings.TrimSpace(line) != "" {
+			continue
+		}
+		kind := pipeline.BlockParagraph
+		if text[start] == '>' {
+			kind = pipeline.BlockQuote
+		}
+		if err := b.add(kind, 0, text[start:pos]); err != nil {
+			return err
+		}
+		start = pos + len(line) + 1
+	}
+	return w.keepBody(c, b)
+}
+
+// cutArmour takes blocks of PGP of one kind out of a text.
+func cutArmour(text, kind string) (_ string, found bool) {
+	var out strings.Builder
+	for text = "\n" + text; ; found = true {
+		before, rest, _ := strings.Cut(text, "\n-----BEGIN PGP "+kind+"-----")
+		_, after, ok := strings.Cut(rest, "\n-----END PGP "+kind+"-----")
+		if !ok {
+			return out.String() + text, found
+		}
+		out.WriteString(before)
+		text = after
+	}
+}
+
+func (w *mailWriter) htmlBody(c *mailContent, src string) error {
+	b := w.job.newBuilder()
+	_, err := b.htmlPage(src, false)
+	if pipeline.ReasonOf(err) == ReasonTooDeep { // as a long thread gets, with each answer around the last
+		return w.plainBody(c, withoutTags(src))
+	}
+	if err != nil {
+		return err
+	}
+	return w.keepBody(c, b)
+}
+
+// withoutTags is the text of HTML that is too deep to be made a tree of.
+func withoutTags(src string) string {
+	var out strings.Builder
+	z, skip := html.NewTokenizer(strings.NewReader(fromXHTML(src))), false
+	for token := z.Next(); token != html.ErrorToken; token = z.Next() {
+		if token == html.TextToken && !skip {
+			out.WriteString(strings.ReplaceAll(string(z.Text()), "\n", " "))
+			continue
+		}
+		name, _ := z.TagName()
+		a := atom.Lookup(name)
+		skip = token == html.StartTagToken && (a == atom.Style || a == atom.Script || a == atom.Title)
+		if a == atom.Br {
+			out.WriteByte('\n')
+		} else if isBlockElement(a) {
+			out.WriteString("\n\n")
+		}
+	}
+	return out.String()
+}
+
+// keepBody holds a body until it is known whether it is the best one.
+func (w *mailWriter) keepBody(c *mailContent, b *builder) error {
+	if w.held += b.text.Len(); w.held > 2*w.job.lim.TextBytes {
+		return textTooLarge(w.job.lim)
+	}
+	if len(b.blocks) > 0 {
+		c.bodies = append(c.bodies, &pipeline.Parsed{Text: b.text.String(), Blocks: b.blocks})
+	}
+	return nil
+}

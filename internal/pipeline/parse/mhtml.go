@@ -1,0 +1,88 @@
+package parse
+
+import (
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// isSavedPage tells a page or a document that was saved in the form of a mail from a mail with pictures.
+func (j *job) isSavedPage(root mimePart) bool {
+	f := root.fields
+	if f["to"] != "" || f["received"] != "" || strings.Contains(f["from"], "@") {
+		return false
+	}
+	if root.mediaType == typeMHTML {
+		return j.extension() != ".eml" || f["snapshot-content-location"] != ""
+	}
+	return root.mediaType == typeHTML && (f["content-location"] != "" || strings.HasPrefix(j.extension(), ".mht"))
+}
+
+// savedPage reads the page, and after it its frames, which are the sheets of a workbook that Excel has saved.
+func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
+	pages, err := w.savedParts(root, 0)
+	if err != nil {
+		return nil, err
+	}
+	if len(pages) == 0 {
+		head, err := w.mime(root)
+		if err != nil {
+			return nil, err
+		}
+		return w.done(typeMHTML, head), nil
+	}
+	var first htmlHead
+	for i, p := range pages {
+		data, whole := p.content()
+		if !whole {
+			w.warn("the saved page is cut short or damaged")
+		}
+		text := w.decode(data, firstOf(p.params["charset"], htmlCharset(data)))
+		head, err := w.b.htmlPage(text, strings.HasPrefix(firstOf(p.fields["content-location"], "http"), "http"))
+		switch {
+		case i > 0 && pipeline.ReasonOf(err) == ReasonTooDeep:
+			w.warn("a frame of the page was not read: %s", messageOfFailure(err))
+		case err != nil:
+			return nil, err
+		case i == 0:
+			first = head
+		}
+	}
+	out := w.done(typeMHTML, mailHead{})
+	first.describe(out)
+	out.Title = firstOf(out.Title, mailFileName(mailField(root.fields["subject"], w.charset)))
+	return out, nil
+}
+
+// savedParts lists the parts that are HTML, the one that the file names as its start first.
+func (w *mailWriter) savedParts(p mimePart, depth int) (pages []mimePart, err error) {
+	if p.mediaType == typeHTML || p.mediaType == "application/xhtml+xml" {
+		return []mimePart{p}, nil
+	}
+	if !strings.HasPrefix(p.mediaType, "multipart/") {
+		return nil, nil
+	}
+	parts, closed := p.parts(w.job.lim.ArchiveEntries)
+	if w.parts += len(parts); w.parts > w.job.lim.ArchiveEntries {
+		return nil, failf(ReasonArchiveTooLarge, "the saved page has more than %d parts", w.job.lim.ArchiveEntries)
+	}
+	if depth > min(w.job.lim.Depth, maxMIMEDepth) {
+		return nil, tooDeep(w.job.lim)
+	}
+	if !closed {
+		w.warn("the saved page is cut short or damaged")
+	}
+	for _, data := range parts {
+		part := readMIME(data)
+		inner, err := w.savedParts(part, depth+1)
+		if err != nil {
+			return nil, err
+		}
+		if id := part.fields["content-id"]; id != "" && id == p.params["start"] {
+			pages, p.params["start"] = append(inner, pages...), ""
+		} else {
+			pages = append(pages, inner...)
+		}
+	}
+	return pages, nil
+}

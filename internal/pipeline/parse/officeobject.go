@@ -1,0 +1,94 @@
+package parse
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"path"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// inner parses a file that lies in the archive, once. It is nil where a warning tells why.
+func (o *officeReader) inner(what, part, mediaType string) (*pipeline.Parsed, error) {
+	if !o.job.zip.has(part) {
+		o.warn(what + " was left out: it is not in the file")
+		return nil, nil
+	}
+	if !o.first(part) {
+		return nil, nil
+	}
+	data, err := o.job.zip.read(part)
+	if err != nil {
+		return nil, o.excuse(what, err)
+	}
+	name, data := o.job.unwrapObject(path.Base(part), data)
+	p, err := o.job.parseInside(name, mediaType, data)
+	if e, ok := errors.AsType[*pipeline.Error](err); ok && e.Reason == ReasonUnsupported {
+		o.warn(what + " was left out: this kind is not read")
+		return nil, nil
+	}
+	if err != nil {
+		return nil, o.excuse(what, err)
+	}
+	for _, warning := range p.Warnings {
+		o.warn(what + ": " + warning)
+	}
+	return p, o.spend(len(p.Text))
+}
+
+// object adds the text of an embedded file.
+func (o *officeReader) object(b *builder, part, program string) error {
+	what := "an embedded object"
+	if program = collapse(stripControl(program)); program != "" && len(program) < 64 {
+		what += " (" + program + ")"
+	}
+	p, err := o.inner(what, part, "")
+	if p == nil || err != nil {
+		return err
+	}
+	return b.includeAside(p)
+}
+
+// unwrapObject takes a file out of the compound file that Office puts around those of other
+// programs. Anything else is returned as it is.
+func (j *job) unwrapObject(name string, data []byte) (string, []byte) {
+	if !bytes.HasPrefix(data, []byte("\xD0\xCF\x11\xE0")) {
+		return name, data
+	}
+	wrapper := *j
+	wrapper.in.Data, wrapper.in.Size, wrapper.ole, wrapper.head = bytes.NewReader(data), int64(len(data)), nil, nil
+	if _, err := wrapper.detectCompound(); err == nil || wrapper.ole == nil {
+		return name, data
+	}
+	for _, stream := range []string{"package", "contents"} {
+		if file, err := wrapper.ole.read(stream); err == nil && (bytes.HasPrefix(file, []byte("PK")) || bytes.HasPrefix(file, []byte("%PDF"))) {
+			return name, file
+		}
+	}
+	if native, err := wrapper.ole.read("ole10native"); err == nil {
+		if label, file, ok := packagedFile(native); ok {
+			return label, file
+		}
+	}
+	return name, data
+}
+
+// packagedFile reads what Windows makes of a file that is dropped into a document: a size and a
+// kind, its label and its path, a kind again, and, each behind its size, another path and the file.
+func packagedFile(native []byte) (name string, file []byte, ok bool) {
+	fields := bytes.SplitN(native[min(6, len(native)):], []byte{0}, 3)
+	if len(fields) < 3 || len(fields[2]) < 4 {
+		return "", nil, false
+	}
+	rest := fields[2][4:]
+	for range 2 {
+		if len(rest) < 4 || int64(binary.LittleEndian.Uint32(rest)) > int64(len(rest)-4) {
+			return "", nil, false
+		}
+		end := 4 + int(binary.LittleEndian.Uint32(rest))
+		file, rest = rest[4:end], rest[end:]
+	}
+	return strings.ToValidUTF8(string(fields[1]), "_"), file, true
+}

@@ -1,0 +1,53 @@
+package parse
+
+import (
+	"strings"
+	"testing"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
+	noise := string(randomBytes(3, 2000))
+	for _, c := range []struct{ name, data, want string }{
+		{"notes.txt", "\x1F\x8B\x08" + noise, "gzip archive, which is not read; unpack"},
+		{"a.tar", "a.txt" + strings.Repeat("\x00", 252) + "ustar\x0000" + strings.Repeat("text ", 9000), "tar archive"},
+		{"print.ps", "%!PS-Adobe-3.0\n/Times findfont", "PostScript"},
+		{"mail.pst", "!BDN" + noise, "export its mails"},
+		{"talk.mp3", noise, "transcript"},
+		{"photo.jpg", "\x00\x00\x00\x18ftypheic" + noise, "HEIC"},
+		{"stub.png", "\x89PNG\r\n\x1A\n\x00\x00", "cut off"},
+		{"letter.doc", "\xDB\xA5" + noise, "Word 2"},
+		{"letter.docx", noise, "not what its name or type says"},
+		{"plan.pages", string(makeZip(t, entry{"Index/Document.iwa", "x"})), "Pages"},
+		{"all.zip", string(makeZip(t, entry{"a.txt", "x"})), "zip archive"},
+	} {
+		_, err := testParser.Parse(t.Context(), FromBytes(c.name, "", []byte(c.data)))
+		if pipeline.ReasonOf(err) != ReasonUnsupported || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		}
+	}
+}
+
+func TestATextIsNotTakenForWhatItSpeaksOf_K4(t *testing.T) {
+	for name, text := range map[string]string{
+		"about.md":   "# Files\n\nA PDF begins with `%PDF-1.7`, and then has `1 0 obj`.",
+		"header.txt": "%PDF-1.7 is what such a file begins with.",
+		"notes":      "It begins with %PDF-1.4, then comes 1 0 obj.",
+		"talk.mp3":   "BZh is how bzip2 begins.",
+		"gif.txt":    "GIF89a is the newer of two versions.",
+	} {
+		out, err := testParser.Parse(t.Context(), FromBytes(name, "", []byte(text)))
+		if err != nil || out.Text != text {
+			t.Errorf("%s: %+v, %v", name, out, err)
+		}
+	}
+}
+
+func TestAPDFMayBeginWithSomethingElse_K4(t *testing.T) {
+	data := append([]byte("Content-Type: application/pdf\r\n\r\n"), samples(t)["a.pdf"]...)
+	out, err := testParser.Parse(t.Context(), FromBytes("a.pdf", "", data))
+	if err != nil || out.MediaType != typePDF || out.Text == "" {
+		t.Errorf("%+v, %v", out, err)
+	}
+}

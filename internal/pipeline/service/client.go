@@ -1,0 +1,181 @@
+// Package service has what clients of outside services share: how they ask, what they make of
+// a refusal, and whether the service is away.
+package service
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/tracing"
+)
+
+// Client sends requests to one service. Its failures are a *[pipeline.Error]. All may pass:
+// whatever is wrong with the service, its account or its settings, somebody puts right.
+type Client struct {
+	Name     string // for people, such as "embedding service"
+	Settings string // what its settings begin with, such as "embedding"
+	Stage    string // of errors
+	Prefix   string // of their reasons, such as "EMBEDDER"
+
+	Endpoint  string
+	Model     string
+	Key       Secret // "": none
+	KeyHeader string // "": it is a bearer token
+
+	http *http.Client
+}
+
+// Open makes a client ready.
+func (c Client) Open() *Client {
+	transport := &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		ForceAttemptHTTP2:   true,
+		MaxIdleConnsPerHost: 16,
+		IdleConnTimeout:     90 * time.Second,
+		TLSHandshakeTimeout: 10 * time.Second,
+	}
+	// A redirect would carry texts, and on the same host the key, to an address
+	// that nobody configured.
+	refuse := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	c.http = &http.Client{Transport: transport, CheckRedirect: refuse}
+	return &c
+}
+
+// Close closes idle connections. Calls under way go on.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// Address checks the address of a service.
+func Address(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil {
+		return nil, errors.New("the address must be http(s)://host[/path] without credentials")
+	}
+	return u, nil
+}
+
+// Post sends body and returns the answer, which may have most bytes, within limit.
+func (c *Client) Post(parent context.Context, body []byte, limit time.Duration, most int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(parent, limit)
+	defer cancel()
+	resp, err := c.Send(parent, ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	data, err := io.ReadAll(io.LimitReader(resp.Body, most+1))
+	if err != nil {
+		return nil, c.Broken(parent, ctx, err)
+	}
+	if int64(len(data)) > most {
+		return nil, c.BadAnswer(fmt.Errorf("response longer than %d bytes", most))
+	}
+	return data, nil
+}
+
+// Send sends body, and returns a good answer as it comes, for the caller to read and close.
+// Within is the context of the request, below that of the caller.
+func (c *Client) Send(parent, within context.Context, body []byte) (*http.Response, error) {
+	req, err := c.request(within, http.MethodPost, c.Endpoint, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, c.Broken(parent, within, err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		defer func() { _ = resp.Body.Close() }()
+		return nil, c.statusError(resp)
+	}
+	return resp, nil
+}
+
+// Reach asks for something else of the service, only to see whether it is there: whatever it
+// says but that it fails.
+func (c *Client) Reach(ctx context.Context, address string) error {
+	req, err := c.request(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return c.Broken(ctx, ctx, err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode >= http.StatusInternalServerError {
+		return c.statusError(resp)
+	}
+	return nil
+}
+
+func (c *Client) request(ctx context.Context, method, address string, body io.Reader) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, method, address, body)
+	if err != nil {
+		return nil, fmt.Errorf("make request: %w", err)
+	}
+	if trace := tracing.Parent(ctx); trace != "" {
+		req.Header.Set(tracing.Header, trace) // an operator named the service: it may know
+	}
+	switch {
+	case c.Key == "":
+	case c.KeyHeader != "":
+		req.Header.Set(c.KeyHeader, string(c.Key))
+	default:
+		req.Header.Set("Authorization", "Bearer "+string(c.Key))
+	}
+	return req, nil
+}
+
+// BadAnswer is the error of an answer that makes no sense.
+func (c *Client) BadAnswer(err error) error {
+	return c.Error("BAD_RESPONSE", err, "gave an answer that cannot be used. An operator must see whether %s.url leads to it.", c.Settings)
+}
+
+// Error is what is wrong with the service: "The NAME" goes on with the message.
+func (c *Client) Error(reason string, cause error, message string, args ...any) error {
+	return &pipeline.Error{Stage: c.Stage, Reason: c.Prefix + "_" + reason, Retryable: true, Err: cause,
+		Message: fmt.Sprintf("The %s %s", c.Name, fmt.Sprintf(message, args...))}
+}
+
+// Broken is the error of a request that got no whole answer. A caller that gave
+// up gets its own context's error, which is no fault of the service.
+func (c *Client) Broken(parent, within context.Context, err error) error {
+	if cause := context.Cause(within); cause != nil && !errors.Is(err, cause) {
+		err = fmt.Errorf("%w: %w", cause, err)
+	}
+	switch {
+	case parent.Err() != nil:
+		return fmt.Errorf("ask %s: %w", c.Name, context.Cause(parent))
+	case errors.Is(err, context.DeadlineExceeded):
+		return c.Error("TIMEOUT", err, "did not answer in time.")
+	}
+	return c.Error("UNAVAILABLE", err, "cannot be reached. An operator must see whether it runs, and whether %s.url leads to it.", c.Settings)
+}
+
+// statusError is for an answer other than 200.
+func (c *Client) statusError(resp *http.Response) error {
+	var cause error = &StatusError{resp.StatusCode, said(resp.Body)}
+	if after, ok := parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()); ok {
+		cause = &RetryAfterError{After: after, Err: cause}
+	}
+	switch code := resp.StatusCode; {
+	case code == http.StatusTooManyRequests:
+		return c.Error("RATE_LIMITED", cause, "limits the rate of requests.")
+	case code == http.StatusUnauthorized || code == http.StatusForbidden:
+		return c.Error("UNAUTHORIZED", cause, "refuses the key. An operator must put %s.api_key_file or %s right.", c.Settings, c.keyVariable())
+	case code == http.StatusNotFound:
+		return c.Error("NOT_FOUND", cause, "does not have the model %q. An operator must add it there, or put %s.model or %[2]s.url right.", c.Model, c.Settings)
+	case code >= http.StatusInternalServerError || code == http.StatusRequestTimeout || code == http.StatusFailedDependency:
+		return c.Error("UNAVAILABLE", cause, "failed with status %d.", code)
+	default:
+		return c.Error("REJECTED", cause, "refuses all requests with status %d. An operator must see what its own log or its account page says.", code)
+	}
+}

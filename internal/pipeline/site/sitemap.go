@@ -1,0 +1,213 @@
+package site
+
+import (
+	"bufio"
+	"compress/gzip"
+	"context"
+	"encoding/xml"
+	"errors"
+	"io"
+	"net/url"
+	"strings"
+	"time"
+
+	"golang.org/x/text/encoding/htmlindex"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/fetch"
+)
+
+func isNoSitemap(err error) bool { return pipeline.ReasonOf(err) == ReasonSitemap }
+
+// sitemap reads a sitemap, or an index with all that it names. One in an index that cannot
+// be read leaves the listing partial.
+func (c *Crawler) sitemap(ctx context.Context, l *Listing, at *url.URL, depth int) error {
+	if l.left == 0 || depth > maxDepth {
+		l.Partial = true
+		l.note("more than %d sitemaps, or indexes in indexes: the others are not read", maxSitemaps)
+		return nil
+	}
+	l.left--
+	var inner []string
+	if err := c.read(ctx, l, at, &inner); err != nil {
+		return err
+	}
+	for _, raw := range inner {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if l.cut {
+			break
+		}
+		u := cleaned(raw)
+		if u == nil {
+			continue
+		}
+		if err := c.sitemap(ctx, l, u, depth+1); err != nil {
+			l.Partial = true
+			l.note("%.200s was not read: %s", u, messageOf(err))
+		}
+	}
+	return ctx.Err()
+}
+
+// messageOf is what an error says to people.
+func messageOf(err error) string {
+	if e, ok := errors.AsType[*pipeline.Error](err); ok {
+		return e.Message
+	}
+	return "it failed"
+}
+
+// read takes what one file lists, while it arrives.
+func (c *Crawler) read(ctx context.Context, l *Listing, at *url.URL, inner *[]string) error {
+	r, w := io.Pipe()
+	fetched := make(chan error, 1)
+	go func() {
+		_, err := c.get(ctx, at, l.robots.delay, fetch.Known{}, w)
+		_ = w.CloseWithError(err) // nil: the end
+		fetched <- err
+	}()
+	err := parse(r, l, inner)
+	_ = r.CloseWithError(errFull)
+	if failed := <-fetched; failed != nil && !errors.Is(failed, errFull) {
+		return failed
+	}
+	return err
+}
+
+// parse reads a sitemap in any of its forms: XML, an index of others, or one address a
+// line; each may be compressed.
+func parse(r io.Reader, l *Listing, inner *[]string) error {
+	in := bufio.NewReader(r)
+	if magic, _ := in.Peek(2); string(magic) == "\x1f\x8b" {
+		unpacked, err := gzip.NewReader(in)
+		if err != nil {
+			return sitemapError("it is no gzip")
+		}
+		in = bufio.NewReader(unpacked)
+	}
+	body := &io.LimitedReader{R: in, N: maxSitemap}
+	start, _ := in.Peek(512)
+	if text := strings.TrimSpace(strings.TrimPrefix(string(start), "\xEF\xBB\xBF")); !strings.HasPrefix(text, "<") {
+		return parseLines(body, l)
+	}
+	err := parseXML(body, l, inner)
+	if body.N == 0 {
+		l.Partial = true
+		l.note("a sitemap has more than %d MiB: the rest is not read", maxSitemap>>20)
+		return nil
+	}
+	return err
+}
+
+func sitemapError(what string) error {
+	return &pipeline.Error{Stage: "list", Reason: ReasonSitemap, Message: "the sitemap cannot be read: " + what}
+}
+
+// parseLines takes one address a line.
+func parseLines(r io.Reader, l *Listing) error {
+	lines, found := bufio.NewScanner(r), false
+	for lines.Scan() {
+		if u := cleaned(strings.TrimPrefix(lines.Text(), "\xEF\xBB\xBF")); u != nil {
+			found = true
+			l.add(Page{URL: u.String()})
+		}
+	}
+	if lines.Err() != nil || !found {
+		return sitemapError("it lists no address")
+	}
+	return nil
+}
+
+// maxEntry is how many bytes one entry of a sitemap may have: it is held in memory.
+const maxEntry = 1 << 20
+
+// paced reads no further than a decoder should have to.
+type paced struct {
+	r     io.Reader
+	n     int64
+	until int64
+}
+
+// Read implements io.Reader.
+func (p *paced) Read(b []byte) (int, error) {
+	if p.n > p.until {
+		return 0, errFull
+	}
+	n, err := p.r.Read(b)
+	p.n += int64(n)
+	return n, err
+}
+
+// entry is a page in a sitemap, or a sitemap in an index.
+type entry struct {
+	Loc     string `xml:"loc"`
+	LastMod string `xml:"lastmod"`
+}
+
+func parseXML(r io.Reader, l *Listing, inner *[]string) error {
+	pace := &paced{r: r, until: maxEntry}
+	d := xml.NewDecoder(pace)
+	d.CharsetReader = func(label string, in io.Reader) (io.Reader, error) {
+		e, err := htmlindex.Get(label)
+		if err != nil {
+			return nil, err
+		}
+		return e.NewDecoder().Reader(in), nil
+	}
+	root := ""
+	for {
+		pace.until = d.InputOffset() + maxEntry
+		t, err := d.Token()
+		if errors.Is(err, io.EOF) && root != "" {
+			return nil
+		}
+		if err != nil {
+			return sitemapError("it is no XML")
+		}
+		start, ok := t.(xml.StartElement)
+		if !ok {
+			continue
+		}
+		name := start.Name.Local
+		if root == "" {
+			if root = name; root != "urlset" && root != "sitemapindex" {
+				return sitemapError("it is another kind of file")
+			}
+			continue
+		}
+		var e entry
+		if name != "url" && name != "sitemap" {
+			continue
+		}
+		if err := d.DecodeElement(&e, &start); err != nil {
+			return sitemapError("it is no XML")
+		}
+		if name == "sitemap" {
+			if len(*inner) < maxSitemaps+1 {
+				*inner = append(*inner, e.Loc)
+			}
+			continue
+		}
+		l.add(Page{URL: e.Loc, Changed: changed(e.LastMod)})
+	}
+}
+
+// changed is the end of the time that a W3C date names: a day is over at midnight.
+func changed(text string) time.Time {
+	text = strings.TrimSpace(text)
+	for _, form := range []struct {
+		layout string
+		years  int
+		months int
+		days   int
+	}{
+		{time.RFC3339, 0, 0, 0}, {"2006-01-02T15:04Z07:00", 0, 0, 0}, {"2006-01-02", 0, 0, 1}, {"2006-01", 0, 1, 0}, {"2006", 1, 0, 0},
+	} {
+		if t, err := time.Parse(form.layout, text); err == nil {
+			return t.AddDate(form.years, form.months, form.days)
+		}
+	}
+	return time.Time{}
+}

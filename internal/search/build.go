@@ -1,0 +1,301 @@
+package search
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"golang.org/x/text/unicode/norm"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// BuildSegment analyses documents and makes a segment of them. It is pure and
+// meant to run outside the owner's mailbox. Errors wrap [ErrInvalidDocument] or
+// [ErrInvalidVectors].
+func BuildSegment(docs []SegmentDoc) (*Segment, error) {
+	b := newBuilder()
+	for i := range docs {
+		if err := b.addDoc(&docs[i]); err != nil {
+			return nil, err
+		}
+	}
+	s := b.finish()
+	s.countLanguages()
+	if !s.orderByID() {
+		return nil, fmt.Errorf("%w: two documents with one id", ErrInvalidDocument)
+	}
+	s.measure()
+	return s, nil
+}
+
+// WithVectors returns a segment that shares the words of s and has these vectors
+// instead of its own. s must hold exactly one document; embeddings has one entry
+// per chunk, as in [SegmentDoc].
+func (s *Segment) WithVectors(embeddings []pipeline.Embedding) (*Segment, error) {
+	if len(s.docs) != 1 {
+		return nil, fmt.Errorf("%w: the segment holds %d documents, want 1", ErrInvalidVectors, len(s.docs))
+	}
+	if len(embeddings) != len(s.lengths) {
+		return nil, fmt.Errorf("%w: %d embeddings for %d chunks", ErrInvalidVectors, len(embeddings), len(s.lengths))
+	}
+	var v vectorBuilder
+	v.reserve(embeddings)
+	for i := range embeddings {
+		if err := v.add(uint32(i), &embeddings[i]); err != nil {
+			return nil, err
+		}
+	}
+	out := *s
+	out.vectors = v.finish(never)
+	out.measure()
+	return &out, nil
+}
+
+// occurrence says that a term occurs in a chunk; they are gathered in order of
+// chunks and then sorted by term.
+type occurrence struct{ term, chunk, freq uint32 }
+
+type builder struct {
+	seg     Segment
+	said    []*described
+	vectors vectorBuilder
+	ids     map[string]uint32      // index term → id
+	known   map[string]*vocabulary // by language
+	names   []string               // id → index term
+	hits    []occurrence
+
+	chunk     uint32
+	words     *vocabulary // of the current language
+	freq      []uint32    // id → frequency in the current chunk
+	touched   []uint32    // ids with a frequency
+	length    int
+	tokenizer tokenizer
+}
+
+// vocabulary is the words of one language met so far, with the ids of their terms.
+type vocabulary struct {
+	stemmer *stemmer
+	plain   map[string]uint32   // words with one term
+	more    map[string][]uint32 // words with accents
+}
+
+func newBuilder() *builder {
+	b := &builder{ids: make(map[string]uint32), known: make(map[string]*vocabulary)}
+	b.seg.docStart = []uint32{0}
+	b.tokenizer.emit = b.token
+	return b
+}
+
+func (b *builder) addDoc(d *SegmentDoc) error {
+	switch {
+	case d.ID == "":
+		return fmt.Errorf("%w: no id", ErrInvalidDocument)
+	case len(b.seg.lengths)+len(d.Chunks) > MaxSegmentChunks:
+		return fmt.Errorf("%w: more than %d chunks", ErrInvalidDocument, MaxSegmentChunks)
+	case d.Embeddings != nil && len(d.Embeddings) != len(d.Chunks):
+		return fmt.Errorf("%w: %d embeddings for %d chunks", ErrInvalidVectors, len(d.Embeddings), len(d.Chunks))
+	case d.Second != nil && len(d.Second) != len(d.Chunks):
+		return fmt.Errorf("%w: %d second vectors for %d chunks", ErrInvalidVectors, len(d.Second), len(d.Chunks))
+	}
+	b.seg.docs = append(b.seg.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, mediaType: d.MediaType,
+		language: d.Language, created: nanos(d.Created)})
+	b.said = append(b.said, describe(Description{Version: d.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types}))
+	for i := range d.Chunks {
+		c := &d.Chunks[i]
+		b.addChunk(d, c)
+		if d.Embeddings != nil {
+			if err := b.vectors.add(b.chunk, &d.Embeddings[i]); err != nil {
+				return err
+			}
+		}
+		if d.Second != nil && d.Second[i] != nil {
+			if err := b.vectors.add(b.chunk, &pipeline.Embedding{Space: pipeline.SpaceSecond, Vectors: d.Second[i : i+1]}); err != nil {
+				return err
+			}
+		}
+		b.chunk++
+	}
+	b.seg.docStart = append(b.seg.docStart, b.chunk)
+	return nil
+}
+
+// nanos is a time in Unix nanoseconds, 0 for the zero time, clamped to what an
+// int64 holds (years 1678 to 2262).
+func nanos(t time.Time) int64 {
+	switch {
+	case t.IsZero():
+		return 0
+	case t.Year() < 1678:
+		return math.MinInt64
+	case t.Year() > 2261:
+		return math.MaxInt64
+	}
+	return t.UnixNano()
+}
+
+// addChunk counts the words of a chunk, and those of its headings and of the
+// document's title once more each: they say what the chunk is about without
+// repeating it. They do not count towards its length.
+func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
+	language := c.Language
+	if language == "" {
+		language = d.Language
+	}
+	b.speak(language)
+	b.length = 0
+	b.tokenizer.run(norm.NFC.String(c.Text))
+	length := min(b.length, math.MaxUint16)
+	for _, h := range c.Headings {
+		b.tokenizer.run(norm.NFC.String(h))
+	}
+	b.tokenizer.run(norm.NFC.String(d.Title))
+	for _, id := range b.touched {
+		b.hits = append(b.hits, occurrence{id, b.chunk, b.freq[id]})
+		b.freq[id] = 0
+	}
+	b.touched = b.touched[:0]
+	b.seg.lengths = append(b.seg.lengths, uint16(length))
+	b.seg.total += uint64(length)
+	if c.Page > 0 && b.seg.pages == nil {
+		b.seg.pages = make([]uint32, b.chunk)
+	}
+	if b.seg.pages != nil {
+		b.seg.pages = append(b.seg.pages, uint32(max(0, min(c.Page, math.MaxInt32))))
+	}
+}
+
+// speak changes the language of the analysis.
+func (b *builder) speak(language string) {
+	b.words = b.known[language]
+	if b.words == nil {
+		b.words = &vocabulary{stemmer: newStemmer(language), plain: make(map[string]uint32), more: make(map[string][]uint32)}
+		b.known[language] = b.words
+	}
+}
+
+func (b *builder) token(t token) {
+	if t.counted {
+		b.length++
+	}
+	table := b.words.plain
+	if !t.stem && (t.dense || ascii(string(t.text))) {
+		table = b.ids
+	}
+	if id, ok := table[string(t.text)]; ok {
+		b.count(id)
+		return
+	}
+	if more, ok := b.words.more[string(t.text)]; ok {
+		for _, id := range more {
+			b.count(id)
+		}
+		return
+	}
+	b.meet(string(t.text), t)
+}
+
+// meet counts a word that is new in its language.
+func (b *builder) meet(word string, t token) {
+	if t.dense || t.name {
+		b.count(b.id(word))
+		return
+	}
+	if ascii(word) {
+		id := b.id(b.words.stemmer.root(word, t.stem))
+		if t.stem {
+			b.words.plain[word] = id
+		}
+		b.count(id)
+		return
+	}
+	terms := b.words.stemmer.terms(word, t.stem)
+	if len(terms) == 1 {
+		b.words.plain[word] = b.id(terms[0])
+		b.count(b.words.plain[word])
+		return
+	}
+	ids := make([]uint32, len(terms))
+	for i, term := range terms {
+		ids[i] = b.id(term)
+		b.count(ids[i])
+	}
+	b.words.more[word] = ids
+}
+
+func (b *builder) count(id uint32) {
+	if b.freq[id] == 0 {
+		b.touched = append(b.touched, id)
+	}
+	b.freq[id]++
+}
+
+func (b *builder) id(term string) uint32 {
+	id, ok := b.ids[term]
+	if !ok {
+		id = uint32(len(b.names))
+		b.ids[term] = id
+		b.names = append(b.names, term)
+		b.freq = append(b.freq, 0)
+	}
+	return id
+}
+
+// finish sorts the terms and writes their postings.
+func (b *builder) finish() *Segment {
+	s := b.seg
+	order := make([]uint32, len(b.names))
+	for i := range order {
+		order[i] = uint32(i)
+	}
+	slices.SortFunc(order, func(x, y uint32) int {
+		if b.names[x] < b.names[y] {
+			return -1
+		}
+		return 1 // names differ
+	})
+	byTerm, starts := b.group()
+	d := termDict{offsets: make([]uint32, 1, len(order)+1), starts: make([]uint32, 1, len(order)+1)}
+	for _, id := range order {
+		d.blob = append(d.blob, b.names[id]...)
+		d.offsets = append(d.offsets, uint32(len(d.blob)))
+		list := byTerm[starts[id]:starts[id+1]]
+		w := beginPostings(d.postings, len(list))
+		for _, h := range list {
+			w.add(h.chunk, h.freq)
+		}
+		d.postings = w.out
+		d.starts = append(d.starts, uint32(len(d.postings)))
+	}
+	d.blob, d.postings = tight(d.blob), tight(d.postings)
+	d.mark()
+	s.terms, s.said = d, newDescriptions(b.said)
+	s.lengths, s.pages = tight(s.lengths), tight(s.pages)
+	s.names = newNameWords(s.nameKeys())
+	s.vectors = b.vectors.finish(never)
+	for l := range b.known {
+		s.languages = append(s.languages, l)
+	}
+	slices.Sort(s.languages)
+	return &s
+}
+
+// group sorts the occurrences by term, keeping the order of chunks: a counting
+// sort. Those of term id are out[starts[id]:starts[id+1]].
+func (b *builder) group() (out []occurrence, starts []uint32) {
+	starts = make([]uint32, len(b.names)+1)
+	for _, h := range b.hits {
+		starts[h.term+1]++
+	}
+	for i := 1; i < len(starts); i++ {
+		starts[i] += starts[i-1]
+	}
+	next := slices.Clone(starts)
+	out = make([]occurrence, len(b.hits))
+	for _, h := range b.hits {
+		out[next[h.term]] = h
+		next[h.term]++
+	}
+	return out, starts
+}

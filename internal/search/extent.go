@@ -1,0 +1,18 @@
+package search
+
+import "granary.dev/granary/internal/pipeline"
+
+// Chunks is about how many chunks a search looks at.
+func (v *View) Chunks() int { return v.chunks }
+
+// Seconds counts the vectors of the second model.
+func (v *View) Seconds() (n int) {
+	for i := range v.segs {
+		for j := range v.segs[i].seg.vectors {
+			if set := &v.segs[i].seg.vectors[j]; set.space == pipeline.SpaceSecond {
+				n += len(set.chunks)
+			}
+		}
+	}
+	return n
+}

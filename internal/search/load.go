@@ -1,0 +1,400 @@
+package search
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// Errors of [Load]. A snapshot that cannot be loaded costs a rebuild from the
+// journal's chunks, never data.
+var (
+	// ErrCorrupt: the bytes are not a whole snapshot.
+	ErrCorrupt = errors.New("search: corrupt snapshot")
+	// ErrVersion: a snapshot written by another version of this package.
+	ErrVersion = errors.New("search: snapshot of an unknown version")
+)
+
+// Load reads a snapshot written by [View.WriteTo] and returns an index at its
+// revision. Errors wrap [ErrCorrupt], [ErrVersion] or the reader's error; memory
+// grows only with the bytes that really came.
+func Load(r io.Reader, opt Options) (*Index, error) {
+	d := newDecoder(r)
+	v := &View{shared: &shared{scanner: opt.Scanners}}
+	d.room.of, d.authentic = opt.Memory, opt.Authentic
+	err := d.run(v)
+	d.room.end()
+	if err != nil {
+		return nil, err
+	}
+	return newIndex(v, opt), nil
+}
+
+// decoder reads values and remembers the first error; after it, everything reads
+// as zero and lengths as 0, so loops end.
+type decoder struct {
+	r    *bufio.Reader
+	sum  *crcWriter
+	left uint64 // bytes of the payload not read yet
+	err  error
+
+	room      lease
+	authentic bool
+	scratch   [256]byte
+}
+
+// readPiece is how many bytes are read at a time. Most go past the buffer.
+const readPiece = 64 << 10
+
+func newDecoder(r io.Reader) *decoder {
+	return &decoder{r: bufio.NewReaderSize(r, readPiece/16), sum: newChecksum(), left: uint64(snapshotHeader)}
+}
+
+func (d *decoder) run(v *View) error {
+	magic := string(d.take(len(snapshotMagic)))
+	version := d.u32()
+	d.left = d.u64()
+	switch {
+	case d.err != nil:
+		return d.err
+	case magic != snapshotMagic:
+		return fmt.Errorf("%w: not a snapshot", ErrCorrupt)
+	case version < datedVersion || version > snapshotVersion:
+		return fmt.Errorf("%w: %d", ErrVersion, version)
+	}
+	v.dated = version == datedVersion
+	v.revision = d.u64()
+	chunks := 0
+	for range d.u32() {
+		s := d.segment()
+		if d.err != nil {
+			return d.err
+		}
+		if chunks += s.seg.Chunks(); chunks > math.MaxInt32 {
+			return fmt.Errorf("%w: too many chunks", ErrCorrupt)
+		}
+		s.seg.measure()
+		d.room.take(s.seg.fixed)
+		v.segs = append(v.segs, s)
+	}
+	if d.err == nil && d.left != 0 {
+		d.fail("bytes left over")
+	}
+	sum := d.sum.sum
+	d.left = 4
+	if got := d.u32(); d.err == nil && got != sum {
+		d.fail("wrong checksum")
+	}
+	if d.err == nil && !d.authentic && !uniqueLive(v.segs) {
+		d.fail("a document is live twice")
+	}
+	return d.err
+}
+
+// uniqueLive tells whether each id is live in one segment only.
+func uniqueLive(segs []segView) bool {
+	if len(segs) < 2 {
+		return true // ids differ inside a segment
+	}
+	seen := make(map[string]bool)
+	for i := range segs {
+		for j := range segs[i].seg.docs {
+			if id := segs[i].seg.docs[j].id; !segs[i].deadDocs.has(uint32(j)) {
+				if seen[id] {
+					return false
+				}
+				seen[id] = true
+			}
+		}
+	}
+	return true
+}
+
+func (d *decoder) fail(why string) {
+	if d.err == nil {
+		d.err = fmt.Errorf("%w: %s", ErrCorrupt, why)
+	}
+}
+
+// take reads n bytes into new memory, which grows only as bytes come in.
+func (d *decoder) take(n int) []byte {
+	if d.err == nil && (n < 0 || uint64(n) > d.left) {
+		d.fail("a length beyond the end")
+	}
+	if d.err != nil || n == 0 {
+		return nil
+	}
+	first := 8 << 20
+	if d.authentic {
+		first = n
+	}
+	out := make([]byte, min(n, first))
+	for at := 0; d.fill(out[at:]); {
+		if at = len(out); at == n {
+			return out
+		}
+		more := make([]byte, min(n, 4*len(out)))
+		copy(more, out)
+		out = more
+	}
+	return nil
+}
+
+// fill reads len(p) bytes, and tells whether they came.
+func (d *decoder) fill(p []byte) bool {
+	if uint64(len(p)) > d.left {
+		d.fail("cut short")
+	}
+	if d.err != nil {
+		return false
+	}
+	switch err := d.read(p); {
+	case err == nil:
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+		d.fail("cut short")
+	default:
+		d.err = fmt.Errorf("search: read snapshot: %w", err)
+	}
+	d.left -= uint64(len(p))
+	return d.err == nil
+}
+
+// read sums up each piece while it is in the processor's cache.
+func (d *decoder) read(p []byte) error {
+	for len(p) > 0 {
+		n, err := d.r.Read(p[:min(len(p), readPiece)])
+		_, _ = d.sum.Write(p[:n]) // never fails
+		if p = p[n:]; err != nil && len(p) > 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// number reads n ≤ 8 bytes as a little-endian number.
+func (d *decoder) number(n int) uint64 {
+	if clear(d.scratch[:8]); !d.fill(d.scratch[:n]) {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(d.scratch[:])
+}
+
+func (d *decoder) u8() uint8 { return uint8(d.number(1)) }
+
+func (d *decoder) u32() uint32 { return uint32(d.number(4)) }
+
+func (d *decoder) u64() uint64 { return d.number(8) }
+
+func (d *decoder) text() string {
+	n := int(d.u32())
+	if n < 0 || n > len(d.scratch) {
+		return string(d.take(n))
+	}
+	if !d.fill(d.scratch[:n]) {
+		return ""
+	}
+	return string(d.scratch[:n])
+}
+
+func (d *decoder) blob() []byte { return d.take(int(d.u32())) }
+
+// words reads n numbers after room.
+func (d *decoder) words(n int, room ...uint32) []uint32 {
+	raw := d.take(4 * n)
+	if d.err != nil {
+		return nil
+	}
+	out := make([]uint32, len(room)+n)
+	copy(out, room)
+	for i := range n {
+		out[len(room)+i] = binary.LittleEndian.Uint32(raw[4*i:])
+	}
+	return out
+}
+
+// rising tells whether x begins with 0, never falls and ends with last.
+func rising(x []uint32, last int) bool {
+	return len(x) > 0 && x[0] == 0 && slices.IsSorted(x) && x[len(x)-1] == uint32(last)
+}
+
+func (d *decoder) segment() segView {
+	docs, chunks := int(d.u32()), int(d.u32())
+	if docs > MaxSegmentChunks || chunks > MaxSegmentChunks {
+		d.fail("a segment is too large")
+	}
+	s := &Segment{docs: make([]docMeta, 0, min(uint64(docs), d.left, 1<<16))}
+	v := segView{seg: s}
+	var said []*described
+	for i := 0; i < docs && d.err == nil; i++ {
+		doc, about := d.doc()
+		s.docs, said = append(s.docs, doc), append(said, about)
+		if d.u8() != 0 {
+			v.deadCount++
+			for len(v.deadDocs) <= i>>6 {
+				v.deadDocs = append(v.deadDocs, 0)
+			}
+			v.deadDocs.set(uint32(i))
+		}
+	}
+	s.docs, s.said = tight(s.docs), newDescriptions(said)
+	s.docStart = d.words(docs, 0)
+	if d.err == nil && (!rising(s.docStart, chunks) || !s.orderByID()) {
+		d.fail("the documents of a segment do not fit together")
+	}
+	if d.err == nil {
+		s.countLanguages()
+	}
+	flags := d.u8()
+	if flags&hasPages != 0 {
+		s.pages = d.words(chunks)
+	}
+	raw := d.take(2 * chunks)
+	s.lengths = make([]uint16, len(raw)/2)
+	for i := range s.lengths {
+		s.lengths[i] = binary.LittleEndian.Uint16(raw[2*i:])
+		s.total += uint64(s.lengths[i])
+	}
+	for i := d.u32(); i > 0 && d.err == nil; i-- {
+		s.languages = append(s.languages, d.text())
+	}
+	s.terms = d.terms(chunks)
+	s.names = d.names(s, flags&hasNames != 0)
+	for i := d.u32(); i > 0 && d.err == nil; i-- {
+		s.vectors = append(s.vectors, d.vectors(chunks))
+	}
+	d.checkVectors(s.vectors)
+	d.bury(&v)
+	return v
+}
+
+// names reads the words of the documents' names, or makes them if they are not stored.
+func (d *decoder) names(s *Segment, stored bool) *nameWords {
+	if !stored && d.err == nil {
+		return newNameWords(s.nameKeys())
+	}
+	raw := d.take(8 * int(d.u32()))
+	keys := make([]uint64, len(raw)/8)
+	for i := range keys {
+		if keys[i] = binary.LittleEndian.Uint64(raw[8*i:]); int(keys[i]&(1<<docBits-1)) >= len(s.docs) {
+			d.fail("the name of a document that is not there")
+		}
+	}
+	return newNameWords(keys)
+}
+
+// bury makes the bitmaps of a segment's dead whole.
+func (d *decoder) bury(v *segView) {
+	if d.err != nil || v.deadCount == 0 {
+		return
+	}
+	v.deadDocs = cloneBitmap(v.deadDocs, len(v.seg.docs))
+	v.deadChunks = newBitmap(v.seg.Chunks())
+	for i := range v.seg.docs {
+		if v.deadDocs.has(uint32(i)) {
+			from, to := v.seg.docStart[i], v.seg.docStart[i+1]
+			v.deadChunks.setRange(from, to)
+			v.dead += int(to - from)
+		}
+	}
+}
+
+func (d *decoder) doc() (docMeta, *described) {
+	m, said := docMeta{id: d.text()}, &described{version: int64(d.u64())}
+	m.attempt, said.name = d.text(), d.text()
+	m.title, m.mediaType, m.language, m.created = d.text(), d.text(), d.text(), int64(d.u64())
+	for i := d.u32(); i > 0 && d.err == nil; i-- {
+		p := pair{key: d.text(), value: d.text()}
+		if n := len(said.metadata); n > 0 && said.metadata[n-1].key >= p.key {
+			d.fail("metadata out of order")
+		}
+		said.metadata = append(said.metadata, p)
+	}
+	if m.id == "" {
+		d.fail("a document without an id")
+	}
+	return m, said
+}
+
+func (d *decoder) terms(chunks int) termDict {
+	n := int(d.u32())
+	t := termDict{offsets: d.words(n, 0), starts: d.words(n, 0), blob: d.blob(), postings: d.blob()}
+	if d.err != nil {
+		return termDict{}
+	}
+	if !rising(t.offsets, len(t.blob)) || !rising(t.starts, len(t.postings)) {
+		d.fail("the terms of a segment do not fit together")
+		return termDict{}
+	}
+	for i := range n {
+		if i > 0 && string(t.term(i-1)) >= string(t.term(i)) || !d.authentic && !validPostings(t.list(i), chunks) {
+			d.fail("a term is out of order or its postings are broken")
+			return termDict{}
+		}
+	}
+	t.mark()
+	return t
+}
+
+func (d *decoder) vectors(chunks int) vectorSet {
+	space, shape := d.u8(), d.u32()
+	v := vectorSet{space: pipeline.Space(space), dims: int(shape &^ (lacksLow | hasCodes))}
+	n := int(d.u32())
+	if v.dims < 1 || v.dims > MaxDims || n < 1 {
+		d.fail("a vector set of a wrong size")
+		return v
+	}
+	v.chunks = d.words(n)
+	v.scales = make([]float32, 0, len(v.chunks))
+	for _, bits := range d.words(n) {
+		scale := math.Float32frombits(bits)
+		if math.IsNaN(float64(scale)) || scale < 0 || scale > math.MaxFloat32 {
+			d.fail("a scale that is not a number")
+		}
+		v.scales = append(v.scales, scale)
+		v.widest = max(v.widest, scale)
+	}
+	v.high = d.plane(len(v.chunks), v.stride())
+	if shape&lacksLow == 0 {
+		v.low = d.plane(len(v.chunks), v.stride())
+	}
+	if d.err == nil && (!slices.IsSorted(v.chunks) || int(v.chunks[n-1]) >= chunks) {
+		d.fail("vectors of chunks that are not there")
+	}
+	switch {
+	case d.err != nil:
+	case shape&hasCodes != 0:
+		d.codes(&v)
+	default:
+		v.code(never)
+	}
+	return v
+}
+
+// plane reads rows to where there is room for them.
+func (d *decoder) plane(rows, stride int) *plane {
+	w := planeWriter{stride: stride, file: d.room.place(rows, stride)}
+	if w.file == nil {
+		return newPlane(stride, asInt8(d.take(rows*stride)))
+	}
+	block := make([]byte, planeBlock*stride)
+	for ; rows > 0 && d.fill(block[:min(rows, planeBlock)*stride]); rows -= planeBlock {
+		w.write(asInt8(block[:min(rows, planeBlock)*stride]))
+	}
+	return w.finish()
+}
+
+// checkVectors holds the order that findVectors and merges rely on.
+func (d *decoder) checkVectors(sets []vectorSet) {
+	for i := 1; i < len(sets) && d.err == nil; i++ {
+		a, b := &sets[i-1], &sets[i]
+		if a.space > b.space || a.space == b.space && a.dims >= b.dims {
+			d.fail("vector sets out of order")
+		}
+	}
+}

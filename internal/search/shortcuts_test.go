@@ -1,0 +1,274 @@
+package search
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// skewedText has words of which few are frequent, some of them with an accent.
+func skewedText(r *rand.Rand, n int) string {
+	words := make([]string, n)
+	for i := range words {
+		words[i] = fmt.Sprint([]string{"e", "e", "e", "é"}[r.IntN(4)], int(math.Pow(300, r.Float64())))
+	}
+	return strings.Join(words, " ")
+}
+
+func skewedView(t *testing.T, r *rand.Rand) *View {
+	v := &View{shared: &shared{}}
+	for _, size := range []int{300, 3, 120} {
+		docs := make([]SegmentDoc, size)
+		for i := range docs {
+			docs[i] = SegmentDoc{ID: fmt.Sprint(r.Uint64()), Version: 1, Attempt: "a"}
+			if i%20 == 0 {
+				docs[i].Name = skewedText(r, 1)
+			}
+			for range 10 {
+				docs[i].Chunks = append(docs[i].Chunks, pipeline.Chunk{Text: skewedText(r, 4+r.IntN(8))})
+			}
+		}
+		seg, err := BuildSegment(docs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v.segs = append(v.segs, segView{seg: seg})
+	}
+	v.arrange()
+	return v
+}
+
+func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	v, skipped := skewedView(t, r), 0
+	byScore := func(a, b scored) int { return cmp.Or(cmp.Compare(b.score, a.score), v.order(a.chunk, b.chunk)) }
+	for i := range 150 {
+		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
+		terms := v.lookUp(analyzeQuery(question, nil))
+		all, some := v.scoreWords(terms, v.shared.accumulator(v.chunks)), v.scoreWords(terms, v.shared.accumulator(v.chunks))
+		if err := all.read(t.Context(), len(terms)); err != nil {
+			t.Fatal(err)
+		}
+		allowed := make([]bitmap, len(v.segs))
+		var want []scored
+		for at, s := range v.segs {
+			allowed[at] = newBitmap(s.seg.Chunks())
+			for c := range uint32(s.seg.Chunks()) {
+				if score := all.sums.scores[s.base+c]; r.IntN(1+i%3) == 0 && score > 0 {
+					allowed[at].set(c)
+					want = append(want, scored{score: score, chunk: s.base + c})
+				}
+			}
+		}
+		slices.SortFunc(want, byScore)
+		got, err := some.best(t.Context(), allowed, limit)
+		slices.SortFunc(got, byScore)
+		if want = want[:min(limit, len(want))]; err != nil || !slices.Equal(got, want) {
+			t.Fatalf("%q: %v, %v; want %v", question, got, err, want)
+		}
+		for c, score := range all.sums.scores {
+			if got := some.of(uint32(c)); got != score {
+				t.Fatalf("%q: chunk %d has %v, want %v", question, c, got, score)
+			}
+		}
+		if some.postings < all.postings {
+			skipped++
+		}
+	}
+	if skipped < 20 {
+		t.Errorf("only %d questions had a word skipped", skipped)
+	}
+}
+
+func TestC5_TheFirstOfASpreadAreThoseOfTheWhole(t *testing.T) {
+	r := rand.New(rand.NewPCG(2, 1))
+	v := vectorView(t, clustered(r, 60, 16, 3), 20)
+	read := func(s scored) (string, uint32, float64) { return fmt.Sprint(s.chunk / 20), s.chunk, float64(s.score) }
+	for n := 1; n < 60; n++ {
+		var items []scored
+		for i, c := range r.Perm(60) {
+			items = append(items, scored{chunk: uint32(c), score: float32(20 - i/3)})
+		}
+		whole, first := slices.Clone(items), slices.Clone(items)
+		spread(v, 0.5, len(whole), whole, read)
+		spread(v, 0.5, n, first, read)
+		if slices.Equal(whole, items) || !slices.Equal(first[:n], whole[:n]) {
+			t.Fatalf("the first %d are %v, and the whole is %v", n, first[:n], whole)
+		}
+	}
+}
+
+// Else a word that a search found would not be marked.
+func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
+	pieces := strings.Fields(`a b c d e g h i k l n o qu s t u y ä é ñ ß ø ı ğ ã sk ing ied ies ed ly bility ational ization ness ously
+		aux eaux ement heden en ung ción mente ları ban ssa 't 7 а е ё и й ост ая ться ейш`)
+	r := rand.New(rand.NewPCG(3, 1))
+	for code := range 26 * 26 {
+		language, rounds := string([]byte{'a' + byte(code/26), 'a' + byte(code%26)}), 3000
+		if stemFunc(language) == nil {
+			rounds = 5
+		}
+		st := newStemmer(language)
+		words := tokenizer{emit: func(word token) {
+			simple := word.text[0]-'a' < 26 && simpleWord(string(word.text), 0) > 0
+			for _, term := range st.terms(string(word.text), word.stem) {
+				s := newSieve(language)
+				if s.add(term); !s.passes(word.text) || simple && (!s.mayBegin(word.text[0], word.text[1]) || !s.mayBe(string(word.text)+" and more")) {
+					t.Fatalf("%s: %q has the term %q, and does not pass", language, word.text, term)
+				}
+			}
+		}}
+		words.run("dying lying skies sensibility idly went mice")
+		for range rounds {
+			word := ""
+			for range 1 + r.IntN(4) {
+				word += pieces[r.IntN(len(pieces))]
+			}
+			words.run(word)
+		}
+	}
+	s := newSieve("en")
+	if s.add("rotat"); s.passes([]byte("river")) || s.passes([]byte("key")) {
+		t.Error("words pass that begin otherwise")
+	}
+}
+
+func TestC5_TheGuideLeadsToThePlaceOfATerm(t *testing.T) {
+	r := rand.New(rand.NewPCG(4, 1))
+	some := func() string {
+		return fmt.Sprint([]string{"", "a", "interna", "international", "~"}[r.IntN(5)], r.IntN(40))
+	}
+	var terms []string
+	for range 150 {
+		d := termDict{offsets: []uint32{0}}
+		for _, term := range terms {
+			d.blob = append(d.blob, term...)
+			d.offsets = append(d.offsets, uint32(len(d.blob)))
+		}
+		d.mark()
+		for range 100 {
+			term := some()
+			if want, _ := slices.BinarySearch(terms, term); d.search(term) != want {
+				t.Fatalf("%q is at %d of %q, want %d", term, d.search(term), terms, want)
+			}
+		}
+		terms = slices.Compact(slices.Sorted(slices.Values(append(terms, some()))))
+	}
+}
+
+// With explain, all candidates are taken.
+func TestC5_FewCandidatesByWordsGiveTheHitsOfAll(t *testing.T) {
+	r := rand.New(rand.NewPCG(4, 1))
+	v, fewer := skewedView(t, r), 0
+	for range 200 {
+		q := Query{Text: skewedText(r, 1+r.IntN(4)), Mode: ModeKeyword, TopN: 1 + r.IntN(16), Diversity: 0.5}
+		few, err := v.Search(t.Context(), q)
+		q.Explain = true
+		all, errAll := v.Search(t.Context(), q)
+		if err != nil || errAll != nil || !slices.Equal(few.Hits, all.Hits) || few.Doubtful != all.Doubtful {
+			t.Fatalf("%q: %v, %v; want %v, %v", q.Text, few.Hits, err, all.Hits, errAll)
+		}
+		if few.Candidates < all.Candidates {
+			fewer++
+		}
+	}
+	if fewer < 50 || fewer == 200 {
+		t.Errorf("%d questions of 200 had fewer candidates", fewer)
+	}
+}
+
+func TestC5_SmallLettersEndAtEveryOtherByte(t *testing.T) {
+	for c := range 256 {
+		for n := range 20 {
+			text, want := strings.Repeat("az", 10)[:n]+string([]byte{byte(c)})+" and more", n
+			if c >= 'a' && c <= 'z' {
+				want++
+			}
+			if got := smallLetters(text, 0); got != want {
+				t.Fatalf("%q: %d, want %d", text, got, want)
+			}
+		}
+	}
+}
+
+// wordy has words of several languages, with accents, compounds, names and the ends of sentences.
+func wordy(r *rand.Rand, n int) string {
+	pieces := strings.Fields(`key keys rotate Rotating the WHO who a A café cafe Häuser haus hause straße strasse QX-7130 qx 7130 e-mail email
+		fooBar bar don't ключ ключи ёлка елка الكتاب كتاب evleri ev 2024-01-03 v1.2 C++ naïve naive`)
+	var b strings.Builder
+	for range n {
+		b.WriteString(pieces[r.IntN(len(pieces))] + []string{" ", " ", " ", " ", ", ", ". ", ".\n\n", "\n"}[r.IntN(8)])
+	}
+	return b.String()
+}
+
+func TestC5_APassageIsShownAsItsTextIs(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 1))
+	languages, marked := []string{"", "ar", "de", "en", "pl", "ru", "tr"}, 0
+	for i := range 1500 {
+		text, language, query := wordy(r, 1+r.IntN(150)), languages[r.IntN(len(languages))], wordy(r, 1+r.IntN(6))
+		if i%10 == 0 {
+			query += `"the keys"`
+		}
+		found := Result{Weights: map[string]float64{"keys": 2, "café": 3}, languages: languages[:1+r.IntN(len(languages))]}
+		found.words = analyzeQuery(query, found.languages)
+		alone := NewHighlighter(query)
+		alone.Weights = found.Weights
+		want, wantPart := alone.Show(text, language)
+		marked += len(want)
+		if got, part := found.Highlighter(query).Show(text, language); !slices.Equal(got, want) || part != wantPart {
+			t.Fatalf("%q in %q (%s), by the words of a search: %v %v, want %v %v", query, text, language, got, part, want, wantPart)
+		}
+		if got, part := found.Highlighter(query).ShowPassage(NewPassage(text, language)); !slices.Equal(got, want) || part != wantPart {
+			t.Fatalf("%q in %q (%s), as a passage: %v %v, want %v %v", query, text, language, got, part, want, wantPart)
+		}
+	}
+	if marked < 5000 {
+		t.Errorf("only %d marks were compared", marked)
+	}
+	for _, text := range []string{"keys 東京都", "keys ☂", strings.Repeat("keys ", 14_000)} {
+		if NewPassage(text, "en") != nil {
+			t.Errorf("a passage is made of %.20q", text)
+		}
+	}
+}
+
+func TestC5_EachChunkIsFoundInItsDocument(t *testing.T) {
+	r := rand.New(rand.NewPCG(6, 1))
+	for range 200 {
+		s, want := &Segment{docStart: []uint32{0}}, []uint32(nil)
+		for doc := range uint32(1 + r.IntN(60)) {
+			want = append(want, slices.Repeat([]uint32{doc}, []int{0, 0, 1, 3, 200}[r.IntN(5)])...)
+			s.docs, s.docStart = append(s.docs, docMeta{}), append(s.docStart, uint32(len(want)))
+		}
+		s.lengths = make([]uint16, len(want))
+		for chunk, doc := range want {
+			if got := s.docOf(uint32(chunk)); got != doc {
+				t.Fatalf("chunk %d of %v: document %d, want %d", chunk, s.docStart, got, doc)
+			}
+		}
+	}
+}
+
+func TestC5_AChunkSetHasWhatWasAdded(t *testing.T) {
+	r := rand.New(rand.NewPCG(7, 1))
+	for most := range 130 {
+		set, want := newChunkSet(most), map[uint32]bool{}
+		for len(want) < most {
+			chunk := uint32(r.IntN(2*most)) << (most % 20)
+			if set.has(chunk) != want[chunk] || set.add(chunk) == want[chunk] {
+				t.Fatalf("%d of %d: chunk %d is there: %v", len(want), most, chunk, want[chunk])
+			}
+			want[chunk] = true
+		}
+		if set.has(math.MaxInt32) {
+			t.Fatalf("a full set of %d has what was not added", most)
+		}
+	}
+}

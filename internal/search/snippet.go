@@ -1,0 +1,191 @@
+package search
+
+import (
+	"html"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/pipeline/chunk"
+)
+
+// SnippetWidth is how wide a snippet is at most, in Latin letters: three lines or so.
+const SnippetWidth = 300
+
+// Show returns what [Highlighter.Highlight] does, and the part of text to show for it:
+// the sentences that have the most of what the query asks for, with as many around them
+// as there is room for. A sentence that is too long is cut at line ends or between words.
+// Without a match it is the beginning of text. language is that of text.
+func (h *Highlighter) Show(text, language string) (marks []Range, part Range) {
+	s := snippet{text: text, matches: h.matches(text, language), parts: slices.Grow(h.parts[:0], 16), narrow: ascii(text)}
+	s.cut()
+	h.parts = s.parts
+	return merge(s.matches), s.choose()
+}
+
+func (s *snippet) choose() Range {
+	first, last := s.best()
+	if first > last {
+		return Range{}
+	}
+	if first == last && !s.fits(first, first) {
+		return s.within(s.parts[first])
+	}
+	for more := true; more; { // what follows tells more than what was before
+		more = false
+		if last+1 < len(s.parts) && s.fits(first, last+1) {
+			last, more = last+1, true
+		} else if first > 0 && s.fits(first-1, last) {
+			first, more = first-1, true
+		}
+	}
+	return Range{s.parts[first].Start, s.parts[last].End}
+}
+
+type snippet struct {
+	text    string
+	matches []match
+	parts   []Range // sentences, or lines of those that are too long
+	narrow  bool    // each byte is one letter wide
+}
+
+func (s *snippet) width(start, end int) int {
+	if s.narrow {
+		return end - start
+	}
+	return width(s.text[start:end])
+}
+
+func (s *snippet) cut() {
+	chunk.Sentences(s.text, func(start, end int) {
+		if s.width(start, end) <= SnippetWidth {
+			s.parts = append(s.parts, Range{start, end})
+			return
+		}
+		for line := range strings.Lines(s.text[start:end]) {
+			if strings.TrimSpace(line) != "" {
+				s.parts = append(s.parts, Range{start, start + len(strings.TrimRightFunc(line, unicode.IsSpace))})
+			}
+			start += len(line)
+		}
+	})
+}
+
+func (s *snippet) fits(first, last int) bool {
+	return s.width(s.parts[first].Start, s.parts[last].End) <= SnippetWidth
+}
+
+// best returns the first and the last of the consecutive parts that have the most of the
+// query and fit: the fewest of them, and the first of equals.
+func (s *snippet) best() (first, last int) {
+	first, last = 0, min(0, len(s.parts)-1)
+	most, next := 0.0, 0
+	for i := range s.parts {
+		for next < len(s.matches) && s.matches[next].Start < s.parts[i].Start {
+			next++
+		}
+		seen, sum, at := make([]int, 0, 16), 0.0, next
+		for j := i; j < len(s.parts) && (j == i || s.fits(i, j)); j++ {
+			for ; at < len(s.matches) && s.matches[at].Start < s.parts[j].End; at++ {
+				if m := &s.matches[at]; !slices.Contains(seen, m.word) {
+					seen = append(seen, m.word)
+					sum += m.weight
+				}
+			}
+			if sum > most || sum == most && sum > 0 && j-i < last-first {
+				first, last, most = i, j, sum
+			}
+		}
+	}
+	return first, last
+}
+
+// within returns the part with the most matches of a line that is too long, between
+// white space where there is some.
+func (s *snippet) within(line Range) Range {
+	size := len(s.text[line.Start:line.End]) * SnippetWidth / width(s.text[line.Start:line.End])
+	matches := s.matches
+	for len(matches) > 0 && matches[0].Start < line.Start {
+		matches = matches[1:]
+	}
+	from, most := line.Start, 0.0
+	for i := range matches {
+		seen, sum := make(map[int]bool), 0.0
+		for j := i; j < len(matches) && matches[j].End <= min(line.End, matches[i].Start+size*3/4); j++ {
+			if !seen[matches[j].word] {
+				seen[matches[j].word] = true
+				sum += matches[j].weight
+			}
+		}
+		if sum > most {
+			from, most = matches[i].Start, sum
+		}
+	}
+	start := max(line.Start, min(from-size/4, line.End-size))
+	end := min(line.End, start+size)
+	if start > line.Start {
+		start = s.edge(start, max(from, start))
+	}
+	if end < line.End {
+		if space := strings.LastIndexFunc(s.text[start:end], unicode.IsSpace); space > size/2 {
+			end = start + space
+		}
+		for end > start && !startsLetter(s.text[end:]) {
+			end--
+		}
+	}
+	return Range{start, end}
+}
+
+// edge returns where the first word in [at, limit) begins, else the first letter.
+func (s *snippet) edge(at, limit int) int {
+	if space := strings.IndexFunc(s.text[at:limit], unicode.IsSpace); space >= 0 {
+		return limit - len(strings.TrimLeftFunc(s.text[at+space:limit], unicode.IsSpace))
+	}
+	for at < limit && !startsLetter(s.text[at:]) {
+		at++
+	}
+	return at
+}
+
+// startsLetter tells whether text may be cut before its first byte.
+func startsLetter(text string) bool {
+	r, _ := utf8.DecodeRuneInString(text)
+	return text == "" || runeStart(text[0]) && !unicode.Is(unicode.M, r)
+}
+
+func runeStart(c byte) bool { return c&0xC0 != 0x80 }
+
+// width is how wide text is, in Latin letters.
+func width(text string) int {
+	n := 0
+	for _, r := range text {
+		n++
+		if r >= 0x2E80 && classOf(r) != classSkip {
+			n++ // ideographs, kana, hangul
+		}
+	}
+	return n
+}
+
+// Mark returns a part of text as HTML in which <mark> stands around each of the marks,
+// which are in order. All else is text, whatever it looks like.
+func Mark(text string, part Range, marks []Range) string {
+	var b strings.Builder
+	b.Grow(part.End - part.Start + min(len(marks), 8)*len("<mark></mark>"))
+	at := part.Start
+	for _, m := range marks {
+		start, end := max(m.Start, at), min(m.End, part.End)
+		if start >= end {
+			continue
+		}
+		b.WriteString(html.EscapeString(text[at:start]))
+		b.WriteString("<mark>")
+		b.WriteString(html.EscapeString(text[start:end]))
+		b.WriteString("</mark>")
+		at = end
+	}
+	b.WriteString(html.EscapeString(text[at:part.End]))
+	return b.String()
+}
