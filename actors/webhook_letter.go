@@ -34,7 +34,7 @@ type letterAt struct {
 // a letter.
 const ownFeed = "-"
 
-// letterBody is what a webhook is sent; docs/webhooks.md describes it.
+// letterBody is what a webhook is sent; docs/guides/webhooks.md describes it.
 type letterBody struct {
 	Type      string     `json:"type"`
 	Timestamp time.Time  `json:"timestamp"`

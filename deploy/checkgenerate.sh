@@ -10,7 +10,7 @@ before=$(find "${generated[@]}" -type f -not -name '*.pyc' -print0 | sort -z | x
 make --no-print-directory generate console
 after=$(find "${generated[@]}" -type f -not -name '*.pyc' -print0 | sort -z | xargs -0 sha256sum)
 if [ "$before" != "$after" ]; then
-	echo "checkgenerate: what is generated is not what the protos, docs/api.md and the console's sources make; run 'make generate console' and commit" >&2
+	echo "checkgenerate: what is generated is not what the protos, docs/reference/api.md and the console's sources make; run 'make generate console' and commit" >&2
 	diff <(echo "$before") <(echo "$after") >&2 || true
 	exit 1
 fi

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-const apiPage = "../docs/api.md"
+const apiPage = "../docs/reference/api.md"
 
 func readAPIPage(t *testing.T) string {
 	t.Helper()

@@ -58,7 +58,7 @@ tags:
   - name: ArchiveService
     description: |-
       Takes data out and brings it in, as archives whose format is open:
-      docs/archive-format.md.
+      docs/reference/archive-format.md.
   - name: AuditService
     description: |-
       The audit of the caller's tenant: every access and every change, tamper-evident. What a
@@ -6716,7 +6716,7 @@ components:
           type: string
           format: int64
         events:
-          description: "Entries of journals. Of a document that is erased alone none: see docs/data.md."
+          description: "Entries of journals. Of a document that is erased alone none: see docs/concepts/data-lifecycle.md."
           type: string
           format: int64
         cachedChunks:

@@ -5,7 +5,7 @@
 // Every 30 seconds it asks the cluster for its scaling plan, and carries it out through the
 // scale subresources of a Deployment and of StatefulSets. Nodes that own knowledge bases are
 // drained before they are removed. What is decided, and why, the nodes know; see
-// docs/scaling.md.
+// docs/guides/autoscaling.md.
 package main
 
 import (

@@ -185,7 +185,7 @@ func TestTheManualHasEverySeries_F1(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/scaling.md")
+	page, err := os.ReadFile("../../docs/guides/autoscaling.md")
 	if err != nil {
 		t.Fatal(err)
 	}

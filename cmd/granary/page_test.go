@@ -15,9 +15,9 @@ import (
 	"granary.dev/granary/cmd/internal/cli"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/commands.md anew")
+var update = flag.Bool("update", false, "write the tables of docs/reference/cli.md anew")
 
-const commandsPage = "../../docs/commands.md"
+const commandsPage = "../../docs/reference/cli.md"
 
 // The tables of the page stand between marks that name what they are made of: the
 // commands below some commands, or the flags a command shares with those below it.

@@ -1,5 +1,5 @@
 # Three nodes of Granary on one machine, with PostgreSQL, Redis, Qdrant, Prometheus and Grafana.
-# ./setup.sh makes the secrets and folders that this file needs; docs/install.md says the rest.
+# ./setup.sh makes the secrets and folders that this file needs; docs/guides/install.md says the rest.
 # All ports are open to this machine only.
 name: granary
 

@@ -59,7 +59,7 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 	// The page adds it too, and reads it before a busy machine might have processed it.
 	u.run(0, "# Hours\n\nThe office is open from 8 to 18.", "doc", "add", "handbook", "-", "--name", "hours.md", "--id", "hours", "--wait")
 	// The hosts that the page names are this test's.
-	page := strings.NewReplacer("https://docs.example.com", web.URL, "https://hooks.example.com", web.URL).Replace(blocks(t, "../../docs/api.md", ""))
+	page := strings.NewReplacer("https://docs.example.com", web.URL, "https://hooks.example.com", web.URL).Replace(blocks(t, "../../docs/reference/api.md", ""))
 	_, answers := u.paste(t, page)
 	if len(answers) < 70 {
 		t.Errorf("only %d answers", len(answers))

@@ -1,5 +1,5 @@
 # A node in a container, alone, with everything in the volume /var/lib/granary. Mount another
-# file over this one to change it; docs/configuration.md has all settings.
+# file over this one to change it; docs/reference/configuration.md has all settings.
 data: /var/lib/granary
 listen: 0.0.0.0:8080
 tls:

@@ -1,6 +1,6 @@
 // Package archive is the format in which knowledge bases leave Granary and come in:
 // a tar file that any tool can open, written and read as a stream with bounded
-// memory. docs/archive-format.md is its specification. Standard library only.
+// memory. docs/reference/archive-format.md is its specification. Standard library only.
 //
 // Entries come in this order: granary.json, then for each page of documents their
 // sources/{sha256} and documents/{number}.jsonl, then feedback/{number}.jsonl if there is

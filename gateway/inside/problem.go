@@ -18,7 +18,7 @@ import (
 type Problem struct {
 	Code       connect.Code
 	Status     int    // of HTTP, as the API's own answers have it
-	Reason     string // stable, see docs/api.md
+	Reason     string // stable, see docs/reference/api.md
 	Message    string // for people
 	Field      string // of the request, if one is wrong
 	Metadata   map[string]string

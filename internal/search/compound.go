@@ -8,7 +8,7 @@ import (
 )
 
 // A compound is several parts that marks or capitals hold together: 2024-01-03,
-// QX-7130, v1.2.3, docs/api.md, snake_case, camelCase, informa-⏎tion. It is found
+// QX-7130, v1.2.3, docs/reference/api.md, snake_case, camelCase, informa-⏎tion. It is found
 // by its parts, by each two neighbours and whole. Between letters the marks do not
 // count, so that e-mail is email and a word cut at the end of a line is one word;
 // between digits they do: whole as written, and in pairs as "-", whatever it was.

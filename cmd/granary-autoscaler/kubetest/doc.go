@@ -1,4 +1,4 @@
 // Package kubetest runs granary-autoscaler against a real Kubernetes API server, with the rights
-// that docs/scaling.md gives it. It is a module of its own, since a module that replaces another
+// that docs/guides/autoscaling.md gives it. It is a module of its own, since a module that replaces another
 // cannot be installed by name.
 package kubetest

@@ -156,10 +156,10 @@ func TestF4_AlertsAndDocsNameMetricsOfANode(t *testing.T) {
 // documented is a row of a table of series: a name and labels.
 var documented = regexp.MustCompile("(?m)^\\| `(granary_[a-z0-9_]+)` \\|([^|]*)\\|")
 
-// F1: docs/metrics.md has every series that a node shows, with its labels, and no other.
+// F1: docs/reference/metrics.md has every series that a node shows, with its labels, and no other.
 func TestF1_DocsListWhatANodeShows(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(filepath.Join(repository, "docs/metrics.md"))
+	text, err := os.ReadFile(filepath.Join(repository, "docs/reference/metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 	"granary.dev/granary/gateway/auth"
 )
 
-const configurationPage = "../../../docs/configuration.md"
+const configurationPage = "../../../docs/reference/configuration.md"
 
 // setting is a row of the page, or what the code says of the same.
 type setting struct{ kind, value, flag, meaning string }
@@ -75,7 +75,7 @@ func TestThePageOfTheConfigurationHasEveryFlag(t *testing.T) {
 }
 
 func TestThePageOfAccessHasEverySettingOfIssuers(t *testing.T) {
-	const page = "../../../docs/access.md"
+	const page = "../../../docs/concepts/access.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// example is a call of a method, as docs/api.md has it.
+// example is a call of a method, as docs/reference/api.md has it.
 type example struct {
 	Shell    string            // the message, quoted for a shell
 	Messages []json.RawMessage // several in a stream

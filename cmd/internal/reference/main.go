@@ -1,7 +1,7 @@
 // Command reference writes the description of the API from the protos: proto/openapi.yaml, and
 // the pages that servers show at /docs, in gateway/reference/pages.zip. Names, types and rules are
 // those of the generated code, explanations the comments of the protos. Examples and reasons of
-// errors are taken from docs/api.md, where a test runs them as they stand.
+// errors are taken from docs/reference/api.md, where a test runs them as they stand.
 //
 // Usage: reference REPOSITORY
 package main

@@ -145,7 +145,7 @@ func readAPI(ctx context.Context, repository string) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
-	page, err := os.ReadFile(path.Join(repository, "docs/api.md"))
+	page, err := os.ReadFile(path.Join(repository, "docs/reference/api.md"))
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-# Values of the chart. docs/kubernetes.md says which ones matter and how to install.
+# Values of the chart. docs/guides/kubernetes.md says which ones matter and how to install.
 
 image:
   repository: granary
@@ -26,7 +26,7 @@ secrets:
 tls:
   secretName: ""
 
-# Settings of granary.yaml, as in docs/configuration.md. They win over what the chart sets.
+# Settings of granary.yaml, as in docs/reference/configuration.md. They win over what the chart sets.
 config: {}
 
 # Nodes that serve the API and own nothing.

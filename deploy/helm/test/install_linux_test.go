@@ -25,7 +25,7 @@ import (
 // documented are the commands below a heading of the manual's page, by blocks.
 func documented(t *testing.T, heading string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(repository, "docs/kubernetes.md"))
+	text, err := os.ReadFile(filepath.Join(repository, "docs/guides/kubernetes.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

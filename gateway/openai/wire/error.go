@@ -27,7 +27,7 @@ const longestWait = time.Minute
 type Error struct {
 	Status     int
 	Type       string // of the constants above; "": by Status
-	Code       string // stable, see docs/api.md
+	Code       string // stable, see docs/reference/api.md
 	Message    string
 	Param      string        // of the request, if one is wrong
 	RetryAfter time.Duration // 0: unknown, or waiting does not help

@@ -4,6 +4,6 @@ providers:
   - name: granary
     folder: Granary
     type: file
-    allowUiUpdates: false # change them in their source, see docs/dashboards.md
+    allowUiUpdates: false # change them in their source, see docs/guides/monitor.md
     options:
       path: /var/lib/grafana/dashboards/granary

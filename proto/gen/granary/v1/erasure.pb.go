@@ -33,7 +33,7 @@ type ErasureCounts struct {
 	Vectors int64 `protobuf:"varint,4,opt,name=vectors,proto3" json:"vectors,omitempty"`
 	// Sources.
 	Blobs int64 `protobuf:"varint,5,opt,name=blobs,proto3" json:"blobs,omitempty"`
-	// Entries of journals. Of a document that is erased alone none: see docs/data.md.
+	// Entries of journals. Of a document that is erased alone none: see docs/concepts/data-lifecycle.md.
 	Events int64 `protobuf:"varint,6,opt,name=events,proto3" json:"events,omitempty"`
 	// Chunks taken out of the search index in the memory of the node that owned it.
 	CachedChunks int64 `protobuf:"varint,7,opt,name=cached_chunks,json=cachedChunks,proto3" json:"cached_chunks,omitempty"`

@@ -802,7 +802,7 @@ class ClusterService:
 
 class ArchiveService:
     """Takes data out and brings it in, as archives whose format is open:
-    docs/archive-format.md.
+    docs/reference/archive-format.md.
     """
 
     def __init__(self, connection: Connection) -> None:

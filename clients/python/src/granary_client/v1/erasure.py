@@ -17,7 +17,7 @@ class ErasureCounts(Message):
     vectors: int = 0
     # Sources.
     blobs: int = 0
-    # Entries of journals. Of a document that is erased alone none: see docs/data.md.
+    # Entries of journals. Of a document that is erased alone none: see docs/concepts/data-lifecycle.md.
     events: int = 0
     # Chunks taken out of the search index in the memory of the node that owned it.
     cached_chunks: int = 0

@@ -370,7 +370,7 @@ export const CompressionSchema: GenEnum<Compression> = /*@__PURE__*/
 
 /**
  * Takes data out and brings it in, as archives whose format is open:
- * docs/archive-format.md.
+ * docs/reference/archive-format.md.
  *
  * @generated from service granary.v1.ArchiveService
  */

@@ -50,7 +50,7 @@ export type ErasureCounts = Message<"granary.v1.ErasureCounts"> & {
   blobs: bigint;
 
   /**
-   * Entries of journals. Of a document that is erased alone none: see docs/data.md.
+   * Entries of journals. Of a document that is erased alone none: see docs/concepts/data-lifecycle.md.
    *
    * @generated from field: int64 events = 6;
    */

@@ -7,7 +7,7 @@ export interface Filling {
   key: string;
 }
 
-/** A tool of docs/connect.md: where its lines go, and the lines by their labels. */
+/** A tool of docs/guides/integrations.md: where its lines go, and the lines by their labels. */
 export interface Tool {
   name: string;
   where: string;
