@@ -42,7 +42,7 @@ func TestCodesAreFoundWholeAndInOrder_K3(t *testing.T) {
 		"form AB-12/7":                {"the form AB-12/7 here", "the form AB-7/12 here", "the form 12-AB/7 here"},
 		"QX7130":                      {"fault QX-7130", "fault QX-7131"},
 		"QX-7130":                     {"fault QX7130", "fault QX7131"},
-		"api.md":                      {"read docs/reference/api.md first", "the md of an api"},
+		"api.md":                      {"read docs/api.md first", "the md of an api"},
 		"email":                       {"send an e-mail there", "send a letter there"},
 		"e-mails":                     {"send an email there", "send a mail there"},
 		"192.168.1.20":                {"host 192.168.1.20", "host 192.168.20.1"},
