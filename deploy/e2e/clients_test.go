@@ -32,7 +32,7 @@ func TestThePythonClient_L2(t *testing.T) {
 	}
 	u.program(t, at(""), "python3", append(installing, "git+file://"+repository(t)+"#subdirectory=clients/python")...)
 	found := u.program(t, at(home), "python3", "-c", readmeExample(t, "../../clients/python", "python"))
-	if !strings.Contains(found, "memory-high.md › A node uses most of its memory") || !strings.Contains(found, "document.indexed") {
+	if !strings.Contains(found, "memory-high.md › High memory usage") || !strings.Contains(found, "document.indexed") {
 		t.Errorf("the README's example printed\n%s", found)
 	}
 	tests, err := filepath.Abs("../../clients/python")
@@ -75,7 +75,7 @@ func TestTheTypeScriptClient_L2(t *testing.T) {
 	}
 	u.program(t, nil, "tar", "-xzf", filepath.Join(built, tarball), "--strip-components=1", "-C", filepath.Join(modules, "granary-client"))
 	found := u.program(t, w, "node", "--input-type=module", "--eval", readmeExample(t, folder, "js"))
-	if !strings.Contains(found, "memory-high.md › A node uses most of its memory") || !strings.Contains(found, "document.indexed") {
+	if !strings.Contains(found, "memory-high.md › High memory usage") || !strings.Contains(found, "document.indexed") {
 		t.Errorf("the README's example printed\n%s", found)
 	}
 }
@@ -124,7 +124,7 @@ func TestTheGoClient_L2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found := u.program(t, w, program); !strings.Contains(found, "memory-high.md › A node uses most of its memory") {
+	if found := u.program(t, w, program); !strings.Contains(found, "memory-high.md › High memory usage") {
 		t.Errorf("the README's example printed\n%s", found)
 	}
 }

@@ -90,7 +90,7 @@ func TestReadmeLeadsToAnAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, answers := u.paste(t, blocks(t, "../../README.md", "## A first answer\n"))
-	const found = "A node uses most of its memory"
+	const found = "High memory usage"
 	if first := regexp.MustCompile(`(?m)^1 .*$`).FindString(out); !strings.Contains(first, found) {
 		t.Errorf("the command line found %q first:\n%s", first, out)
 	}

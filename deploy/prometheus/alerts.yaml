@@ -1,7 +1,7 @@
-# Alerts of Granary (F4). Each has a runbook in docs/runbooks.
+# Prometheus alerting rules for Granary (F4). Each alert has a runbook in docs/runbooks.
 #
-# Rules that count failures look 15 minutes back: one failure is seen for as long.
-# `and on (…) granary_build_info` keeps processes of others out.
+# Rules on failure counters use a window of 15 minutes or more, so a single failure stays visible.
+# `and on (…) granary_build_info` excludes other programs' processes.
 groups:
   - name: granary
     rules:
@@ -10,7 +10,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} could not write its audit; calls were refused."
+          summary: "{{ $labels.instance }} cannot write its audit log and has rejected requests."
           runbook_url: docs/runbooks/audit-write-failed.md
 
       - alert: GranaryAuditBacklog
@@ -19,7 +19,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The store does not take the audit of {{ $labels.instance }}, or not fast enough."
+          summary: "Audit records on {{ $labels.instance }} are not reaching the database fast enough."
           runbook_url: docs/runbooks/audit-backlog.md
 
       - alert: GranaryDiskFull
@@ -27,7 +27,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full: nothing can be added."
+          summary: "The disk on {{ $labels.instance }} is full; writes are rejected."
           runbook_url: docs/runbooks/disk-full.md
 
       - alert: GranaryEmbeddingAway
@@ -36,27 +36,27 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot ask the embedding service: documents wait, searches are by words."
+          summary: "The embedding service is unavailable on {{ $labels.instance }}; searches fall back to keyword search."
           runbook_url: docs/runbooks/embedding-away.md
 
       - alert: GranaryServiceAway
-        # The embedding service and the vector store have alerts of their own.
+        # The embedding service and the vector store have separate alerts.
         expr: granary_breaker_open{operation!="embedding", service!="vector_store"} == 1
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} leaves {{ $labels.service }} ({{ $labels.operation }}) alone, since it fails."
+          summary: "The circuit breaker for {{ $labels.service }} ({{ $labels.operation }}) is open on {{ $labels.instance }}."
           runbook_url: docs/runbooks/service-away.md
 
       - alert: GranaryVectorStoreAway
-        # The node checks once a second. A minute is more than a restart of the store takes.
+        # The node checks once a second. One minute allows for a restart of the vector store.
         expr: granary_breaker_failed_checks{service="vector_store"} > 3
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} does not reach the vector store ({{ $labels.operation }}): searches there are by words."
+          summary: "{{ $labels.instance }} cannot reach the vector store ({{ $labels.operation }}); searches fall back to keyword search."
           runbook_url: docs/runbooks/vector-store-away.md
 
       - alert: GranaryAuditDamaged
@@ -64,7 +64,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Records of calls on {{ $labels.instance }} are damaged and lost."
+          summary: "An audit log segment on {{ $labels.instance }} is corrupt; records were lost."
           runbook_url: docs/runbooks/audit-damaged.md
 
       - alert: GranaryAuditContradicted
@@ -72,7 +72,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The audit of a tenant contradicts what was signed before."
+          summary: "The audit log of a tenant contradicts its last signed checkpoint."
           runbook_url: docs/runbooks/chain-broken.md
 
       - alert: GranaryChainBroken
@@ -80,7 +80,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} found a journal that was changed from outside; that tenant or knowledge base is not served."
+          summary: "{{ $labels.instance }} found a broken hash chain in a journal; that tenant or knowledge base is unavailable."
           runbook_url: docs/runbooks/chain-broken.md
 
       - alert: GranaryEncryptionFailed
@@ -88,7 +88,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Encryption failed on {{ $labels.instance }}: {{ $labels.cause }}."
+          summary: "Encryption or decryption failed on {{ $labels.instance }}: {{ $labels.cause }}."
           runbook_url: docs/runbooks/encryption-failed.md
 
       - alert: GranaryErasureFailing
@@ -97,7 +97,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Erasures on {{ $labels.instance }} ({{ $labels.target }}) go on failing."
+          summary: "Erasure ({{ $labels.target }}) keeps failing on {{ $labels.instance }}."
           runbook_url: docs/runbooks/erasure-failing.md
 
       - alert: GranaryErrorRateHigh
@@ -108,7 +108,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value | humanizePercentage }} of calls fail."
+          summary: "{{ $value | humanizePercentage }} of requests fail with a server error."
           runbook_url: docs/runbooks/error-rate-high.md
 
       - alert: GranaryAnswersSlow
@@ -117,21 +117,21 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "One call in twenty takes longer than {{ $value | humanizeDuration }}."
+          summary: "p95 API latency is {{ $value | humanizeDuration }}."
           runbook_url: docs/runbooks/answers-slow.md
 
       - alert: GranaryCompletionLow
-        # One that is being filled is not complete, so this must last.
+        # A knowledge base is incomplete while it loads, so the condition must persist.
         expr: max by (job) (granary_usage_knowledge_base_completion_ratio{window="30d"}) < 0.7
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "Only {{ $value | humanizePercentage }} of the knowledge bases begun in 30 days are complete."
+          summary: "Only {{ $value | humanizePercentage }} of the knowledge bases started in the last 30 days have completed ingestion."
           runbook_url: docs/runbooks/completion-low.md
 
       - alert: GranarySatisfactionLow
-        # A few ratings say little.
+        # Fewer than ten ratings are not representative.
         expr: |
           max by (job) (granary_usage_satisfaction{window="30d"}) < 3.5
             and max by (job) (granary_usage_ratings{window="30d"}) >= 10
@@ -139,7 +139,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Users rate answers {{ $value | printf "%.1f" }} of 5.'
+          summary: 'The average user rating is {{ $value | printf "%.1f" }} of 5.'
           runbook_url: docs/runbooks/satisfaction-low.md
 
       - alert: GranaryCPUHigh
@@ -150,7 +150,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its processors."
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its CPU."
           runbook_url: docs/runbooks/cpu-high.md
 
       - alert: GranaryMemoryHigh
@@ -159,7 +159,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the memory it may."
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit."
           runbook_url: docs/runbooks/memory-high.md
 
       - alert: GranaryNotScraped
@@ -168,5 +168,5 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Prometheus does not reach {{ $labels.instance }}: none of the other alerts sees it."
+          summary: "Prometheus cannot scrape {{ $labels.instance }}; no other alert can fire for it."
           runbook_url: docs/runbooks/not-scraped.md

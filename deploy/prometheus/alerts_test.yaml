@@ -1,9 +1,9 @@
-# Unit tests of alerts.yaml, for `promtool test rules`: what raises each alert, and what does not.
+# Unit tests of alerts.yaml, for `promtool test rules`: when each alert fires, and when it does not.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 
 tests:
-  - name: a healthy node raises nothing
+  - name: a healthy node fires no alert
     interval: 1m
     input_series:
       - {series: 'up{job="granary", instance="n1"}', values: '1x60'}
@@ -34,7 +34,7 @@ tests:
       - {series: 'granary_usage_knowledge_base_completion_ratio{job="granary", instance="n1", window="30d"}', values: '0.6x40 0.8x160'}
       - {series: 'granary_usage_satisfaction{job="granary", instance="n1", window="30d"}', values: '2x200'}
       - {series: 'granary_usage_ratings{job="granary", instance="n1", window="30d"}', values: '9x200'}
-      # Somebody else's process, at its limits.
+      # Another program's process, at its limits.
       - {series: 'up{job="other", instance="o1"}', values: '0x60'}
       - {series: 'process_cpu_seconds_total{job="other", instance="o1"}', values: '0+120x60'}
       - {series: 'go_sched_gomaxprocs_threads{job="other", instance="o1"}', values: '2x60'}
@@ -59,7 +59,7 @@ tests:
       - {eval_time: 30m, alertname: GranaryMemoryHigh, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryNotScraped, exp_alerts: []}
 
-  - name: one failure is enough, and is seen for a quarter of an hour
+  - name: a single failure fires an alert for 15 minutes
     interval: 1m
     input_series:
       - {series: 'granary_audit_write_failures_total{job="granary", instance="n1"}', values: '0x10 1x50'}
@@ -75,32 +75,32 @@ tests:
         alertname: GranaryAuditWriteFailed
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: critical}
-            exp_annotations: {summary: 'n1 could not write its audit; calls were refused.', runbook_url: docs/runbooks/audit-write-failed.md}
+            exp_annotations: {summary: 'n1 cannot write its audit log and has rejected requests.', runbook_url: docs/runbooks/audit-write-failed.md}
           - exp_labels: {job: granary, instance: n2, severity: critical}
-            exp_annotations: {summary: 'n2 could not write its audit; calls were refused.', runbook_url: docs/runbooks/audit-write-failed.md}
+            exp_annotations: {summary: 'n2 cannot write its audit log and has rejected requests.', runbook_url: docs/runbooks/audit-write-failed.md}
       - {eval_time: 30m, alertname: GranaryAuditWriteFailed, exp_alerts: []}
       - eval_time: 12m
         alertname: GranaryAuditDamaged
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: critical}
-            exp_annotations: {summary: 'Records of calls on n1 are damaged and lost.', runbook_url: docs/runbooks/audit-damaged.md}
+            exp_annotations: {summary: 'An audit log segment on n1 is corrupt; records were lost.', runbook_url: docs/runbooks/audit-damaged.md}
       - eval_time: 12m
         alertname: GranaryAuditContradicted
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: critical}
-            exp_annotations: {summary: 'The audit of a tenant contradicts what was signed before.', runbook_url: docs/runbooks/chain-broken.md}
+            exp_annotations: {summary: 'The audit log of a tenant contradicts its last signed checkpoint.', runbook_url: docs/runbooks/chain-broken.md}
       - eval_time: 12m
         alertname: GranaryChainBroken
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: critical}
-            exp_annotations: {summary: 'n1 found a journal that was changed from outside; that tenant or knowledge base is not served.', runbook_url: docs/runbooks/chain-broken.md}
+            exp_annotations: {summary: 'n1 found a broken hash chain in a journal; that tenant or knowledge base is unavailable.', runbook_url: docs/runbooks/chain-broken.md}
       - eval_time: 12m
         alertname: GranaryEncryptionFailed
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, cause: tampered, severity: critical}
-            exp_annotations: {summary: 'Encryption failed on n1: tampered.', runbook_url: docs/runbooks/encryption-failed.md}
+            exp_annotations: {summary: 'Encryption or decryption failed on n1: tampered.', runbook_url: docs/runbooks/encryption-failed.md}
 
-  - name: what lasts
+  - name: sustained conditions
     interval: 1m
     input_series:
       - {series: 'granary_audit_backlog_bytes{job="granary", instance="n1"}', values: '0+32x60'}
@@ -120,46 +120,46 @@ tests:
         alertname: GranaryVectorStoreAway
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, service: vector_store, operation: search, severity: critical}
-            exp_annotations: {summary: 'n1 does not reach the vector store (search): searches there are by words.', runbook_url: docs/runbooks/vector-store-away.md}
+            exp_annotations: {summary: 'n1 cannot reach the vector store (search); searches fall back to keyword search.', runbook_url: docs/runbooks/vector-store-away.md}
       - {eval_time: 14m, alertname: GranaryServiceAway, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryServiceAway
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, service: database, operation: commits, severity: warning}
-            exp_annotations: {summary: 'n1 leaves database (commits) alone, since it fails.', runbook_url: docs/runbooks/service-away.md}
+            exp_annotations: {summary: 'The circuit breaker for database (commits) is open on n1.', runbook_url: docs/runbooks/service-away.md}
       - {eval_time: 14m, alertname: GranaryEmbeddingAway, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryEmbeddingAway
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: warning}
-            exp_annotations: {summary: 'n1 cannot ask the embedding service: documents wait, searches are by words.', runbook_url: docs/runbooks/embedding-away.md}
+            exp_annotations: {summary: 'The embedding service is unavailable on n1; searches fall back to keyword search.', runbook_url: docs/runbooks/embedding-away.md}
       - eval_time: 32m
         alertname: GranaryDiskFull
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: critical}
-            exp_annotations: {summary: 'The disk of n1 is full: nothing can be added.', runbook_url: docs/runbooks/disk-full.md}
+            exp_annotations: {summary: 'The disk on n1 is full; writes are rejected.', runbook_url: docs/runbooks/disk-full.md}
       - {eval_time: 10m, alertname: GranaryAuditBacklog, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryAuditBacklog
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: warning}
-            exp_annotations: {summary: 'The store does not take the audit of n1, or not fast enough.', runbook_url: docs/runbooks/audit-backlog.md}
+            exp_annotations: {summary: 'Audit records on n1 are not reaching the database fast enough.', runbook_url: docs/runbooks/audit-backlog.md}
           - exp_labels: {job: granary, instance: n2, severity: warning}
-            exp_annotations: {summary: 'The store does not take the audit of n2, or not fast enough.', runbook_url: docs/runbooks/audit-backlog.md}
+            exp_annotations: {summary: 'Audit records on n2 are not reaching the database fast enough.', runbook_url: docs/runbooks/audit-backlog.md}
       - {eval_time: 10m, alertname: GranaryErasureFailing, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryErasureFailing
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, target: tenant, severity: warning}
-            exp_annotations: {summary: 'Erasures on n1 (tenant) go on failing.', runbook_url: docs/runbooks/erasure-failing.md}
+            exp_annotations: {summary: 'Erasure (tenant) keeps failing on n1.', runbook_url: docs/runbooks/erasure-failing.md}
       - {eval_time: 12m, alertname: GranaryNotScraped, exp_alerts: []}
       - eval_time: 14m
         alertname: GranaryNotScraped
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: critical}
-            exp_annotations: {summary: 'Prometheus does not reach n1: none of the other alerts sees it.', runbook_url: docs/runbooks/not-scraped.md}
+            exp_annotations: {summary: 'Prometheus cannot scrape n1; no other alert can fire for it.', runbook_url: docs/runbooks/not-scraped.md}
 
-  - name: errors and times of all nodes together
+  - name: cluster-wide error rate and latency
     interval: 1m
     input_series:
       - {series: 'granary_api_requests_total{job="granary", instance="n1", method="m", code="ok"}', values: '0+90x60'}
@@ -177,14 +177,14 @@ tests:
         alertname: GranaryErrorRateHigh
         exp_alerts:
           - exp_labels: {job: granary, severity: critical}
-            exp_annotations: {summary: '10% of calls fail.', runbook_url: docs/runbooks/error-rate-high.md}
+            exp_annotations: {summary: '10% of requests fail with a server error.', runbook_url: docs/runbooks/error-rate-high.md}
       - eval_time: 10m
         alertname: GranaryAnswersSlow
         exp_alerts:
           - exp_labels: {job: granary, severity: warning}
-            exp_annotations: {summary: 'One call in twenty takes longer than 3.5s.', runbook_url: docs/runbooks/answers-slow.md}
+            exp_annotations: {summary: 'p95 API latency is 3.5s.', runbook_url: docs/runbooks/answers-slow.md}
 
-  - name: processors and memory
+  - name: CPU and memory
     interval: 1m
     input_series:
       - {series: 'granary_build_info{job="granary", instance="n1"}', values: '1x60'}
@@ -198,14 +198,14 @@ tests:
         alertname: GranaryCPUHigh
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: warning}
-            exp_annotations: {summary: 'n1 uses 90% of its processors.', runbook_url: docs/runbooks/cpu-high.md}
+            exp_annotations: {summary: 'n1 uses 90% of its CPU.', runbook_url: docs/runbooks/cpu-high.md}
       - eval_time: 5m
         alertname: GranaryMemoryHigh
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: critical}
-            exp_annotations: {summary: 'n1 uses 90% of the memory it may.', runbook_url: docs/runbooks/memory-high.md}
+            exp_annotations: {summary: 'n1 uses 90% of its memory limit.', runbook_url: docs/runbooks/memory-high.md}
 
-  - name: what users get
+  - name: completion rate and satisfaction
     interval: 1m
     input_series:
       - {series: 'granary_usage_knowledge_base_completion_ratio{job="granary", instance="n1", window="30d"}', values: '0.65x100'}
@@ -218,9 +218,9 @@ tests:
         alertname: GranaryCompletionLow
         exp_alerts:
           - exp_labels: {job: granary, severity: warning}
-            exp_annotations: {summary: 'Only 65% of the knowledge bases begun in 30 days are complete.', runbook_url: docs/runbooks/completion-low.md}
+            exp_annotations: {summary: 'Only 65% of the knowledge bases started in the last 30 days have completed ingestion.', runbook_url: docs/runbooks/completion-low.md}
       - eval_time: 90m
         alertname: GranarySatisfactionLow
         exp_alerts:
           - exp_labels: {job: granary, severity: warning}
-            exp_annotations: {summary: 'Users rate answers 3.4 of 5.', runbook_url: docs/runbooks/satisfaction-low.md}
+            exp_annotations: {summary: 'The average user rating is 3.4 of 5.', runbook_url: docs/runbooks/satisfaction-low.md}

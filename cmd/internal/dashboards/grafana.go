@@ -11,15 +11,15 @@ type object = map[string]any
 
 const (
 	width = 24 // of Grafana's grid
-	// schema is of Grafana 10. Later ones bring dashboards of earlier schemas up to date.
+	// schema is Grafana 10's. Later versions migrate it on import.
 	schema = 39
 	tag    = "granary"
 )
 
-// source is the Prometheus that is chosen in the dashboard.
+// source is the selected Prometheus data source.
 var source = object{"type": "prometheus", "uid": "${datasource}"}
 
-// alerts are those that are raised at this moment.
+// alerts selects the firing alerts.
 const alerts = `ALERTS{job="$job", alertname=~"Granary.+", alertstate="firing"}`
 
 func (b board) grafana(books []book) (object, error) {
@@ -35,18 +35,18 @@ func (b board) grafana(books []book) (object, error) {
 			"asDropdown": false, "includeVars": true, "keepTime": true, "targetBlank": false}},
 		"annotations": object{"list": []object{}},
 	}
-	if b.asks() {
+	if b.hasQueries() {
 		d["annotations"] = object{"list": []object{{"name": "Alerts", "datasource": source, "enable": true, "iconColor": "red", "expr": alerts,
 			"titleFormat": "{{alertname}}", "textFormat": "{{instance}}", "step": "30s"}}}
 	}
 	return d, nil
 }
 
-// asks tells whether a dashboard asks Prometheus for anything.
-func (b board) asks() bool { return len(b.rows) > 0 && len(b.rows[0].panels[0].queries) > 0 }
+// hasQueries reports whether the dashboard queries Prometheus.
+func (b board) hasQueries() bool { return len(b.rows) > 0 && len(b.rows[0].panels[0].queries) > 0 }
 
 func (b board) variables() []object {
-	if !b.asks() {
+	if !b.hasQueries() {
 		return []object{}
 	}
 	all := []object{{"type": "datasource", "name": "datasource", "label": "Prometheus", "query": "prometheus", "refresh": 1},
@@ -143,7 +143,7 @@ func (p panel) grafana(books []book) (object, error) {
 
 var legend = object{"displayMode": "list", "placement": "bottom", "showLegend": true, "calcs": []string{}}
 
-// strokes is how the lines of a panel over time look.
+// strokes returns the line style of a time series panel.
 func (p panel) strokes() object {
 	s := object{"drawStyle": "line", "lineWidth": 1, "fillOpacity": 5, "showPoints": "never", "thresholdsStyle": object{"mode": "off"}}
 	if len(p.limits) > 0 {
@@ -158,8 +158,7 @@ func (p panel) strokes() object {
 func (p panel) targets() []object {
 	var all []object
 	for i, q := range p.queries {
-		// A tile shows this moment. What was asked for the whole time would show the last value
-		// of series that ended.
+		// A tile uses an instant query. A range query would show the last value of a stale series.
 		now := p.as == tile || p.as == names
 		all = append(all, object{"refId": string(rune('A' + i)), "datasource": source, "editorMode": "code", "expr": strings.TrimSpace(q.expr),
 			"legendFormat": q.legend, "instant": now, "range": !now})
@@ -179,7 +178,7 @@ func (p panel) thresholds() object {
 	return object{"mode": "absolute", "steps": steps}
 }
 
-// mappings say in words what a value means.
+// mappings returns the labels that replace numeric values.
 func (p panel) mappings() []object {
 	all := []object{}
 	if len(p.says) > 0 {
@@ -189,16 +188,16 @@ func (p panel) mappings() []object {
 		}
 		all = append(all, object{"type": "value", "options": options})
 	}
-	if p.as == tile { // the average or share of nothing
+	if p.as == tile { // an average or ratio without samples is NaN
 		all = append(all, object{"type": "special", "options": object{"match": "nan",
-			"result": object{"text": "nothing yet", "color": "#808080", "index": len(p.says)}}})
+			"result": object{"text": "no data", "color": "#808080", "index": len(p.says)}}})
 	}
 	return all
 }
 
-// colours gives what is called the same the same colour in all panels.
-var colours = map[string]string{"ok": "green", "ready": "green", "good": "green", "refused": "orange", "tried again": "orange", "doubtful": "orange",
-	"failed": "red", "no hits": "red", "at work": "green", "waiting": "blue"}
+// colours maps a legend to its colour in all panels.
+var colours = map[string]string{"ok": "green", "ready": "green", "good": "green", "rejected": "orange", "retrying": "orange", "low confidence": "orange",
+	"failed": "red", "no hits": "red", "running": "green", "waiting": "blue"}
 
 func (p panel) coloured() []object {
 	all := []object{}
@@ -211,7 +210,7 @@ func (p panel) coloured() []object {
 	return all
 }
 
-// linked leads from the name of an alert to its runbook.
+// linked returns the overrides that link each alert name to its runbook.
 func linked(books []book) []object {
 	var all []object
 	for _, b := range books {

@@ -1,5 +1,5 @@
-// Command dashboards writes the Grafana dashboards in deploy/grafana. What they show stands in
-// operation.go, ingestion.go and tenant.go; grafana.go knows the form that Grafana reads.
+// Command dashboards writes the Grafana dashboards in deploy/grafana. They are defined in
+// operation.go, ingestion.go and tenant.go; grafana.go converts them to Grafana's JSON.
 // The runbooks are a dashboard, too, so that links to them work wherever it is imported.
 //
 // Usage: dashboards REPOSITORY

@@ -19,7 +19,7 @@ type book struct {
 	panel             int // id
 }
 
-// readBooks reads the runbooks, in the order of their names, and which alerts have which.
+// readBooks reads the runbooks, sorted by name, with their alerts.
 func readBooks(repository string) ([]book, error) {
 	files, err := filepath.Glob(filepath.Join(repository, "docs/runbooks/*.md"))
 	if err != nil {
@@ -42,7 +42,7 @@ func readBooks(repository string) ([]book, error) {
 	return books, nil
 }
 
-// readAlerts gives the names of alerts by that of their runbook.
+// readAlerts returns alert names by runbook name.
 func readAlerts(repository string) (map[string][]string, error) {
 	text, err := os.ReadFile(filepath.Join(repository, "deploy/prometheus/alerts.yaml"))
 	if err != nil {
@@ -71,7 +71,7 @@ func readAlerts(repository string) (map[string][]string, error) {
 	return out, nil
 }
 
-var errNoBook = errors.New("there is no such runbook")
+var errNoBook = errors.New("unknown runbook")
 
 func find(books []book, name string) (book, error) {
 	for _, b := range books {
@@ -84,7 +84,7 @@ func find(books []book, name string) (book, error) {
 
 const booksFile = "runbooks"
 
-// address leads to the panel of a runbook, from anywhere in Grafana.
+// address returns the Grafana URL of the runbook's panel.
 func (b book) address() string {
 	return fmt.Sprintf("/d/granary-%s/%[1]s?viewPanel=%d", booksFile, b.panel)
 }
@@ -94,10 +94,10 @@ func (b book) link() object {
 		"asDropdown": false, "includeVars": false, "keepTime": false, "targetBlank": false}
 }
 
-// runbooks shows them all, two in a row.
+// runbooks returns the dashboard of all runbooks, two per row.
 func runbooks(books []book) board {
 	out := board{file: booksFile, title: "Granary: runbooks", since: "1h",
-		about: "What to do about each alert of Granary. Panels and alerts of the other dashboards lead here."}
+		about: "The runbook for each Granary alert. Panels and alerts on the other dashboards link here."}
 	for i, b := range books {
 		if i%2 == 0 {
 			out.rows = append(out.rows, row{height: 14})
@@ -111,11 +111,11 @@ func runbooks(books []book) board {
 	return out
 }
 
-// link is one of Markdown.
+// link matches a Markdown link.
 var link = regexp.MustCompile(`\[([^\]]+)\]\(([^)#]+)(#[^)]*)?\)`)
 
-// relink has links to other runbooks lead to their panels. Other pages of the manual are not in
-// Grafana: they are named.
+// relink points links between runbooks at their panels. A link to another page of the manual becomes
+// its path, because Grafana does not have that page.
 func relink(text string, books []book) string {
 	return link.ReplaceAllStringFunc(text, func(found string) string {
 		m := link.FindStringSubmatch(found)

@@ -61,8 +61,8 @@ func alerts(t *testing.T) []alert {
 	return all
 }
 
-// F4: each alert has a severity and a runbook that says what it means, what to look at and what
-// to do; no runbook is of no alert.
+// F4: each alert has a severity and a runbook with symptom, impact, diagnosis and fix;
+// each runbook belongs to an alert.
 func TestF4_EachAlertHasARunbook(t *testing.T) {
 	used := make(map[string]bool)
 	for _, a := range alerts(t) {
@@ -79,7 +79,7 @@ func TestF4_EachAlertHasARunbook(t *testing.T) {
 			continue
 		}
 		used[filepath.Base(book)] = true
-		for _, part := range []string{a.Alert, "## What it means", "## What to look at", "## What to do"} {
+		for _, part := range []string{a.Alert, "## Symptom", "## Impact", "## Diagnosis", "## Fix"} {
 			if !strings.Contains(string(text), part) {
 				t.Errorf("%s: %s says nothing of %q", a.Alert, book, part)
 			}

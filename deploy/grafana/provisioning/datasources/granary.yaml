@@ -1,4 +1,4 @@
-# The Prometheus that scrapes Granary. Leave this file out if Grafana knows it already.
+# The Prometheus that scrapes Granary. Omit this file if Grafana already has that data source.
 apiVersion: 1
 datasources:
   - name: Prometheus
@@ -7,4 +7,4 @@ datasources:
     access: proxy
     url: http://127.0.0.1:9090
     jsonData:
-      timeInterval: 15s # scrape_interval of Prometheus: the shortest time that makes sense in a graph
+      timeInterval: 15s # must match Prometheus's scrape_interval
