@@ -1,4 +1,4 @@
-# An image like that of `make release`, for who builds with Docker:
+# Builds an image equivalent to that of `make release`:
 #   docker build --file deploy/Dockerfile --tag granary .
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETOS TARGETARCH
@@ -9,14 +9,14 @@ RUN go build -trimpath -tags grpcnotrace -ldflags="-s -w" -o /out/bin/granary ./
 RUN cd cmd/granary-kms && go build -trimpath -tags grpcnotrace -ldflags="-s -w" -o /out/bin/granary-kms .
 RUN mkdir /out/data
 
-# Certificates of authorities, time zones and the user 65532, and no shell.
+# The base image has CA certificates, time zones and user 65532, but no shell.
 FROM gcr.io/distroless/static-debian12:nonroot
 COPY --from=build /out/bin/ /usr/bin/
 COPY LICENSE NOTICE /usr/share/doc/granary/
 COPY deploy/image/granary.yaml /etc/granary/granary.yaml
 COPY --from=build --chown=65532:65532 /out/data /var/lib/granary
 VOLUME /var/lib/granary
-# API, metrics, gossip, calls between nodes
+# API, metrics, gossip, inter-node RPC
 EXPOSE 8080 9464 7946/tcp 7946/udp 7947
 USER 65532:65532
 WORKDIR /

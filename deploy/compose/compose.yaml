@@ -1,6 +1,6 @@
-# Three nodes of Granary on one machine, with PostgreSQL, Redis, Qdrant, Prometheus and Grafana.
-# ./setup.sh makes the secrets and folders that this file needs; docs/guides/install.md says the rest.
-# All ports are open to this machine only.
+# Three Granary nodes on one machine, with PostgreSQL, Redis, Qdrant, Prometheus and Grafana.
+# Run ./setup.sh first to create the secrets and directories. See docs/guides/install.md.
+# All ports are published on loopback only.
 name: granary
 
 x-node: &node
@@ -52,7 +52,7 @@ services:
     secrets: [postgres-admin, postgres-granary]
     volumes: ["postgres:/var/lib/postgresql/data", "./postgres.sh:/docker-entrypoint-initdb.d/granary.sh:ro"]
     healthcheck:
-      # By TCP: while the first start makes the database, PostgreSQL answers on its socket only.
+      # Check over TCP: during initialization PostgreSQL listens on its Unix socket only.
       test: [CMD, pg_isready, --host, 127.0.0.1, --username, granary, --dbname, granary]
       interval: 2s
       timeout: 5s

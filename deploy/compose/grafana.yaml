@@ -2,7 +2,7 @@ apiVersion: 1
 datasources:
   - name: Prometheus
     type: prometheus
-    uid: granary-prometheus # the dashboards ask for it by this name
+    uid: granary-prometheus # a stable id for this data source
     access: proxy
     url: http://prometheus:9090
     jsonData:

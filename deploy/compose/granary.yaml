@@ -1,8 +1,8 @@
-# The settings that all nodes share. compose.yaml gives each its name and its certificate.
+# Settings shared by all nodes. compose.yaml sets each node's name and certificate.
 data: /var/lib/granary
 listen: 0.0.0.0:8080
 tls:
-  upstream: true # ports are published on this machine only; others reach it through something that does TLS
+  upstream: true # plain HTTP on loopback; remote clients need a proxy that terminates TLS
 store: postgres://granary@postgres/granary?passfile=/etc/granary/keys/pgpass
 auth:
   key_file: /etc/granary/keys/signing.key
@@ -19,8 +19,8 @@ metrics:
 redis:
   addresses: [redis:6379]
   password_file: /etc/granary/keys/redis-password
-# Vectors are in the nodes' own index, which is exact and faster. Qdrant is for those that do not
-# fit into memory: granary kb rebuild NAME --vectors qdrant
+# Vectors use the built-in index by default, which is faster. To move a knowledge base that does not
+# fit in memory to Qdrant: granary kb rebuild NAME --vectors qdrant
 qdrant:
   url: http://qdrant:6334
   api_key_file: /etc/granary/keys/qdrant-key

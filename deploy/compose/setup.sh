@@ -1,13 +1,13 @@
 #!/bin/sh
-# Makes what compose.yaml needs: random passwords, keys, certificates and folders. What is there
-# is left alone, so it can run again. GRANARY is the program that makes keys; without it the
-# container image does.
+# Creates the passwords, keys, certificates and directories that compose.yaml needs. Existing ones
+# are kept, so it is safe to rerun. Set GRANARY to a granary binary to generate keys with it instead
+# of the container image.
 set -eu
 case ${GRANARY:-} in */*) GRANARY=$(cd "$(dirname "$GRANARY")" && pwd)/$(basename "$GRANARY") ;; esac
 cd "$(dirname "$0")"
 umask 077
 
-# Containers run as who owns the files: the user who runs this, or without one of root's rights.
+# Containers run as the owner of the files: the current user, or an unprivileged one instead of root.
 user=$(id -u):$(id -g)
 [ "$(id -u)" -ne 0 ] || user=65532:65532
 mkdir -p secrets/nodes secrets/services secrets/authority data/n1 data/n2 data/n3
@@ -21,8 +21,8 @@ granary() {
 }
 random() { od -An -v -N 24 -t x1 /dev/urandom | tr -d ' \n'; }
 
-# Other programs run as users of their own in their containers, and read files that everybody
-# may read. On this machine nobody else gets into the folder secrets.
+# The other services run as their own users, so their secrets must be world-readable. On the host,
+# the mode of the secrets directory protects them.
 service() { [ -e "secrets/services/$1" ] || { cat >"secrets/services/$1" && chmod 644 "secrets/services/$1"; }; }
 
 if [ ! -e secrets/nodes/pgpass ]; then
@@ -54,10 +54,10 @@ echo "GRANARY_USER=$user" >.env
 [ "$(id -u)" -ne 0 ] || chown -R "$user" secrets/nodes data
 
 cat <<TEXT
-Keep the folder secrets: without secrets/nodes/master.key nobody can read what is stored.
+Back up the secrets directory. Stored data cannot be decrypted without secrets/nodes/master.key.
 
   docker compose up --detach --wait
   granary login http://127.0.0.1:8080 --token-file $PWD/secrets/token
 
-Grafana is on http://127.0.0.1:3000, with the user admin and the password in secrets/services/grafana.
+Grafana is at http://127.0.0.1:3000. Sign in as admin with the password in secrets/services/grafana.
 TEXT

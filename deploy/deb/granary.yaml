@@ -1,6 +1,6 @@
-# The server that granary.service runs. The manual (docs/reference/configuration.md) has all settings;
-# `systemctl restart granary` reads this file again.
+# Configuration for granary.service. See docs/reference/configuration.md for all settings.
+# Apply changes with `systemctl restart granary`.
 data: /var/lib/granary
-listen: 127.0.0.1:8080 # others can reach it only with a certificate: tls.cert_file, tls.key_file
+listen: 127.0.0.1:8080 # for remote access, also set tls.cert_file and tls.key_file
 auth:
-  key_file: /var/lib/granary/signing.key # made at the first start
+  key_file: /var/lib/granary/signing.key # created on first start

@@ -1,10 +1,10 @@
-# A node in a container, alone, with everything in the volume /var/lib/granary. Mount another
-# file over this one to change it; docs/reference/configuration.md has all settings.
+# A single node that stores its data in the volume /var/lib/granary. To change settings, mount your
+# own file over this one. See docs/reference/configuration.md.
 data: /var/lib/granary
 listen: 0.0.0.0:8080
 tls:
-  upstream: true # this port speaks HTTP: publish it on 127.0.0.1, or put something in front that does TLS
+  upstream: true # plain HTTP: publish the port on 127.0.0.1, or terminate TLS in a proxy
 auth:
-  key_file: /var/lib/granary/signing.key # made at the first start
+  key_file: /var/lib/granary/signing.key # created on first start
 metrics:
   listen: 0.0.0.0:9464

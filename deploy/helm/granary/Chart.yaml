@@ -1,9 +1,9 @@
 apiVersion: v2
 name: granary
-description: A multi-tenant knowledge-base server that answers with citations, with its databases
+description: A multi-tenant retrieval server for RAG and search, with PostgreSQL, Qdrant and Redis
 type: application
 version: 0.1.0
-# The image's tag, unless image.tag says otherwise.
+# The default image tag.
 appVersion: "0.1.0"
 kubeVersion: ">=1.30.0-0"
-keywords: [knowledge base, search, embeddings, retrieval]
+keywords: [knowledge base, search, RAG, embeddings, retrieval]

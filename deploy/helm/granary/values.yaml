@@ -1,52 +1,52 @@
-# Values of the chart. docs/guides/kubernetes.md says which ones matter and how to install.
+# Default values. See docs/guides/kubernetes.md for installation.
 
 image:
   repository: granary
   tag: ""       # default: the chart's appVersion
-  digest: ""    # sha256:…, instead of the tag
+  digest: ""    # sha256:…; overrides the tag
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
 namespace:
-  # `helm template` writes the namespace, too, with these labels; `helm install` goes into one that is there.
+  # `helm template` renders the namespace with these labels. `helm install` needs an existing namespace.
   create: true
   labels:
     compliance: hipaa-soc2
     environment: production
     pod-security.kubernetes.io/enforce: restricted
 
-# Secrets that you make before the first install. The chart makes none.
+# Create these Secrets before installing. The chart does not create them.
 secrets:
   # master.key, signing.key, audit.key, receipts.key, gossip.key, redis-password, qdrant-api-key
   keys: granary-keys
-  # ca.crt, tls.crt and tls.key for TLS between nodes; cert-manager's form. The DNS name is granary-node.
+  # ca.crt, tls.crt and tls.key for mutual TLS between nodes, as cert-manager writes them. DNS name: granary-node.
   nodes: granary-nodes
 
-# The API's certificate: a Secret with tls.crt and tls.key. Without it, an ingress or a mesh in front does TLS.
+# Secret with the API's tls.crt and tls.key. If empty, an ingress or service mesh must terminate TLS.
 tls:
   secretName: ""
 
-# Settings of granary.yaml, as in docs/reference/configuration.md. They win over what the chart sets.
+# Server settings (docs/reference/configuration.md). They override the chart's own.
 config: {}
 
-# Nodes that serve the API and own nothing.
+# API nodes. They own no tenants and forward requests to the hosts.
 gateway:
-  replicas: 3   # without autoscaling
+  replicas: 3   # used when autoscaling is disabled
   autoscaling:
     enabled: true
     minReplicas: 3
     maxReplicas: 50
-    cpu: 70               # percent of what is requested
+    cpu: 70               # percent of the resource request
     memory: 80
-    requestsPerSecond: 100 # of each node; needs an adapter for Prometheus. 0: not looked at
+    requestsPerSecond: 100 # per pod; needs a Prometheus adapter. 0 disables it
     behavior: {}
   resources:
     requests: {cpu: 500m, memory: 512Mi}
     limits: {cpu: "1", memory: 1Gi}
-  # How long a node that stops goes on serving, for balancers to notice.
+  # How long a terminating pod keeps serving while load balancers deregister it.
   stopWait: 10s
-  # Records of calls wait in a node's folder until the database has them. With a volume of its own they outlive the
-  # pod, and gateways are a StatefulSet instead of a Deployment.
+  # Audit records are buffered on disk until they reach the database. Persistence keeps them if a pod is lost,
+  # and makes the gateways a StatefulSet instead of a Deployment.
   persistence:
     enabled: false
     size: 2Gi
@@ -58,7 +58,7 @@ gateway:
   tolerations: []
   affinity: {}
 
-# Nodes that own tenants and knowledge bases: they process documents and search.
+# Nodes that own tenants and knowledge bases. They run ingestion and search.
 hosts:
   replicas: 5
   resources:
@@ -71,14 +71,14 @@ hosts:
   tolerations: []
   affinity: {}
 
-# Granary's own autoscaler, for gateways and hosts; instead of the HorizontalPodAutoscaler.
+# granary-autoscaler scales gateways and hosts, replacing the HorizontalPodAutoscaler.
 autoscaler:
   enabled: false
   image: granary-autoscaler
   replicas: 2
-  # A Secret with an operator's token, "token".
+  # Secret with an operator token under the key "token".
   tokenSecret: granary-operator
-  server: ""  # URL of the API. Default: the service; with tls.secretName a name that the certificate has
+  server: ""  # API URL; default: the Service. With tls.secretName, use a host name from the certificate
   gateways: 3-50
   hosts: 3-100
   resources:
@@ -97,13 +97,13 @@ ingress:
   host: granary.example.com
   tlsSecretName: granary-ingress-tls
 
-# The Gateway API.
+# An HTTPRoute for the Kubernetes Gateway API.
 httpRoute:
   enabled: false
   parentRefs: []
   hostnames: []
 
-# PostgreSQL, made by the operator CloudNativePG, which has to be there.
+# PostgreSQL. Requires the CloudNativePG operator.
 postgres:
   enabled: true
   instances: 3
@@ -120,13 +120,13 @@ postgres:
     effective_io_concurrency: "200"
   storage:
     size: 500Gi
-    storageClass: ""  # default: the cluster's. Take a fast one
+    storageClass: ""  # default: the cluster's default class. Use fast storage
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {memory: 2Gi}
-  # The operator's backup section.
+  # CloudNativePG's backup section.
   backup: {}
-  # Another database: a Secret with its address, postgres://user:password@host/name. Set enabled: false.
+  # For an external database, set enabled: false and name a Secret with postgres://user:password@host/name.
   existingSecret: ""
   existingSecretKey: uri
 
@@ -138,16 +138,16 @@ redis:
     requests: {cpu: 100m, memory: 640Mi}
     limits: {memory: 640Mi}
 
-# Vectors of knowledge bases.
+# External vector store.
 qdrant:
   enabled: true
   replicas: 3
-  # Copies of each vector.
+  # Replicas of each vector.
   replicationFactor: 2
   image: docker.io/qdrant/qdrant:v1.16.3-unprivileged
   storage:
     size: 100Gi
-    storageClass: ""  # default: the cluster's. Take a fast one
+    storageClass: ""  # default: the cluster's default class. Use fast storage
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {cpu: "4", memory: 8Gi}
@@ -156,18 +156,18 @@ disruptionBudgets: true
 
 networkPolicies:
   enabled: true
-  # Who may call the API and read the metrics: rules of `from`. Empty: everybody in the cluster, and what is in front.
+  # `from` rules for the API and metrics ports. An empty list allows all sources.
   clients: []
   scrapers: []
-  # Networks that web pages, models and sign-in are not fetched from.
+  # Networks excluded from egress to websites, model services and identity providers.
   blockedNetworks: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 169.254.0.0/16, 100.64.0.0/10]
-  # Further rules of `egress` for Granary's nodes, such as for a database outside the cluster.
+  # Additional `egress` rules for Granary's nodes, for example to an external database.
   extraEgress: []
 
-# For the operator of Prometheus.
+# Resources for the Prometheus Operator.
 monitoring:
   serviceMonitor: false
   alerts: false
-  # ConfigMaps that Grafana's sidecar finds.
+  # ConfigMaps for Grafana's dashboard sidecar.
   dashboards: false
   labels: {}

@@ -2,7 +2,7 @@
 {{- if contains .Chart.Name .Release.Name }}{{ .Release.Name }}{{ else }}{{ .Release.Name }}-{{ .Chart.Name }}{{ end }}
 {{- end }}
 
-{{/* Labels of a part: (list $ "gateway") */}}
+{{/* Selector labels of a component: (list $ "gateway") */}}
 {{- define "granary.selector" -}}
 app.kubernetes.io/name: granary
 app.kubernetes.io/instance: {{ (index . 0).Release.Name }}
@@ -18,7 +18,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- end }}
 {{- end }}
 
-{{/* Labels that all nodes of Granary have, whatever their part. */}}
+{{/* Labels shared by gateways and hosts. */}}
 {{- define "granary.nodes" -}}
 app.kubernetes.io/name: granary
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -37,14 +37,14 @@ granary.dev/node: "true"
 {{ if .Values.tls.secretName }}HTTPS{{ else }}HTTP{{ end }}
 {{- end }}
 
-{{/* What every container is held to. */}}
+{{/* Security context of every container. */}}
 {{- define "granary.confined" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
 capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* Of equal pods, not all on one machine or in one zone: (list $ "gateway") */}}
+{{/* Spreads a component's pods over machines and zones: (list $ "gateway") */}}
 {{- define "granary.spread" -}}
 {{- range $key := list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
 - maxSkew: 1
@@ -56,8 +56,8 @@ capabilities: {drop: [ALL]}
 {{- end }}
 {{- end }}
 
-{{/* How many pods a part has: (list $ "StatefulSet" "name" first scaled). When something scales it, the number that is
-there stays: without one, Kubernetes would take it for 1. */}}
+{{/* Replica count of a component: (list $ "StatefulSet" "name" first scaled). An autoscaled component keeps
+its live count, because Kubernetes resets a missing count to 1. */}}
 {{- define "granary.replicas" -}}
 {{- $ := index . 0 }}
 {{- if not (index . 4) }}
@@ -67,7 +67,7 @@ replicas: {{ dig "spec" "replicas" (index . 3) (lookup "apps/v1" (index . 1) $.R
 {{- end }}
 {{- end }}
 
-{{/* Connections that nodes may open to PostgreSQL. */}}
+{{/* Maximum number of PostgreSQL connections of all nodes. */}}
 {{- define "granary.connections" -}}
 {{- $each := int (dig "store_connections" 20 .Values.config) }}
 {{- $gateways := ternary .Values.gateway.autoscaling.maxReplicas .Values.gateway.replicas .Values.gateway.autoscaling.enabled }}

@@ -1,4 +1,4 @@
-{{/* The pod of a node: (list $ "gateway" .Values.gateway) or (list $ "host" .Values.hosts) */}}
+{{/* Pod template of a node: (list $ "gateway" .Values.gateway) or (list $ "host" .Values.hosts) */}}
 {{- define "granary.node" -}}
 {{- $ := index . 0 }}
 {{- $role := index . 1 }}
@@ -30,7 +30,7 @@ spec:
     runAsGroup: 65532
     fsGroup: 65532
     seccompProfile: {type: RuntimeDefault}
-  # A node first gives away what it has.
+  # Leaves time for the node to drain.
   terminationGracePeriodSeconds: 120
   topologySpreadConstraints:
     {{- include "granary.spread" (list $ $role) | nindent 4 }}
@@ -87,7 +87,7 @@ spec:
         - {name: gossip, containerPort: 7946}
         - {name: gossip-udp, containerPort: 7946, protocol: UDP}
         - {name: actors, containerPort: 7947}
-      # The port of the metrics answers from the first moment on, also while the node waits for its database.
+      # The metrics port responds from startup, even while the node waits for its database.
       livenessProbe:
         httpGet: {path: /health, port: metrics, scheme: {{ include "granary.scheme" $ }}}
         initialDelaySeconds: 30

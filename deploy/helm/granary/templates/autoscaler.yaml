@@ -10,7 +10,7 @@ metadata:
   labels:
     {{- include "granary.labels" (list $ "autoscaler") | nindent 4 }}
 spec:
-  replicas: {{ .replicas }} # one acts, another waits for its end
+  replicas: {{ .replicas }} # one leader, the others on standby
   selector:
     matchLabels:
       {{- include "granary.selector" (list $ "autoscaler") | nindent 6 }}

@@ -1,5 +1,5 @@
 {{- $name := include "granary.name" . }}
-# A StatefulSet, because names of nodes decide who owns what: one that comes back gets its share again.
+# A StatefulSet, because placement depends on node names: a restarted pod gets its partitions back.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -10,7 +10,7 @@ metadata:
 spec:
   {{- include "granary.replicas" (list . "StatefulSet" (printf "%s-host" $name) .Values.hosts.replicas .Values.autoscaler.enabled) | nindent 2 }}
   serviceName: {{ $name }}-nodes
-  # All start at once. Updates go one by one: a node is ready when nothing changes hands any more.
+  # Pods start in parallel but update one at a time. A node is ready when rebalancing has finished.
   podManagementPolicy: Parallel
   selector:
     matchLabels:

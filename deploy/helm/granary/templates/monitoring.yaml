@@ -22,7 +22,7 @@ spec:
       interval: 15s
       {{- if $.Values.tls.secretName }}
       scheme: https
-      tlsConfig: {insecureSkipVerify: true} # the certificate has the API's name, not the pod's
+      tlsConfig: {insecureSkipVerify: true} # the certificate names the API's host, not the pod
       {{- end }}
 {{- end }}
 {{- if .alerts }}

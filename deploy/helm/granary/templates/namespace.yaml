@@ -1,5 +1,5 @@
-{{- /* Helm installs into a namespace that is there, and refuses one that it did not make. So this is for `helm template`,
-which asks no server and therefore knows groups only, and no kinds. */}}
+{{- /* `helm install` needs an existing namespace and will not adopt it, so only `helm template` renders this.
+It has no API server to ask, so its capabilities list API groups but no kinds. */}}
 {{- if and .Values.namespace.create (not (.Capabilities.APIVersions.Has "v1/Pod")) }}
 apiVersion: v1
 kind: Namespace

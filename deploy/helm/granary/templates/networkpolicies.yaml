@@ -46,7 +46,7 @@ spec:
         - podSelector: {matchLabels: {{ include "granary.selector" (list $ $part) | fromYaml | toJson }}}
     {{- end }}
     {{- end }}
-    # Web pages, models, sign-in.
+    # Websites, model services and identity providers.
     - to:
         - ipBlock: {cidr: 0.0.0.0/0, except: {{ toJson $policies.blockedNetworks }}}
     {{- with $policies.extraEgress }}
@@ -116,7 +116,7 @@ spec:
       from:
         - {{ $nodes }}
         - podSelector: {matchLabels: {cnpg.io/cluster: {{ $name }}-postgres}}
-    # The operator, wherever it runs.
+    # The CloudNativePG operator, in any namespace.
     - ports: [{port: 8000}, {port: 5432}]
       from:
         - namespaceSelector: {}

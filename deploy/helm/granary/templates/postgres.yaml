@@ -9,7 +9,7 @@ metadata:
   labels:
     {{- include "granary.labels" (list $ "postgres") | nindent 4 }}
   annotations:
-    helm.sh/resource-policy: keep # with it all data would go
+    helm.sh/resource-policy: keep # deleting this resource deletes all data
 spec:
   instances: {{ .instances }}
   imageName: {{ .imageName }}
@@ -18,14 +18,14 @@ spec:
     parameters:
       {{- toYaml .parameters | nindent 6 }}
     {{- if gt (int .instances) 1 }}
-    # What was acknowledged is on two machines: without this, a fail-over loses the last commits.
+    # Synchronous replication: without it, a failover loses the latest commits.
     synchronous: {method: any, number: 1}
     {{- end }}
   bootstrap:
     initdb:
       database: granary
       owner: granary
-      # The roles that keep tenants apart. The owner may not make any.
+      # Row-level security roles. The database owner cannot create roles.
       postInitApplicationSQL:
         - CREATE ROLE granary_tenant NOLOGIN
         - CREATE ROLE granary_system NOLOGIN

@@ -11,7 +11,7 @@ metadata:
 spec:
   replicas: {{ .Values.qdrant.replicas }}
   serviceName: {{ $peers }}
-  podManagementPolicy: Parallel # none is ready before the others are there
+  podManagementPolicy: Parallel # no pod is ready until its peers are up
   selector:
     matchLabels:
       {{- include "granary.selector" (list . "qdrant") | nindent 6 }}
@@ -33,7 +33,7 @@ spec:
         - name: qdrant
           image: {{ .Values.qdrant.image }}
           command: [/bin/sh, -c]
-          # The first pod begins the cluster, the others join it.
+          # The first pod bootstraps the cluster; the others join it.
           args:
             - |
               uri="http://$POD_NAME.{{ $peers }}:6335"
@@ -60,7 +60,7 @@ spec:
           livenessProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 10
-            failureThreshold: 30 # it loads what it has first
+            failureThreshold: 30 # Qdrant loads its collections at startup
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5

@@ -1,6 +1,6 @@
 {{- if .Values.redis.enabled }}
 {{- $name := include "granary.name" . }}
-# A cache: it keeps nothing that would be missed, and so has no volume.
+# Redis is only a cache, so it has no volume.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -26,7 +26,7 @@ spec:
   ports:
     - {name: api, port: {{ .Values.service.port }}, targetPort: api}
 ---
-# Where nodes find each other, before they are ready, too.
+# Headless Service for peer discovery, including pods that are not ready.
 apiVersion: v1
 kind: Service
 metadata:
