@@ -57,7 +57,7 @@ func TestF5_PanelsExplainThemselves(t *testing.T) {
 // Links of runbooks lead to panels, or name the page.
 func TestRunbooksAreLinked(t *testing.T) {
 	books := []book{{name: "disk-full", title: "Disk", panel: 3}}
-	got := relink("see [there](disk-full.md), [data](../data.md#a-full-disk).", books)
+	got := relink("see [there](disk-full.md), [data](../concepts/data-lifecycle.md#a-full-disk).", books)
 	if want := "see [there](/d/granary-runbooks/runbooks?viewPanel=3), data (docs/concepts/data-lifecycle.md)."; got != want {
 		t.Errorf("%s", got)
 	}
