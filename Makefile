@@ -132,6 +132,7 @@ generate: ## Generate code, permissions and the reference of the API from the pr
 	@GO="$(GO)" deploy/clients.sh generate
 	$(GO) run ./cmd/internal/permissions gateway/permissions_gen.go
 	$(GO) run ./cmd/internal/reference .
+	$(GO) test ./cmd/internal/metrics -run ReferenceTables -update
 
 .PHONY: dashboards
 dashboards: ## Write the Grafana dashboards in deploy/grafana

@@ -23,11 +23,10 @@ type Answers struct {
 func newAnswers() *Answers {
 	a := &Answers{
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "granary_answer_duration_seconds",
-			Help: "Time that the language model took for a question, by what became of it: cited (at least one statement names a passage), " +
-				"uncited, not_found (the passages do not answer it), failed.",
+			Help:    "LLM latency per RAG answer: cited (at least one citation), uncited, not_found (no answer in the hits), failed.",
 			Buckets: []float64{.25, .5, 1, 2.5, 5, 10, 25, 60, 120, 300}}, []string{"outcome"}),
 		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_answer_tokens_total",
-			Help: "Tokens that the language model read (input) and wrote (output), as it says."}, []string{"kind"}),
+			Help: "LLM tokens as reported by the provider: input, output."}, []string{"kind"}),
 	}
 	for _, outcome := range []string{AnswerCited, AnswerUncited, AnswerNotFound, AnswerFailed} {
 		a.seconds.WithLabelValues(outcome)

@@ -26,18 +26,18 @@ func (r *Registry) Breakers(states func() []breaker.State) error {
 		return breakerMetric{prometheus.NewDesc(name, help, labels, nil), kind, of}
 	}
 	return r.register(&breakers{states, []breakerMetric{
-		metric("granary_breaker_open", "1 while a service that failed is left alone, but for a few calls that try it.", prometheus.GaugeValue,
+		metric("granary_breaker_open", "1 while the circuit breaker is open or half-open.", prometheus.GaugeValue,
 			func(s breaker.State) float64 { return truth(s.Phase != breaker.Closed) }),
-		metric("granary_breaker_opened_total", "Times a service began to be left alone.", prometheus.CounterValue,
+		metric("granary_breaker_opened_total", "Times the circuit breaker opened.", prometheus.CounterValue,
 			func(s breaker.State) float64 { return float64(s.Opened) }),
-		metric("granary_breaker_failed_checks", "Checks in a row that did not find a service back that is left alone; 0 while it is not.", prometheus.GaugeValue,
+		metric("granary_breaker_failed_checks", "Consecutive failed health probes of the database or vector store, or 0 while the circuit breaker is closed.", prometheus.GaugeValue,
 			func(s breaker.State) float64 { return float64(s.Unseen) }),
-		metric("granary_breaker_retries_total", "Calls that were made once more.", prometheus.CounterValue,
+		metric("granary_breaker_retries_total", "Retried calls to the service.", prometheus.CounterValue,
 			func(s breaker.State) float64 { return float64(s.Retries) }),
-		metric("granary_breaker_calls_in_flight", "Calls under way.", prometheus.GaugeValue,
+		metric("granary_breaker_calls_in_flight", "Calls to the service in flight.", prometheus.GaugeValue,
 			func(s breaker.State) float64 { return float64(s.Underway) }),
 	}, prometheus.NewDesc("granary_breaker_calls_total",
-		"Calls of other services: answered, failed, refused (not made since the service failed), crowded (not made since too many were under way).",
+		"Calls to the service: answered, failed, refused (circuit breaker open), crowded (concurrency limit reached).",
 		append(labels, "outcome"), nil)})
 }
 

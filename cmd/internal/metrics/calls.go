@@ -40,15 +40,15 @@ type tenant struct{ ok, refused, failed prometheus.Counter }
 func newCalls(tenants []string) *Calls {
 	c := &Calls{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_api_requests_total",
-			Help: "Calls that ended, of tenants and operators, by method and code."}, []string{"method", "code"}),
+			Help: "Completed API requests, including operators'. The code is ok, not_modified or an error code."}, []string{"method", "code"}),
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_api_errors_total",
-			Help: "Calls that were answered with an error, by its stable reason."}, []string{"reason"}),
+			Help: "API errors by reason."}, []string{"reason"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "granary_api_request_duration_seconds",
-			Help: "Time from a call to its answer, by method; of streams nothing.", Buckets: callBuckets()}, []string{"method"}),
+			Help: "API request latency, excluding streams.", Buckets: callBuckets()}, []string{"method"}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_authentication_failures_total",
-			Help: "Credentials that were refused, by the check they failed."}, []string{"cause"}),
+			Help: "Rejected credentials by failed check: missing, malformed, signature, issuer, audience, time, claims, api_key, no_tenant, other."}, []string{"cause"}),
 		tenants: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_tenant_requests_total",
-			Help: "Calls of tenants listed in metrics.tenants: ok, refused (the fault of the caller, limits among it), failed (of the server)."},
+			Help: "API requests of the tenants in metrics.tenants: ok, refused (client errors and rate limits), failed (server errors)."},
 			[]string{"tenant", "outcome"}),
 		reasons: words{most: mostReasons}, listed: make(map[string]*tenant),
 	}

@@ -1,11 +1,12 @@
-// Package metrics shows to Prometheus what a node counts (F1).
+// Package metrics exports a node's metrics to Prometheus (F1). It is the only package of the
+// server that imports the Prometheus client.
 //
-// Each node has a registry of its own, so that several can live in one process.
-// Parts that count by themselves are read at a scrape; a scrape asks no store and
-// no other node.
+// Each node has its own registry, so that several nodes can run in one process. Components keep
+// their own counters, which a scrape reads without calling a store or another node.
 //
-// What becomes the value of a label is bounded, and written in this program:
-// methods, codes, reasons, causes. Tenants are not labels. There may be a hundred
-// thousand of them, and their names are nobody's business at an endpoint without
-// credentials; an operator may list up to [MaxTenants] that get a series each.
+// Label cardinality is bounded: methods, codes, reasons and causes are constants of this program.
+// Tenants are not labels, because there may be a hundred thousand of them and the endpoint is
+// unauthenticated. An operator may list up to [MaxTenants] that get their own series.
+//
+// The help texts are the source of the tables in docs/reference/metrics.md.
 package metrics

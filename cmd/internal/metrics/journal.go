@@ -31,9 +31,9 @@ const (
 func newAppends() *Appends {
 	a := &Appends{ended: make(map[string]prometheus.Counter),
 		all: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_journal_appends_total",
-			Help: "Commits of journals, by how they ended; fenced ones were refused since another activation owns the grain."}, []string{"outcome"}),
+			Help: "Journal commits: committed, fenced (rejected from a previous owner), in_doubt (outcome unknown), unavailable, cancelled, failed."}, []string{"outcome"}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "granary_journal_append_duration_seconds",
-			Help: "Time of one commit of a journal.", Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5}}),
+			Help: "Journal commit latency.", Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5}}),
 	}
 	for _, o := range []string{appendCommitted, appendFenced, appendInDoubt, appendUnavailable, appendCancelled, appendFailed} {
 		a.ended[o] = a.all.WithLabelValues(o)
@@ -72,7 +72,7 @@ type Leases struct{ requests *prometheus.CounterVec }
 
 func newLeases() *Leases {
 	l := &Leases{prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_token_lease_requests_total",
-		Help: "Requests to tenants for tokens of their limits, by meter and outcome; returned ones gave tokens back."}, []string{"meter", "outcome"})}
+		Help: "Requests for rate limit tokens by meter (calls, vector-operations) and outcome: granted, refused, returned (unused tokens), failed."}, []string{"meter", "outcome"})}
 	for _, m := range []kb.Meter{kb.MeterCalls, kb.MeterVectors} {
 		for _, o := range []string{"granted", "refused", "returned", "failed"} {
 			l.requests.WithLabelValues(string(m), o)

@@ -100,14 +100,14 @@ func TestF1_MetricsKeepPrometheusConventions(t *testing.T) {
 // D1: each level of the cache has its own counts.
 func TestD1_HitsAndMissesAreShownByLevel(t *testing.T) {
 	const want = `
-# HELP granary_cache_hits_total Values that were in a level of the cache, by what they are.
+# HELP granary_cache_hits_total Cache hits by level (memory, redis, http) and kind: answers (search results), questions (query embeddings), reads (conditional GETs).
 # TYPE granary_cache_hits_total counter
 granary_cache_hits_total{kind="answers",level="memory"} 1
 granary_cache_hits_total{kind="answers",level="redis"} 3
 granary_cache_hits_total{kind="questions",level="memory"} 0
 granary_cache_hits_total{kind="questions",level="redis"} 0
 granary_cache_hits_total{kind="reads",level="http"} 5
-# HELP granary_cache_misses_total Values that were not there: the next level was asked, or they were computed.
+# HELP granary_cache_misses_total Cache misses, by the same levels and kinds as the hits.
 # TYPE granary_cache_misses_total counter
 granary_cache_misses_total{kind="answers",level="memory"} 2
 granary_cache_misses_total{kind="answers",level="redis"} 4
@@ -122,7 +122,7 @@ granary_cache_misses_total{kind="reads",level="http"} 6
 
 func TestE1_BreakersAreShown(t *testing.T) {
 	const want = `
-# HELP granary_breaker_calls_total Calls of other services: answered, failed, refused (not made since the service failed), crowded (not made since too many were under way).
+# HELP granary_breaker_calls_total Calls to the service: answered, failed, refused (circuit breaker open), crowded (concurrency limit reached).
 # TYPE granary_breaker_calls_total counter
 granary_breaker_calls_total{operation="embedding",outcome="answered",service="external_api"} 0
 granary_breaker_calls_total{operation="embedding",outcome="crowded",service="external_api"} 0
@@ -132,7 +132,7 @@ granary_breaker_calls_total{operation="get",outcome="answered",service="cache"} 
 granary_breaker_calls_total{operation="get",outcome="crowded",service="cache"} 0
 granary_breaker_calls_total{operation="get",outcome="failed",service="cache"} 0
 granary_breaker_calls_total{operation="get",outcome="refused",service="cache"} 0
-# HELP granary_breaker_open 1 while a service that failed is left alone, but for a few calls that try it.
+# HELP granary_breaker_open 1 while the circuit breaker is open or half-open.
 # TYPE granary_breaker_open gauge
 granary_breaker_open{operation="embedding",service="external_api"} 1
 granary_breaker_open{operation="get",service="cache"} 0
@@ -144,23 +144,23 @@ granary_breaker_open{operation="get",service="cache"} 0
 
 func TestF4_FailuresAreShownByCause_I2_D4(t *testing.T) {
 	const want = `
-# HELP granary_encryption_destroyed_reads_total Values that were asked for after the keys of their tenant were destroyed: no failure.
+# HELP granary_encryption_destroyed_reads_total Reads of data whose tenant keys were destroyed. These are not failures.
 # TYPE granary_encryption_destroyed_reads_total counter
 granary_encryption_destroyed_reads_total 6
-# HELP granary_encryption_failures_total Values that could not be encrypted or decrypted: seal (nothing was written), keys (the store or the master key), unknown_key, tampered (changed or moved), not_sealed (plain where everything is encrypted).
+# HELP granary_encryption_failures_total Encryption and decryption failures: seal (encrypting), keys (loading keys), unknown_key, tampered (modified or moved), not_sealed (unexpected plaintext).
 # TYPE granary_encryption_failures_total counter
 granary_encryption_failures_total{cause="keys"} 2
 granary_encryption_failures_total{cause="not_sealed"} 5
 granary_encryption_failures_total{cause="seal"} 1
 granary_encryption_failures_total{cause="tampered"} 4
 granary_encryption_failures_total{cause="unknown_key"} 3
-# HELP granary_postgres_pool_wait_seconds_total Sum of those waits.
+# HELP granary_postgres_pool_wait_seconds_total Total time spent waiting for a connection.
 # TYPE granary_postgres_pool_wait_seconds_total counter
 granary_postgres_pool_wait_seconds_total{pool="across"} 0
 granary_postgres_pool_wait_seconds_total{pool="bulk"} 1.5
 granary_postgres_pool_wait_seconds_total{pool="commits"} 0
 granary_postgres_pool_wait_seconds_total{pool="leases"} 0
-# HELP granary_tenant_requests_total Calls of tenants listed in metrics.tenants: ok, refused (the fault of the caller, limits among it), failed (of the server).
+# HELP granary_tenant_requests_total API requests of the tenants in metrics.tenants: ok, refused (client errors and rate limits), failed (server errors).
 # TYPE granary_tenant_requests_total counter
 granary_tenant_requests_total{outcome="failed",tenant="acme"} 1
 granary_tenant_requests_total{outcome="ok",tenant="acme"} 0

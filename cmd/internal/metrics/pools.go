@@ -24,16 +24,16 @@ func newPools(stats func() postgres.Stats) prometheus.Collector {
 		kind       prometheus.ValueType
 		of         func(postgres.PoolStats) float64
 	}{
-		{"granary_postgres_pool_max_connections", "Most connections the pool may have.", prometheus.GaugeValue, func(p postgres.PoolStats) float64 { return float64(p.Max) }},
-		{"granary_postgres_pool_connections", "Connections open or being opened.", prometheus.GaugeValue, func(p postgres.PoolStats) float64 { return float64(p.Total) }},
-		{"granary_postgres_pool_connections_in_use", "Connections taken by an operation.", prometheus.GaugeValue, func(p postgres.PoolStats) float64 { return float64(p.InUse) }},
-		{"granary_postgres_pool_connections_idle", "Connections open and free.", prometheus.GaugeValue, func(p postgres.PoolStats) float64 { return float64(p.Idle) }},
+		{"granary_postgres_pool_max_connections", "Maximum size of the connection pool: commits, bulk, across (cross-tenant), leases.", prometheus.GaugeValue, func(p postgres.PoolStats) float64 { return float64(p.Max) }},
+		{"granary_postgres_pool_connections", "Connections that are open or being opened.", prometheus.GaugeValue, func(p postgres.PoolStats) float64 { return float64(p.Total) }},
+		{"granary_postgres_pool_connections_in_use", "Connections in use.", prometheus.GaugeValue, func(p postgres.PoolStats) float64 { return float64(p.InUse) }},
+		{"granary_postgres_pool_connections_idle", "Idle connections.", prometheus.GaugeValue, func(p postgres.PoolStats) float64 { return float64(p.Idle) }},
 		{"granary_postgres_pool_opened_total", "Connections opened.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Opened) }},
-		{"granary_postgres_pool_acquired_total", "Times an operation took a connection.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Acquired) }},
-		{"granary_postgres_pool_waits_total", "Times an operation had to wait for a connection.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Waited) }},
-		{"granary_postgres_pool_wait_seconds_total", "Sum of those waits.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return p.WaitTime.Seconds() }},
-		{"granary_postgres_pool_cancelled_waits_total", "Waits that ended with their context.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Cancelled) }},
-		{"granary_postgres_pool_resets_total", "Times all connections were dropped since one was found broken.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Resets) }},
+		{"granary_postgres_pool_acquired_total", "Connections acquired from the pool.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Acquired) }},
+		{"granary_postgres_pool_waits_total", "Acquisitions that had to wait for a connection.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Waited) }},
+		{"granary_postgres_pool_wait_seconds_total", "Total time spent waiting for a connection.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return p.WaitTime.Seconds() }},
+		{"granary_postgres_pool_cancelled_waits_total", "Waits for a connection that the caller cancelled.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Cancelled) }},
+		{"granary_postgres_pool_resets_total", "Pool resets after a broken connection was detected.", prometheus.CounterValue, func(p postgres.PoolStats) float64 { return float64(p.Resets) }},
 	} {
 		desc := prometheus.NewDesc(m.name, m.help, []string{"pool"}, nil)
 		for _, p := range pools {

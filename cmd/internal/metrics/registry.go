@@ -31,13 +31,13 @@ func New(version, node string, tenants []string) (*Registry, error) {
 		return nil, fmt.Errorf("metrics: %d tenants are more than %d", len(tenants), MaxTenants)
 	}
 	r := &Registry{reg: prometheus.NewRegistry(), Calls: newCalls(tenants), Appends: newAppends(), Leases: newLeases(), Steps: newSteps(), Searches: newSearches(), Answers: newAnswers()}
-	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "granary_build_info", Help: "Always 1; which node and version this is."},
+	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "granary_build_info", Help: "Always 1. The labels identify the node and its version."},
 		[]string{"version", "node", "go_version"})
 	build.WithLabelValues(version, node, runtime.Version()).Set(1)
 	all := []prometheus.Collector{build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}
 	if limit, ok := MemoryLimit(); ok {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "granary_memory_limit_bytes",
-			Help: "What this process may use at most: the limit of its control group, or the memory of the machine."},
+			Help: "Memory available to the process: the cgroup limit, or the machine's RAM."},
 			func() float64 { return limit }))
 	}
 	all = append(all, r.Calls.collectors()...)

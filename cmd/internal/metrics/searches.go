@@ -21,12 +21,13 @@ type Searches struct {
 func newSearches() *Searches {
 	s := &Searches{
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "granary_search_duration_seconds",
-			Help:    "Time of a search on the node that has the knowledge base; all: the whole, also of an answer from memory, which has no other step.",
+			Help: "Search latency on the owner node by step: all (total), wait (queueing), embed, words (keyword search and filters), vectors, rerank, " +
+				"texts (loading hits). Cached results report only all.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}}, []string{"step"}),
 		answers: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_searches_total",
-			Help: "Searches answered: good, doubtful (nothing seems to answer the question), none (there are no hits)."}, []string{"answer"}),
+			Help: "Searches by result: good, doubtful (low confidence), none (no hits)."}, []string{"answer"}),
 		weaker: prometheus.NewCounter(prometheus.CounterOpts{Name: "granary_search_fallbacks_total",
-			Help: "Searches that a weaker method answered, since a model, the vector store or a limit did not let the one that was asked for."}),
+			Help: "Searches that used a fallback because a model or the vector store was unavailable, or a rate limit was reached."}),
 		answer: make(map[string]prometheus.Counter),
 	}
 	for step, o := range map[string]*prometheus.Observer{"all": &s.all, "wait": &s.wait, "embed": &s.embed, "words": &s.words, "vectors": &s.vectors,

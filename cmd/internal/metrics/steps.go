@@ -16,10 +16,11 @@ type Steps struct {
 
 func newSteps() *Steps {
 	s := &Steps{filled: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "granary_knowledge_base_creation_duration_seconds",
-		Help:    "Time from the first document of a new knowledge base until, for the first time, nothing of it is left to process and something is ready.",
+		Help:    "Initial load time: from a new knowledge base's first document until its queue is first empty with a document ready.",
 		Buckets: []float64{.1, .5, 1, 2.5, 5, 10, 30, 60, 300, 900, 3600, 4 * 3600, 24 * 3600}})}
 	s.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "granary_processing_duration_seconds",
-		Help:    "Time of a step of processing that succeeded, without the wait for its turn; vectors: a batch of up to 20 chunks; wait: before the first run; document: a whole run, with its waits.",
+		Help: "Duration of successful ingestion steps, excluding queueing: fetch, parse, chunks (storing), words (keyword indexing), vectors " +
+			"(embedding up to 20 chunks), index (writing to Qdrant). Also wait (before the first attempt) and document (a whole attempt, with queueing).",
 		Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120}}, []string{"step"})
 	for _, step := range actors.Steps() {
 		s.seconds.WithLabelValues(string(step))

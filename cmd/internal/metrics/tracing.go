@@ -5,7 +5,7 @@ import "granary.dev/granary/cmd/internal/otlp"
 // Tracing shows how many spans there were, and how many of them the receiver took.
 func (r *Registry) Tracing(stats func() otlp.Stats) error {
 	return r.register(&counted[otlp.Stats]{stats, []field[otlp.Stats]{
-		counter("granary_tracing_spans_total", "Spans that ended on this node, of traces that are recorded.", func(s otlp.Stats) int64 { return s.Ended }),
-		counter("granary_tracing_spans_sent_total", "Spans that the receiver of traces took; the others are on their way, or lost.", func(s otlp.Stats) int64 { return s.Sent }),
+		counter("granary_tracing_spans_total", "Sampled spans that ended on this node.", func(s otlp.Stats) int64 { return s.Ended }),
+		counter("granary_tracing_spans_sent_total", "Spans accepted by the trace collector. The rest are pending or dropped.", func(s otlp.Stats) int64 { return s.Sent }),
 	}})
 }

@@ -19,7 +19,7 @@ func (r *Registry) Usage(recent func() report.Recent) error {
 		{"yesterday", func(s s) report.Figures { return s.Yesterday }},
 		{"30d", func(s s) report.Figures { return s.Month }},
 	}
-	fields := []field[s]{gauge("granary_usage_age_seconds", "How long ago the store was asked for what the service is used for.",
+	fields := []field[s]{gauge("granary_usage_age_seconds", "Age of the usage figures, normally up to about a minute.",
 		func(s s) float64 { return s.Age(time.Now()) })}
 	sum := func(of func(report.Figures) int64) func(report.Figures) float64 {
 		return func(f report.Figures) float64 { return float64(of(f)) }
@@ -28,24 +28,24 @@ func (r *Registry) Usage(recent func() report.Recent) error {
 		name, help string
 		of         func(report.Figures) float64
 	}{
-		{"granary_usage_active_users", "Different users whose calls were answered.", func(f report.Figures) float64 {
+		{"granary_usage_active_users", "Distinct token subjects and API keys whose requests were served.", func(f report.Figures) float64 {
 			if f.From == f.To {
 				return float64(f.Users)
 			}
 			return float64(f.MonthUsers)
 		}},
-		{"granary_usage_calls", "Calls of tenants.", sum(func(f report.Figures) int64 { return f.Calls })},
-		{"granary_usage_searches", "Searches answered.", sum(func(f report.Figures) int64 { return f.Searches })},
-		{"granary_usage_search_relevance", "Average score of the best hit, 0 to 1.", func(f report.Figures) float64 { return f.Relevance }},
+		{"granary_usage_calls", "API requests by tenants.", sum(func(f report.Figures) int64 { return f.Calls })},
+		{"granary_usage_searches", "Searches served.", sum(func(f report.Figures) int64 { return f.Searches })},
+		{"granary_usage_search_relevance", "Mean score of the top hit, 0 to 1. A search without hits counts as 0.", func(f report.Figures) float64 { return f.Relevance }},
 		{"granary_usage_knowledge_bases_created", "Knowledge bases created.", sum(func(f report.Figures) int64 { return f.KnowledgeBases })},
-		{"granary_usage_knowledge_base_completion_ratio", "Of the knowledge bases that got their first document, those that have come to be of use.",
+		{"granary_usage_knowledge_base_completion_ratio", "Share of the knowledge bases that got their first document in the window and have finished their initial load.",
 			func(f report.Figures) float64 { return f.Completion }},
-		{"granary_usage_knowledge_base_creation_seconds", "Average time that these took.", func(f report.Figures) float64 { return 60 * f.FillMinutes }},
-		{"granary_usage_documents_processed", "Versions of documents that became ready.", sum(func(f report.Figures) int64 { return f.Documents })},
-		{"granary_usage_document_processing_seconds", "Average time from when one was accepted.", func(f report.Figures) float64 { return f.DocumentSeconds }},
-		{"granary_usage_ratings", "Ratings of answers.", sum(func(f report.Figures) int64 { return f.Ratings })},
-		{"granary_usage_satisfaction", "Average rating of answers, 1 to 5.", func(f report.Figures) float64 { return f.Satisfaction }},
-		{"granary_usage_availability_percent", "Chance that a call at any moment was served.", func(f report.Figures) float64 { return f.Availability }},
+		{"granary_usage_knowledge_base_creation_seconds", "Mean initial load time of a knowledge base.", func(f report.Figures) float64 { return 60 * f.FillMinutes }},
+		{"granary_usage_documents_processed", "Document versions that became ready.", sum(func(f report.Figures) int64 { return f.Documents })},
+		{"granary_usage_document_processing_seconds", "Mean time from accepting a document until it is ready.", func(f report.Figures) float64 { return f.DocumentSeconds }},
+		{"granary_usage_ratings", "Feedback ratings received.", sum(func(f report.Figures) int64 { return f.Ratings })},
+		{"granary_usage_satisfaction", "Mean feedback rating, 1 to 5.", func(f report.Figures) float64 { return f.Satisfaction }},
+		{"granary_usage_availability_percent", "Availability: the share of minutes in which a node served, times the share of requests without a server error.", func(f report.Figures) float64 { return f.Availability }},
 	} {
 		desc := prometheus.NewDesc(m.name, m.help, []string{"window"}, nil)
 		for _, w := range windows {
