@@ -133,7 +133,7 @@ func settingsTold(t *testing.T, page string) map[string]setting {
 	inTable := false
 	for line := range strings.Lines(page) {
 		line = strings.TrimSpace(line)
-		inTable = strings.HasPrefix(line, "| setting ") || inTable && strings.HasPrefix(line, "|")
+		inTable = strings.HasPrefix(line, "| Setting ") || inTable && strings.HasPrefix(line, "|")
 		if !inTable || !strings.HasPrefix(line, "| `") {
 			continue
 		}
@@ -179,9 +179,9 @@ func kindOf(t reflect.Type) string {
 	case t == reflect.TypeFor[time.Duration]():
 		return "duration"
 	case t.Kind() == reflect.String:
-		return "text"
+		return "string"
 	case t.Kind() == reflect.Bool:
-		return "true or false"
+		return "boolean"
 	case t.Kind() == reflect.Slice:
 		return "list"
 	case t.Kind() == reflect.Map:
