@@ -89,13 +89,31 @@ func TestReadmeLeadsToAnAnswer(t *testing.T) {
 		os.Symlink(filepath.Join(root, "docs"), filepath.Join(u.dir, "docs"))); err != nil {
 		t.Fatal(err)
 	}
-	out, answers := u.paste(t, blocks(t, "../../README.md", "## A first answer\n"))
-	const found = "High memory usage"
-	if first := regexp.MustCompile(`(?m)^1 .*$`).FindString(out); !strings.Contains(first, found) {
-		t.Errorf("the command line found %q first:\n%s", first, out)
+	out, _ := u.paste(t, blocks(t, "../../README.md", "## First search\n"))
+	if first := firstHit.FindString(out); !strings.Contains(first, "memory-high.md") {
+		t.Errorf("the first hit is %q:\n%s", first, out)
 	}
-	if len(answers) != 1 || !strings.Contains(answers[0], found) {
-		t.Errorf("over HTTP it found %q", answers)
+}
+
+// firstHit matches the line with which granary search begins its best hit.
+var firstHit = regexp.MustCompile(`(?m)^1 .*$`)
+
+func TestQuickstartFindsItsDocuments(t *testing.T) {
+	for _, tool := range []string{"bash", "curl"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skip("there is no ", tool)
+		}
+	}
+	sideBySide(t)
+	u := newUser(t)
+	u.dir = t.TempDir()
+	out, answers := u.paste(t, "set -e\n"+blocks(t, "../../docs/quickstart.md", "## Add documents\n"))
+	first := firstHit.FindAllString(out, -1)
+	if len(first) != 2 || !strings.Contains(first[0], "leave.md") || !strings.Contains(first[1], "travel.md") {
+		t.Errorf("the first hits are %q:\n%s", first, out)
+	}
+	if len(answers) != 1 || !strings.Contains(answers[0], "sixteen weeks") {
+		t.Errorf("the API returned %q", answers)
 	}
 }
 
