@@ -1,6 +1,6 @@
-"""Makes the client for threads, `_sync`, from the one for asyncio, `_async`.
+"""Generates the synchronous client, `_sync`, from the asynchronous one, `_async`.
 
-With `--check` it writes nothing, and fails if that is not what is there.
+With `--check` it writes nothing, and fails if `_sync` is out of date.
 """
 
 import re
@@ -20,7 +20,7 @@ WORDS = [
     ("__a(enter|exit)__", r"__\1__"),
     (r"\ba(closing|close|read|iter_bytes)\b", r"\1"),
     (r"\banyio\b", "time"),
-    ("for asyncio and trio. `unasync.py` makes the one for threads of it.", "for threads, made by `unasync.py`."),
+    ("asynchronous client, for asyncio and trio. `unasync.py` generates `_sync` from it.", "synchronous client, generated."),
 ]
 
 
@@ -39,7 +39,7 @@ def main() -> int:
             if "--check" not in sys.argv:
                 target.write_text(text, "utf-8")
     if stale and "--check" in sys.argv:
-        print(f"unasync: {', '.join(stale)}: not what _async makes; run python3 clients/python/unasync.py", file=sys.stderr)
+        print(f"unasync: {', '.join(stale)}: out of date; run python3 clients/python/unasync.py", file=sys.stderr)
         return 1
     return 0
 

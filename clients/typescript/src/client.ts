@@ -7,17 +7,17 @@ import { Repeating } from "./retry.js";
 import { KnowledgeBaseService } from "./v1.js";
 
 export interface Options {
-  /** Address of the server; GRANARY_SERVER of the environment, else http://127.0.0.1:8080. */
+  /** The server URL. Default: the environment variable GRANARY_SERVER, then http://127.0.0.1:8080. */
   server?: string;
-  /** An access token or API key, or what tells it when it changes; GRANARY_TOKEN of the environment. */
+  /** An access token or API key, or a function that returns one. Default: the environment variable GRANARY_TOKEN. */
   token?: string | (() => string | Promise<string>);
-  /** How long a call may take; 30 seconds. */
+  /** The request timeout in milliseconds. Default: 30 seconds. */
   timeoutMs?: number;
-  /** Another way to the server, such as the transports of @connectrpc/connect-node. It has to send the token itself. */
+  /** A custom transport, such as one from @connectrpc/connect-node. It must send the token itself. */
   transport?: Transport;
 }
 
-/** A Granary server, as the owner of a token sees it. */
+/** A client for a Granary server. */
 export class Granary {
   private readonly transport: Transport;
 
@@ -43,12 +43,12 @@ export class Granary {
     );
   }
 
-  /** A knowledge base, which is not asked for yet. */
+  /** Returns a handle to a knowledge base without calling the server. */
   kb(id: string): KnowledgeBase {
     return new KnowledgeBase(this, id.replace(/^knowledgeBases\//, ""));
   }
 
-  /** Makes a knowledge base. With `existOk` one that is there is as good. */
+  /** Creates a knowledge base. With `existOk`, an existing one is returned instead of an error. */
   async createKb(
     id: string,
     options: { displayName?: string; description?: string; existOk?: boolean } = {},
@@ -64,12 +64,12 @@ export class Granary {
     return this.kb(id);
   }
 
-  /** Deletes a knowledge base with everything in it. */
+  /** Deletes a knowledge base and all its contents. */
   async deleteKb(id: string): Promise<void> {
     await this.service(KnowledgeBaseService).deleteKnowledgeBase({ name: id });
   }
 
-  /** The knowledge bases that you may view, by name. */
+  /** Lists the knowledge bases that the caller can view, ordered by name. */
   async *kbs(): AsyncGenerator<KnowledgeBase> {
     for (let pageToken = ""; ; ) {
       const page = await this.service(KnowledgeBaseService).listKnowledgeBases({ pageToken });
@@ -81,7 +81,7 @@ export class Granary {
     }
   }
 
-  /** Any service of the API: `granary.service(TenantService).getUsage({})`, with services of "granary-client/v1". */
+  /** Returns a client for any service of "granary-client/v1": `granary.service(TenantService).getUsage({})`. */
   service<S extends DescService>(service: S): Client<S> {
     return createClient(service, this.transport);
   }

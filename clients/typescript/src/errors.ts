@@ -1,19 +1,19 @@
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError } from "@connectrpc/connect";
 
-/** An error that the server answered, or that kept it from answering. */
+/** An error returned by the server, or a failure to reach it. */
 export class GranaryError extends Error {
   // Written out, since minifiers change the names of classes.
   override name = "GranaryError";
-  /** What went wrong, in a word that never changes, such as KNOWLEDGE_BASE_NOT_FOUND. */
+  /** A stable, machine-readable reason, such as KNOWLEDGE_BASE_NOT_FOUND. */
   readonly reason: string;
-  /** What helps to fix the cause, such as the name of what is missing. */
+  /** Details of the error, such as the name of the missing resource. */
   readonly metadata: Record<string, string>;
-  /** What is wrong with which field of the request. */
+  /** Validation errors, keyed by request field. */
   readonly fields: Record<string, string>;
-  /** After so long it is worth another try, if that is known. */
+  /** Milliseconds to wait before retrying, if known. */
   readonly retryAfterMs: number | undefined;
-  /** The call in the server's log. */
+  /** The request id, for finding the call in the server's log. */
   readonly requestId: string;
 
   constructor(message: string, told: Partial<Told> = {}, cause?: unknown) {
@@ -26,76 +26,76 @@ export class GranaryError extends Error {
   }
 }
 
-/** The request is wrong, whatever the state of things. */
+/** The request is invalid. */
 export class InvalidArgument extends GranaryError {
   override name = "InvalidArgument";
 }
-/** The state of things does not allow it. */
+/** The resource is not in a state that allows the operation. */
 export class FailedPrecondition extends GranaryError {
   override name = "FailedPrecondition";
 }
-/** The token is missing, wrong or out of date. */
+/** The token is missing, invalid or expired. */
 export class Unauthenticated extends GranaryError {
   override name = "Unauthenticated";
 }
-/** The token's owner may not do this. */
+/** The caller lacks the required permission. */
 export class PermissionDenied extends GranaryError {
   override name = "PermissionDenied";
 }
-/** There is none of this name, or you may not see it. */
+/** The resource does not exist, or the caller cannot view it. */
 export class NotFound extends GranaryError {
   override name = "NotFound";
 }
-/** It is there already. */
+/** The resource already exists. */
 export class AlreadyExists extends GranaryError {
   override name = "AlreadyExists";
 }
-/** A limit is reached. */
+/** A quota or rate limit was exceeded. */
 export class ResourceExhausted extends GranaryError {
   override name = "ResourceExhausted";
 }
-/** Somebody changed it meanwhile. */
+/** The request conflicts with a concurrent change. */
 export class Aborted extends GranaryError {
   override name = "Aborted";
 }
-/** The server, or something that it needs, does not answer. */
+/** The server or one of its dependencies is unavailable. */
 export class Unavailable extends GranaryError {
   override name = "Unavailable";
 }
-/** There was no answer in time. A change may have been made. */
+/** The call timed out. A write may still have been applied. */
 export class DeadlineExceeded extends GranaryError {
   override name = "DeadlineExceeded";
 }
-/** The server has no such method. */
+/** The server does not implement this method. */
 export class Unimplemented extends GranaryError {
   override name = "Unimplemented";
 }
-/** A fault of the server; its log has the cause under the request id. */
+/** An internal server error. The server's log has the cause under the request id. */
 export class Internal extends GranaryError {
   override name = "Internal";
 }
-/** You ended the call. */
+/** The caller cancelled the call. */
 export class Canceled extends GranaryError {
   override name = "Canceled";
 }
 
-/** A document was added but could not be processed; the reason is one of those of documents. */
+/** A document was added but its processing failed. The reason is that of the document's error. */
 export class ProcessingFailed extends GranaryError {
   override name = "ProcessingFailed";
 }
 
-/** Some of several sources were not added or not processed; the others were. */
+/** Some sources could not be added or processed. The others succeeded. */
 export class AddFailed<Added> extends Error {
   override name = "AddFailed";
 
   constructor(
-    /** What is there now. */
+    /** The documents that were added successfully. */
     readonly added: Added[],
-    /** What went wrong, by the source. */
+    /** The error of each failed source. */
     readonly failures: Map<string, unknown>,
   ) {
     const [first] = failures;
-    super(`${failures.size} of ${added.length + failures.size} failed, the first: ${first?.[0]}: ${first?.[1]}`);
+    super(`${failures.size} of ${added.length + failures.size} sources failed; first error: ${first?.[0]}: ${first?.[1]}`);
   }
 }
 
@@ -123,7 +123,7 @@ interface Told {
   requestId: string;
 }
 
-/** The typed error for what a call threw. */
+/** Converts a thrown value into a typed error. */
 export function errorOf(thrown: unknown): GranaryError {
   if (thrown instanceof GranaryError) {
     return thrown;
@@ -165,7 +165,7 @@ function read(type: string, value: Uint8Array, told: Partial<Told>): void {
 
 type Fields = Map<number, (Uint8Array | number)[]>;
 
-/** Protobuf's binary form by field numbers. Details of errors have numbers and texts only. */
+/** Decodes the protobuf wire format by field number. Error details hold only varints and strings. */
 function decode(data: Uint8Array): Fields {
   const fields: Fields = new Map();
   const reader = new BinaryReader(data);

@@ -4,7 +4,7 @@ import { basename, dirname, extname, isAbsolute, join, normalize, parse, relativ
 import { escapePath, hidden, idWithHash, noText } from "./names.js";
 import type { Item } from "./sources.js";
 
-/** The documents that a path stands for, named as `granary doc add` names them. */
+/** Expands a path into documents, named as `granary doc add` names them. */
 export async function filesOf(path: string): Promise<Item[]> {
   if ((await stat(path)).isDirectory()) {
     const root = await realpath(path);
@@ -27,7 +27,7 @@ function item(path: string, real: string, name: string): Item {
   };
 }
 
-/** All files but hidden ones, links, and those that hold no text by their extension. */
+/** Walks a folder, skipping hidden files, symbolic links and non-text file extensions. */
 async function* walk(folder: string): AsyncGenerator<string> {
   const entries = await readdir(folder, { withFileTypes: true });
   entries.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -44,7 +44,7 @@ async function* walk(folder: string): AsyncGenerator<string> {
   }
 }
 
-/** The path below the working directory, or without what leads out of it. */
+/** Returns the path relative to the working directory, without a leading root or "../". */
 function displayPath(path: string): string {
   let name = normalize(path);
   if (isAbsolute(name)) {

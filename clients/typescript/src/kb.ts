@@ -23,30 +23,30 @@ import {
 import { Waiting } from "./waiting.js";
 import { position, type WatchedEvent, type WatchOptions, watch } from "./watch.js";
 
-/** What became of a source. */
+/** The result of adding one source. */
 export interface Added {
-  /** Path of the file, address of the page, or name of the content. */
+  /** The file path, the URL, or the name given to the content. */
   source: string;
   document: Document;
-  /** The document was there with the same bytes. */
+  /** The document already existed with identical content. */
   duplicate: boolean;
-  /** But what is said of it is new. */
+  /** With duplicate: its display name, metadata or expiry was updated. */
   updated: boolean;
 }
 
-/** A passage that answers a question. */
+/** A search result: a chunk that matches the query. */
 export type Hit = WireHit & {
-  /** Where the text stands, for people: "keys.md › Signing keys › Rotation, page 3". */
+  /** A human-readable source reference, such as "keys.md › Signing keys › Rotation, page 3". */
   citation: string;
 };
 
-/** The hits, best first, and what is known of the search. */
+/** A search response. Iterate over it to get the hits, best first. */
 export type Answer = Omit<SearchResponse, "hits"> & Iterable<Hit> & { hits: Hit[] };
 
-/** The most bytes of one message. */
+/** The maximum number of content bytes in one request. */
 const part = 4 << 20;
 
-/** A knowledge base of a server. */
+/** A handle to a knowledge base. */
 export class KnowledgeBase {
   constructor(
     private readonly granary: Granary,
@@ -54,12 +54,11 @@ export class KnowledgeBase {
   ) {}
 
   /**
-   * Adds files, folders, web pages and content.
+   * Adds files, folders, URLs and in-memory content.
    *
-   * A document belongs to the file or page that it comes from: an edited file is its document's next
-   * version, and an unchanged one changes nothing. Of a folder, hidden files and those without text
-   * are left out. One that fails does not stop the others: then the error is AddFailed, and of a
-   * single document its own.
+   * A document is identified by its file or URL: a changed file creates a new version, and an unchanged
+   * one is not processed again. Hidden and non-text files in folders are skipped. One failure does not
+   * stop the other documents, and AddFailed is thrown at the end. A single document throws its own error.
    */
   async add(source: Source | Source[], options: AddOptions = {}): Promise<Added[]> {
     const items = await itemsOf(Array.isArray(source) ? source : [source], options);
@@ -105,7 +104,7 @@ export class KnowledgeBase {
     };
     const answer = await documents.createDocument({ spec, source: await this.upload(item) });
     if (!answer.document) {
-      throw new GranaryError("the answer has no document");
+      throw new GranaryError("the server's response contains no document");
     }
     return { source: item.source, document: answer.document, duplicate: answer.duplicate, updated: answer.updated };
   }
@@ -139,11 +138,11 @@ export class KnowledgeBase {
     }
   }
 
-  /** Finds passages by meaning and by words. The second argument is the rest of the API's SearchRequest. */
+  /** Searches the knowledge base and returns the matching chunks. `options` takes the other SearchRequest fields. */
   async search(
     query: string,
     options: Omit<MessageInitShape<typeof SearchRequestSchema>, "$typeName" | "knowledgeBase" | "query"> & {
-      /** At most so many hits; 10. */
+      /** The maximum number of hits. Default: the knowledge base's setting, normally 10. */
       topN?: number;
     } = {},
   ): Promise<Answer> {
@@ -158,12 +157,12 @@ export class KnowledgeBase {
     return { ...answer, hits, [Symbol.iterator]: () => hits[Symbol.iterator]() };
   }
 
-  /** Every change, in order and without gaps, until you stop. A lost connection is made again by itself. */
+  /** Streams the events of the knowledge base, in order and without gaps. It reconnects automatically. */
   watch(options: WatchOptions = {}): AsyncGenerator<WatchedEvent> {
     return watch(this.granary, this.id, options);
   }
 
-  /** The documents, in order of creation. */
+  /** Lists the documents in order of creation. */
   async *documents(options: { states?: DocumentState[] } = {}): AsyncGenerator<Document> {
     for (let pageToken = ""; ; ) {
       const request = { parent: this.id, pageSize: 200, pageToken, ...options };
@@ -176,16 +175,16 @@ export class KnowledgeBase {
     }
   }
 
-  /** A document, by its id or name. */
+  /** Returns a document by id or resource name. */
   async document(id: string): Promise<Document> {
     const { document } = await this.granary.service(DocumentService).getDocument({ name: this.name(id) });
     if (!document) {
-      throw new GranaryError("the answer has no document");
+      throw new GranaryError("the server's response contains no document");
     }
     return document;
   }
 
-  /** The text that was extracted from a document. */
+  /** Returns the extracted text of a document. */
   async text(id: string): Promise<string> {
     let all = "";
     for (let offset = 0n; ; ) {
@@ -199,7 +198,7 @@ export class KnowledgeBase {
     }
   }
 
-  /** Deletes documents, by their ids or names. One that is not there is no error. */
+  /** Deletes documents by id or resource name. Documents that do not exist are ignored. */
   async remove(...ids: string[]): Promise<void> {
     for (let at = 0; at < ids.length; at += 1000) {
       const names = ids.slice(at, at + 1000).map((id) => this.name(id));
@@ -218,7 +217,7 @@ function citationOf(hit: WireHit): string {
   return hit.page ? `${place}, page ${hit.page}` : place;
 }
 
-/** Whether an error will meet every other change to the same knowledge base, too. */
+/** Reports whether this error would also fail every other write to the knowledge base. */
 function hopeless(thrown: unknown): boolean {
   const error = thrown instanceof GranaryError ? thrown : errorOf(thrown);
   return (

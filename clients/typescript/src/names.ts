@@ -1,6 +1,6 @@
-// What documents are called, and which files of a folder are added. Browsers need it, too.
+// Document naming and folder filtering, shared by Node.js and browsers.
 
-/** A path as part of an address that people can read: letters of all scripts stay. */
+/** Percent-encodes a path for a URL, leaving non-ASCII letters readable. */
 export function escapePath(path: string): string {
   return path.replace(
     /[\0- \x7f%?#"<>\\^{|}`]/g,
@@ -8,18 +8,18 @@ export function escapePath(path: string): string {
   );
 }
 
-/** The same name is the same document for ever; the hash keeps names apart whose readable parts agree. */
+/** Derives a stable document id from a name. The hash separates names with the same readable part. */
 export function idWithHash(name: string, sha256: string): string {
   const readable = (name.split("://").slice(1).join("://") || name).replace(/[^A-Za-z0-9._]+/g, "-").slice(-80);
   return `${readable.replace(/^[-._]+|[-._]+$/g, "") || "doc"}-${sha256.slice(0, 8)}`;
 }
 
-/** Whether a file or folder of this name is left out of the folder that has it. */
+/** Reports whether a folder entry with this name is skipped. */
 export function hidden(name: string): boolean {
   return name.startsWith(".") || name === "node_modules";
 }
 
-/** Extensions of files that hold no text Granary can read. Anything else is left to the server. */
+/** Extensions of files without extractable text. The server decides about all other files. */
 export const noText = new Set(
   `.png .jpg .jpeg .gif .bmp .ico .tif .tiff .webp .heic .avif .psd .ai .eps .raw
   .mp3 .wav .flac .ogg .m4a .aac .mp4 .m4v .mov .avi .mkv .webm .wmv

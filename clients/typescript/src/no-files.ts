@@ -1,11 +1,11 @@
 import type { Item } from "./sources.js";
 
-/** Where there are no files, as in browsers. */
+/** The browser implementation, which has no file system. */
 export function filesOf(path: string): Promise<Item[]> {
-  throw new TypeError(`${path}: paths need Node.js; give a File, or a text as new Blob([text])`);
+  throw new TypeError(`${path}: file paths work only in Node.js; pass a File, or text as new Blob([text])`);
 }
 
-/** The server chooses. */
+/** Returns no id, so that the server generates one. */
 export async function idOf(_name: string): Promise<string> {
   return "";
 }

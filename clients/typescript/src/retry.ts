@@ -2,15 +2,15 @@ import type { DescMessage, DescMethodStreaming, DescMethodUnary, MessageInitShap
 import type { ContextValues, StreamResponse, Transport, UnaryResponse } from "@connectrpc/connect";
 import { errorOf, type GranaryError, ResourceExhausted, Unavailable } from "./errors.js";
 
-/** How long the pauses between tries of one call may last together. */
+/** The maximum total backoff of one call. */
 const budgetMs = 30_000;
 
 /**
- * Sends calls again that did not get through, and throws typed errors. The server applies a change
- * once however often it gets its key, so that all may be repeated.
+ * A transport that retries transient failures and throws typed errors. All attempts carry the same
+ * idempotency key, so every unary call is safe to retry.
  */
 export class Repeating implements Transport {
-  /** The server has answered at least once. One that never did is not there, rather than restarting. */
+  /** Whether the server has ever responded. If not, it is probably misconfigured rather than restarting. */
   private reached = false;
 
   constructor(private readonly to: Transport) {}
@@ -74,8 +74,8 @@ async function* typed<T>(messages: AsyncIterable<T>): AsyncGenerator<T> {
 }
 
 /**
- * How long to wait before a call is repeated; undefined if that does not help. A full knowledge base
- * does not empty itself: of reached limits only those count that say when they end.
+ * Returns the milliseconds to wait before a retry, or undefined if the error is not retryable. A rate
+ * limit is retried because it says when it resets. An exhausted quota is not.
  */
 export function pauseAfter(error: GranaryError, failures: number): number | undefined {
   const passes =
@@ -84,12 +84,12 @@ export function pauseAfter(error: GranaryError, failures: number): number | unde
   return passes ? error.retryAfterMs || backoff(failures) : undefined;
 }
 
-/** Doubles from 0.2 to 5 seconds, and differs between clients. */
+/** Exponential backoff with jitter, from 0.2 to 5 seconds. */
 export function backoff(failures: number): number {
   return Math.min(5000, 200 * 2 ** failures) * (0.5 + Math.random() / 2);
 }
 
-/** Ends early when the signal does; whoever waits finds out by it. */
+/** Resolves after the delay, or early if the signal aborts. The caller checks the signal. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = () => {
@@ -105,7 +105,7 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   });
 }
 
-/** Pages without TLS have no randomUUID. */
+/** Generates an idempotency key. randomUUID is unavailable on pages without TLS. */
 function newKey(): string {
   return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -3,27 +3,27 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { filesOf, idOf } from "#files";
 import { type DocumentSpec, type MetadataValue, MetadataValueSchema } from "./v1.js";
 
-/** Path of a file or folder (Node.js only), address of a web page, or the content of a document. */
+/** A file or folder path (Node.js only), a URL, or the content of a document. */
 export type Source = string | URL | Blob | Uint8Array<ArrayBuffer>;
 
 export interface AddOptions {
-  /** Wait until it is processed, not only durably queued. */
+  /** Waits until the documents are processed, not just durably queued. */
   wait?: boolean;
-  /** What to call a single document. */
+  /** The display name of a single document. */
   name?: string;
-  /** Id of a single document. The same id again is its next version. */
+  /** The id of a single document. Reusing an id creates a new version of that document. */
   id?: string;
-  /** For filters. */
+  /** Document metadata, for use in search filters. */
   metadata?: Record<string, string | number | boolean | Date>;
-  /** When to erase it. */
+  /** When the documents expire and are erased. */
   expires?: Date;
-  /** How many documents are sent at the same time; 4. */
+  /** The upload concurrency. Default: 4. */
   atOnce?: number;
 }
 
-/** One document to be. */
+/** A document to add. */
 export interface Item {
-  /** What tells it from others. */
+  /** The key that identifies the item in results and failures. */
   source: string;
   name: string;
   id: string;
@@ -49,9 +49,9 @@ export async function itemsOf(sources: Source[], options: AddOptions): Promise<I
   const [only] = all;
   if (only && (options.name || options.id)) {
     if (all.length > 1) {
-      throw new TypeError("name and id are for a single document");
+      throw new TypeError("the options name and id can be used only with a single document");
     }
-    // A chosen id says which document it is, wherever it lies.
+    // An explicit id identifies the document regardless of its path.
     all[0] = {
       ...only,
       name: options.name ?? only.name,
@@ -62,7 +62,7 @@ export async function itemsOf(sources: Source[], options: AddOptions): Promise<I
   return all;
 }
 
-/** Metadata, with its types, and the end of a document. */
+/** Returns the typed metadata and the expiry for a document spec. */
 export function describe(options: AddOptions): Partial<Pick<DocumentSpec, "typedMetadata" | "expiration">> {
   const typedMetadata = Object.fromEntries(
     Object.entries(options.metadata ?? {}).map(([key, value]) => [

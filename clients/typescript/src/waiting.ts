@@ -5,7 +5,7 @@ import { type DocumentError, DocumentState, type Event } from "./v1.js";
 const well = [DocumentState.READY, DocumentState.READY_EMPTY];
 const ends = [...well, DocumentState.FAILED, DocumentState.CANCELLED, DocumentState.DELETING];
 
-/** Documents that somebody waits for. */
+/** The documents that a caller is waiting for. */
 export class Waiting {
   private readonly left: Map<string, Added>;
 

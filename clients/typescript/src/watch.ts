@@ -4,19 +4,19 @@ import { backoff, pauseAfter, sleep } from "./retry.js";
 import { type Event, EventService, type WatchEventsResponse } from "./v1.js";
 
 export interface WatchOptions {
-  /** Begin behind the event that had this token. */
+  /** Resumes after the event that had this token. */
   resumeToken?: string;
-  /** Begin with the very first event. */
+  /** Starts at the first event. */
   fromStart?: boolean;
-  /** Ends it. */
+  /** Ends the stream when aborted. */
   signal?: AbortSignal;
 }
 
-/** An event, and how to go on behind it. */
+/** An event with the token that resumes the stream after it. */
 export type WatchedEvent = Event & { resumeToken: string };
 
 const heartbeatSeconds = 15n;
-/** A connection without three heartbeats is dead. */
+/** The idle timeout: a connection that misses three heartbeats is considered dead. */
 const silenceMs = 45_000;
 
 export async function* watch(granary: Granary, kb: string, options: WatchOptions): AsyncGenerator<WatchedEvent> {
@@ -27,7 +27,7 @@ export async function* watch(granary: Granary, kb: string, options: WatchOptions
   }
 }
 
-/** Where the journal ends at this moment: what happens from here on is behind it. */
+/** Returns a resume token for the current end of the event stream. */
 export async function position(granary: Granary, kb: string): Promise<string> {
   for await (const message of messages(granary, kb, {})) {
     return message.resumeToken;
@@ -35,7 +35,7 @@ export async function position(granary: Granary, kb: string): Promise<string> {
   return "";
 }
 
-/** All that the server sends, heartbeats too, over as many connections as it takes. */
+/** Yields every stream message, including heartbeats, and reconnects as needed. */
 export async function* messages(
   granary: Pick<Granary, "service">,
   kb: string,
@@ -77,7 +77,7 @@ export async function* messages(
   }
 }
 
-/** Whether a watch that ended so may be taken up again. A server that never answered is not there. */
+/** Reports whether to reconnect after this error. A server that never responded is not retried. */
 function goesOn(error: GranaryError, met: boolean): boolean {
   if (error instanceof Unavailable || error instanceof DeadlineExceeded) {
     return met;

@@ -1,4 +1,4 @@
-"""Client for Granary, a knowledge-base server.
+"""Client for Granary, a retrieval server for RAG and search.
 
 >>> from granary_client import Granary
 >>> kb = Granary().kb("handbook")

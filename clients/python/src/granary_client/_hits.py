@@ -1,4 +1,4 @@
-"""What hits and answers have beside their fields."""
+"""Convenience mixins for hits and search responses."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ if TYPE_CHECKING:
 
 
 class Cited:
-    """A base of hits."""
+    """Adds a citation to a hit."""
 
     @property
     def citation(self) -> str:
-        """Where the text stands, for people: ``keys.md › Signing keys › Rotation, page 3``."""
+        """A human-readable source reference, such as ``keys.md › Signing keys › Rotation, page 3``."""
         hit = cast("Hit", self)
         place = " › ".join([hit.display_name or hit.title or hit.document.rpartition("/")[2], *hit.headings])
         return f"{place}, page {hit.page}" if hit.page else place
 
 
 class Hits:
-    """A base of answers to searches: they are their hits, too."""
+    """Lets a search response be used as a sequence of its hits."""
 
     def __iter__(self) -> Iterator[Hit]:
         return iter(cast("SearchResponse", self).hits)

@@ -1,4 +1,4 @@
-"""Messages as the generated classes have them, and their JSON, which is that of protobuf."""
+"""Base classes of the generated messages, and their protobuf JSON encoding."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 else:
 
     def dataclass_transform(**_: Any) -> Callable[[Any], Any]:
-        """Means something to type checkers only."""
+        """A no-op at run time; only type checkers use it."""
         return lambda cls: cls
 
 
@@ -27,7 +27,7 @@ FieldMask = Annotated[list[str], "FieldMask"]
 
 
 class Enum(str, enum.Enum):
-    """An enum of the API. What only newer servers know becomes a member when it is met."""
+    """An API enum. An unknown value from a newer server is accepted as a new member."""
 
     @classmethod
     def _missing_(cls, value: object) -> Self:
@@ -38,7 +38,7 @@ class Enum(str, enum.Enum):
 
 @dataclass_transform(kw_only_default=True)
 class Message:  # noqa: PLW1641
-    """A message of the API: its attributes are given by name, and what is left out has its default."""
+    """An API message. Fields are keyword arguments, and omitted fields take their defaults."""
 
     _defaults: ClassVar[Mapping[str, Any]] = {}
 
@@ -52,7 +52,7 @@ class Message:  # noqa: PLW1641
             self.__dict__[name] = default.copy() if isinstance(default, (list, dict)) else default
         for name in values:
             if name not in self._defaults:
-                raise TypeError(f"{type(self).__name__} has no {name!r}")
+                raise TypeError(f"{type(self).__name__} has no field {name!r}")
         self.__dict__.update(values)
 
     def __eq__(self, other: object) -> bool:
@@ -63,7 +63,7 @@ class Message:  # noqa: PLW1641
         return f"{type(self).__name__}({', '.join(said)})"
 
     def to_json(self) -> dict[str, Any]:
-        """What this message is in JSON."""
+        """Returns the message as a JSON-compatible dictionary."""
         return {
             field.key: field.write(value)
             for name, field in _fields(type(self)).items()
@@ -72,13 +72,13 @@ class Message:  # noqa: PLW1641
 
     @classmethod
     def from_json(cls, data: Mapping[str, Any]) -> Self:
-        """The message that JSON stands for. What only newer servers know is left out."""
+        """Parses a message from decoded JSON. Unknown fields are ignored."""
         fields = _fields(cls)
         return cls(**{name: field.read(data[field.key]) for name, field in fields.items() if data.get(field.key) is not None})
 
 
 class _Form(NamedTuple):
-    """How a type is read from JSON, and written."""
+    """The JSON decoder and encoder of a type."""
 
     read: Callable[[Any], Any]
     write: Callable[[Any], Any]
@@ -148,7 +148,7 @@ def _write_duration(duration: datetime.timedelta) -> str:
 _FORMS = {
     str: _Form(str, str),
     bool: _Form(bool, bool),
-    int: _Form(int, int),  # those of 64 bits come as texts
+    int: _Form(int, int),  # 64-bit integers arrive as strings
     float: _Form(float, float),
     bytes: _Form(base64.b64decode, lambda data: base64.b64encode(data).decode()),
     datetime.datetime: _Form(_read_time, _write_time),

@@ -1,4 +1,4 @@
-"""Hits as other programs have them."""
+"""Converts hits for the LangChain and LlamaIndex retrievers."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from .v1 import Hit
 
 
 def passage_id(hit: Hit) -> str:
-    """The same for the same passage of the same version."""
+    """Returns a stable id for a chunk of a document version."""
     return f"{hit.document}@{hit.version}#{hit.chunk}"
 
 
 def about(hit: Hit) -> dict[str, Any]:
-    """The document's own metadata, and where in it the passage stands."""
+    """Returns the document's metadata and the location of the chunk."""
     return {
         **hit.metadata,
         "source": hit.source_url or hit.origin or hit.display_name,

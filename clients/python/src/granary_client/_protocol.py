@@ -1,4 +1,4 @@
-"""The Connect protocol, as far as it knows neither of a connection nor of threads."""
+"""The parts of the Connect protocol that do no I/O."""
 
 from __future__ import annotations
 
@@ -15,23 +15,23 @@ END = 2
 """Flag of the last message of a stream."""
 
 BUDGET = 30.0
-"""How long the pauses between tries of one call may last together, in seconds."""
+"""The maximum total backoff of one call, in seconds."""
 
 
 def frame(data: Mapping[str, Any]) -> bytes:
-    """A message as it stands in a stream."""
+    """Encodes a message as a stream frame."""
     body = json.dumps(data).encode()
     return struct.pack(">BI", 0, len(body)) + body
 
 
 class Frames:
-    """Cuts what comes in into the messages of a stream."""
+    """Splits incoming bytes into stream frames."""
 
     def __init__(self) -> None:
         self._rest = b""
 
     def feed(self, part: bytes) -> Iterator[tuple[int, Any]]:
-        """The messages that are whole with this part: flags and JSON."""
+        """Yields the flags and JSON of each frame that this part completes."""
         self._rest += part
         while len(self._rest) >= 5:
             flags, size = struct.unpack_from(">BI", self._rest)
@@ -41,7 +41,7 @@ class Frames:
             yield flags, json.loads(body)
 
 
-# What an answer without an error of the API means: it is from a proxy.
+# Error codes for HTTP responses without an API error, which come from a proxy.
 _BY_STATUS = {
     400: "internal",
     401: "unauthenticated",
@@ -55,18 +55,19 @@ _BY_STATUS = {
 
 
 def error_of_answer(status: int, body: bytes, headers: Mapping[str, str]) -> GranaryError:
-    """The error in an answer that is none."""
+    """Converts a failed HTTP response into an exception."""
     try:
         data = json.loads(body)
     except ValueError:
         data = None
     if not isinstance(data, dict) or "code" not in data:
-        data = {"code": _BY_STATUS.get(status, "unknown"), "message": f"the answer has status {status} and is not Granary's"}
+        message = f"HTTP {status} without a Granary error; check the server URL and any proxy"
+        data = {"code": _BY_STATUS.get(status, "unknown"), "message": message}
     return error_of(data, headers.get("x-request-id", ""))
 
 
 def error_of(data: Mapping[str, Any], request_id: str) -> GranaryError:
-    """The error that JSON stands for."""
+    """Converts a Connect error in JSON into an exception."""
     told: dict[str, Any] = {"request_id": request_id}
     for detail in data.get("details", []):
         value = detail.get("value", "")
@@ -90,7 +91,7 @@ def _text(fields: dict[int, list[Any]], number: int) -> str:
 
 
 def _decode(data: bytes) -> dict[int, list[Any]]:
-    """Protobuf's binary form by field numbers. Details of errors have numbers and texts only."""
+    """Decodes the protobuf wire format by field number. Error details hold only varints and strings."""
     fields: dict[int, list[Any]] = {}
     at = 0
 
@@ -115,10 +116,9 @@ def _decode(data: bytes) -> dict[int, list[Any]]:
 
 
 def pause_after(error: GranaryError, failures: int) -> float | None:
-    """Seconds to wait before a call is repeated; None if that does not help.
+    """Returns the seconds to wait before a retry, or None if the error is not retryable.
 
-    A full knowledge base does not empty itself: of reached limits only those count that
-    say when they end.
+    A rate limit is retried because it says when it resets. An exhausted quota is not.
     """
     if isinstance(error, ResourceExhausted):
         if error.retry_after is None and error.reason != "BUSY":
@@ -129,5 +129,5 @@ def pause_after(error: GranaryError, failures: int) -> float | None:
 
 
 def backoff(failures: int) -> float:
-    """Doubles from 0.2 to 5 seconds, and differs between clients."""
+    """Exponential backoff with jitter, from 0.2 to 5 seconds."""
     return min(5.0, 0.2 * 2 ** min(failures, 10)) * random.uniform(0.5, 1)

@@ -1,4 +1,4 @@
-"""What can be added, and what its documents are called: as ``granary doc add`` does it."""
+"""Expands sources into documents, named as ``granary doc add`` names them."""
 
 from __future__ import annotations
 
@@ -15,31 +15,31 @@ from typing import IO, Union
 from .v1 import Document, DocumentSpec, MetadataValue
 
 Source = Union[str, "os.PathLike[str]", bytes]
-"""A file, a folder, an http(s) address, or the bytes of a document."""
+"""A file path, a folder path, an http(s) URL, or the content of a document."""
 
 Metadata = Mapping[str, Union[str, int, float, bool, datetime.datetime]]
-"""What is said of a document, for filters."""
+"""Document metadata, for use in search filters."""
 
 PART = 4 << 20
-"""The most bytes of one message."""
+"""The maximum number of content bytes in one request."""
 
 
 @dataclass(frozen=True)
 class Added:
-    """What became of a source."""
+    """The result of adding one source."""
 
     source: str
-    """Path of the file, address of the page, or name of the bytes."""
+    """The file path, the URL, or the name given to the content."""
     document: Document
     duplicate: bool
-    """The document was there with the same bytes."""
+    """The document already existed with identical content."""
     updated: bool
-    """But what is said of it is new."""
+    """With duplicate: its display name, metadata or expiry was updated."""
 
 
 @dataclass(frozen=True)
 class Item:
-    """One document to be."""
+    """A document to add."""
 
     name: str
     id: str = ""
@@ -50,16 +50,16 @@ class Item:
 
     @property
     def source(self) -> str:
-        """What tells it from others."""
+        """The key that identifies the item in results and failures."""
         return str(self.file) if self.file else self.url or self.name
 
     def open(self) -> IO[bytes]:
-        """Its bytes, as often as they are wanted."""
+        """Opens the content for reading. Can be called repeatedly."""
         return self.file.open("rb") if self.file else io.BytesIO(self.data)
 
 
 def items(source: Source, name: str = "") -> Iterator[Item]:
-    """The documents that a source stands for."""
+    """Expands a source into the documents to add."""
     if isinstance(source, bytes):
         yield Item(name=name, data=source)
         return
@@ -70,13 +70,13 @@ def items(source: Source, name: str = "") -> Iterator[Item]:
     if path.is_dir():
         yield from _folder(path.resolve())
         return
-    path.stat()  # says what is wrong with it
+    path.stat()  # raises if the path is missing or inaccessible
     place = path.parent.resolve()
     yield Item(name=name or _display_path(path), id=stable_id(_display_path(path)), origin=_origin(place / path.name), file=path)
 
 
 def _folder(root: Path) -> Iterator[Item]:
-    """All files but hidden ones, links, and those that hold no text by their extension."""
+    """Walks a folder, skipping hidden files, symbolic links and non-text file extensions."""
     for folder, folders, files in os.walk(root):
         folders[:] = sorted(name for name in folders if not name.startswith(".") and name != "node_modules")
         for name in sorted(files):
@@ -88,7 +88,7 @@ def _folder(root: Path) -> Iterator[Item]:
 
 
 def _display_path(path: Path) -> str:
-    """The path below the working directory, or without what leads out of it."""
+    """Returns the path relative to the working directory, without a leading root or "../"."""
     text = os.path.normpath(path)
     if os.path.isabs(text):
         below = os.path.relpath(text) if os.path.splitdrive(text)[0] == os.path.splitdrive(os.getcwd())[0] else ".."
@@ -101,7 +101,7 @@ def _origin(path: Path) -> str:
 
 
 def escape(path: bytes) -> str:
-    """A path as part of an address that people can read: letters of all scripts stay."""
+    """Percent-encodes a path for a URL, leaving non-ASCII letters readable."""
 
     def code(found: re.Match[str]) -> str:
         return "".join(f"%{byte:02X}" for byte in found[0].encode("utf-8", "surrogateescape"))
@@ -110,14 +110,14 @@ def escape(path: bytes) -> str:
 
 
 def stable_id(name: str) -> str:
-    """The same name is the same document for ever; the hash keeps names apart whose readable parts agree."""
+    """Derives a stable document id from a name. The hash separates names with the same readable part."""
     data = name.encode("utf-8", "surrogateescape")
     readable = re.sub("[^A-Za-z0-9._]+", "-", name.partition("://")[2] or name)
     return (readable[-80:].strip("-._") or "doc") + "-" + hashlib.sha256(data).hexdigest()[:8]
 
 
 def describe(spec: DocumentSpec, metadata: Metadata, expires: datetime.datetime | datetime.timedelta | None) -> None:
-    """Puts metadata, with its types, and the end of its time into what is said of a document."""
+    """Sets the typed metadata and the expiry of a document spec."""
     for key, value in metadata.items():
         if isinstance(value, str):
             spec.metadata[key] = value
@@ -226,4 +226,4 @@ NO_TEXT = frozenset(
         ".der",
     ]
 )
-"""Extensions of files that hold no text Granary can read. Anything else is left to the server."""
+"""Extensions of files without extractable text. The server decides about all other files."""

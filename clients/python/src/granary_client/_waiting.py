@@ -1,4 +1,4 @@
-"""Which documents are still being processed."""
+"""Tracks documents until their processing ends."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _ENDS = (*_WELL, DocumentState.FAILED, DocumentState.CANCELLED, DocumentState.DE
 
 
 class Waiting:
-    """Documents that somebody waits for."""
+    """The documents that a caller is waiting for."""
 
     def __init__(self, added: Mapping[str, Added]) -> None:
         self.left = {one.document.name: one for one in added.values()}
@@ -22,7 +22,7 @@ class Waiting:
             self._settle(one.document.name, one.document.version, one.document.state, one.document.error)
 
     def see(self, event: Event) -> None:
-        """Takes note of an event."""
+        """Updates the documents from an event."""
         self._settle(event.document, event.version, event.state, event.error)
 
     def _settle(self, name: str, version: int, state: DocumentState, error: DocumentError | None) -> None:

@@ -1,4 +1,4 @@
-"""What is known of watching a knowledge base."""
+"""Types and reconnection rules for the event stream."""
 
 from __future__ import annotations
 
@@ -9,24 +9,24 @@ from .v1 import Event
 
 HEARTBEAT = datetime.timedelta(seconds=15)
 SILENCE = 45.0
-"""A connection without three heartbeats is dead."""
+"""The idle timeout: a connection that misses three heartbeats is considered dead."""
 
 
 class WatchedEvent(Event):
-    """An event, and how to go on behind it."""
+    """An event with the token that resumes the stream after it."""
 
     resume_token: str = ""
 
 
 def goes_on(error: GranaryError, met: bool) -> bool:
-    """Whether a watch that ended so may be taken up again. A server that never answered is not there."""
+    """Reports whether to reconnect after this error. A server that never responded is not retried."""
     if isinstance(error, (Unavailable, DeadlineExceeded)):
         return met
     return isinstance(error, ResourceExhausted) and error.retry_after is not None
 
 
 def hopeless(error: Exception) -> bool:
-    """Whether an error will meet every other change to the same knowledge base, too."""
+    """Reports whether this error would also fail every other write to the knowledge base."""
     if isinstance(error, NotFound):
         return error.reason == "KNOWLEDGE_BASE_NOT_FOUND"
     if isinstance(error, ResourceExhausted):

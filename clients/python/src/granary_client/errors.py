@@ -1,4 +1,4 @@
-"""What can go wrong: a class for each kind of error, each with the stable reason of the API."""
+"""Exceptions: one class per error code, each carrying the API's stable reason."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 class GranaryError(Exception):
-    """An error that the server answered, or that kept it from answering."""
+    """An error returned by the server, or a failure to reach it."""
 
     code: ClassVar[str] = "unknown"
 
@@ -25,88 +25,88 @@ class GranaryError(Exception):
         request_id: str = "",
     ) -> None:
         self.reason = reason or self.code.upper()
-        """What went wrong, in a word that never changes, such as ``KNOWLEDGE_BASE_NOT_FOUND``."""
+        """A stable, machine-readable reason, such as ``KNOWLEDGE_BASE_NOT_FOUND``."""
         self.message = message
-        """The same for people."""
+        """A human-readable description."""
         self.metadata = dict(metadata or {})
-        """What helps to fix the cause, such as the name of what is missing."""
+        """Details of the error, such as the name of the missing resource."""
         self.fields = dict(fields or {})
-        """What is wrong with which field of the request."""
+        """Validation errors, keyed by request field."""
         self.retry_after = retry_after
-        """Seconds after which it is worth another try, if that is known."""
+        """Seconds to wait before retrying, if known."""
         self.request_id = request_id
-        """The call in the server's log."""
+        """The request id, for finding the call in the server's log."""
         super().__init__(f"{self.reason}: {message}")
 
 
 class InvalidArgument(GranaryError):
-    """The request is wrong, whatever the state of things."""
+    """The request is invalid."""
 
     code = "invalid_argument"
 
 
 class FailedPrecondition(GranaryError):
-    """The state of things does not allow it."""
+    """The resource is not in a state that allows the operation."""
 
     code = "failed_precondition"
 
 
 class Unauthenticated(GranaryError):
-    """The token is missing, wrong or out of date."""
+    """The token is missing, invalid or expired."""
 
     code = "unauthenticated"
 
 
 class PermissionDenied(GranaryError):
-    """The token's owner may not do this."""
+    """The caller lacks the required permission."""
 
     code = "permission_denied"
 
 
 class NotFound(GranaryError):
-    """There is none of this name, or you may not see it."""
+    """The resource does not exist, or the caller cannot view it."""
 
     code = "not_found"
 
 
 class AlreadyExists(GranaryError):
-    """It is there already."""
+    """The resource already exists."""
 
     code = "already_exists"
 
 
 class ResourceExhausted(GranaryError):
-    """A limit is reached."""
+    """A quota or rate limit was exceeded."""
 
     code = "resource_exhausted"
 
 
 class Aborted(GranaryError):
-    """Somebody changed it meanwhile."""
+    """The request conflicts with a concurrent change."""
 
     code = "aborted"
 
 
 class Unavailable(GranaryError):
-    """The server, or something that it needs, does not answer."""
+    """The server or one of its dependencies is unavailable."""
 
     code = "unavailable"
 
 
 class DeadlineExceeded(GranaryError):
-    """There was no answer in time. A change may have been made."""
+    """The call timed out. A write may still have been applied."""
 
     code = "deadline_exceeded"
 
 
 class Unimplemented(GranaryError):
-    """The server has no such method."""
+    """The server does not implement this method."""
 
     code = "unimplemented"
 
 
 class Internal(GranaryError):
-    """A fault of the server; its log has the cause under the request id."""
+    """An internal server error. The server's log has the cause under the request id."""
 
     code = "internal"
 
@@ -131,18 +131,18 @@ KINDS: dict[str, type[GranaryError]] = {
 
 
 class ProcessingFailed(GranaryError):
-    """A document was added but could not be processed; the reason is one of those of documents."""
+    """A document was added but its processing failed. The reason is that of the document's error."""
 
     code = "processing_failed"
 
 
 class AddFailed(Exception):
-    """Some of several sources were not added or not processed; the others were."""
+    """Some sources could not be added or processed. The others succeeded."""
 
     def __init__(self, added: list[Added], failures: dict[str, Exception]) -> None:
         self.added = added
-        """Documents that are there now."""
+        """The documents that were added successfully."""
         self.failures = failures
-        """What went wrong, by the name of the source."""
+        """The error of each failed source."""
         first = next(iter(failures))
-        super().__init__(f"{len(failures)} of {len(added) + len(failures)} failed, the first: {first}: {failures[first]}")
+        super().__init__(f"{len(failures)} of {len(added) + len(failures)} sources failed; first error: {first}: {failures[first]}")

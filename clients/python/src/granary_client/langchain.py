@@ -1,4 +1,4 @@
-"""Passages of a knowledge base for LangChain: ``pip install granary-client[langchain]``."""
+"""A LangChain retriever: ``pip install granary-client[langchain]``."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from ._sync.kb import KnowledgeBase
 
 
 class GranaryRetriever(BaseRetriever):
-    """Finds passages by meaning and by words. Their metadata says where each stands."""
+    """Retrieves chunks from a Granary knowledge base. The metadata of each identifies its source."""
 
     model_config = ConfigDict(arbitrary_types_allowed=True)
 
     kb: KnowledgeBase
     top_n: int = 10
     filter: str = ""
-    """Such as ``metadata.team = "search"``."""
+    """A filter expression, such as ``metadata.team = "search"``."""
 
     def _get_relevant_documents(self, query: str, *, run_manager: CallbackManagerForRetrieverRun, **_: Any) -> list[Document]:
         hits = self.kb.search(query, top_n=self.top_n, filter=self.filter)

@@ -1,4 +1,4 @@
-"""Passages of a knowledge base for LlamaIndex: ``pip install granary-client[llama-index]``."""
+"""A LlamaIndex retriever: ``pip install granary-client[llama-index]``."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ._sync.kb import KnowledgeBase
 
 
 class GranaryRetriever(BaseRetriever):
-    """Finds passages by meaning and by words. Their metadata says where each stands."""
+    """Retrieves chunks from a Granary knowledge base. The metadata of each identifies its source."""
 
     def __init__(self, kb: KnowledgeBase, top_n: int = 10, filter: str = "") -> None:
         super().__init__()

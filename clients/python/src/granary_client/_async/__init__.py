@@ -1,1 +1,1 @@
-"""The client for asyncio and trio. `unasync.py` makes the one for threads of it."""
+"""The asynchronous client, for asyncio and trio. `unasync.py` generates `_sync` from it."""

@@ -1,4 +1,4 @@
-"""Calls to a server."""
+"""The HTTP transport."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _CONNECT = 5.0
 
 
 class Connection:
-    """Sends requests, and again those that did not get through."""
+    """Sends requests and retries transient failures."""
 
     def __init__(
         self, server: str | None, token: str | Callable[[], str] | None, timeout: float, http: httpx.AsyncClient | None
@@ -33,15 +33,14 @@ class Connection:
         self._reached = False
 
     async def aclose(self) -> None:
-        """Closes what this connection opened itself."""
+        """Closes the HTTP client, unless the caller supplied it."""
         if self._owned:
             await self._http.aclose()
 
     async def call(self, method: str, request: Message, answer: type[M], timeout: float | None = None) -> M:
-        """One question, one answer.
+        """Makes a unary call.
 
-        The server applies a change once however often it gets its key, so that all may be
-        repeated.
+        All attempts carry the same idempotency key, so every call is safe to retry.
         """
         key = getattr(request, "request_id", "") or uuid.uuid4().hex
         left = protocol.BUDGET
@@ -51,7 +50,7 @@ class Connection:
                 return await self._try(method, request, answer, timeout or self._timeout, key)
             except GranaryError as error:
                 pause = protocol.pause_after(error, failures)
-                # A server that never answered is not there, rather than restarting.
+                # A server that has never responded is probably misconfigured, not restarting.
                 if pause is None or pause > left or not self._reached:
                     raise
             left -= pause
@@ -75,7 +74,7 @@ class Connection:
         return answer.from_json(response.json())
 
     async def send(self, method: str, requests: AsyncIterable[Message], answer: type[M], timeout: float | None) -> M:
-        """Many messages, one answer. It is not repeated."""
+        """Makes a client-streaming call. It is not retried."""
 
         async def frames() -> AsyncIterator[bytes]:
             async for request in requests:
@@ -85,11 +84,11 @@ class Connection:
         async for message in self._stream(method, frames(), answer, timeout, timeout):
             found = message
         if found is None:
-            raise Unavailable("the answer has no message")
+            raise Unavailable("the server closed the stream without a response")
         return found
 
     def receive(self, method: str, request: Message, answer: type[M], silence: float | None) -> AsyncGenerator[M, None]:
-        """One question, many answers, until the server ends them or says nothing for so many seconds."""
+        """Makes a server-streaming call. ``silence`` is the idle timeout in seconds."""
         return self._stream(method, protocol.frame(request.to_json()), answer, None, silence)
 
     async def _stream(
@@ -115,7 +114,7 @@ class Connection:
                             return
         except httpx.TransportError as error:
             raise self._lost(error) from error
-        raise Unavailable("the connection ended before the answer did")
+        raise Unavailable("the connection closed before the response was complete")
 
     def _headers(self, kind: str, timeout: float | None) -> dict[str, str]:
         headers = {"Content-Type": kind, "Connect-Protocol-Version": "1", "User-Agent": "granary-client-python"}
@@ -129,8 +128,8 @@ class Connection:
     def _lost(self, error: httpx.TransportError) -> GranaryError:
         what = str(error) or type(error).__name__
         if isinstance(error, httpx.ReadTimeout):
-            return DeadlineExceeded(f"{self._server} does not answer in time")
+            return DeadlineExceeded(f"the request to {self._server} timed out")
         if isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout)):
-            return Unavailable(f"cannot reach {self._server}: {what}")
+            return Unavailable(f"cannot reach {self._server}: {what}; check the server URL and that the server is running")
         self._reached = True
         return Unavailable(f"lost the connection to {self._server}: {what}")

@@ -1,4 +1,4 @@
-"""Several things at a time, with tasks."""
+"""Bounded concurrency with tasks."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ T = TypeVar("T")
 
 
 async def each(things: Iterable[T], do: Callable[[T], Awaitable[bool]], at_once: int) -> None:
-    """Does something with each thing until it answers False."""
+    """Calls ``do`` for each item, ``at_once`` at a time, and stops when it returns False."""
     left = deque(things)
 
     async def work() -> None:

@@ -1,1 +1,1 @@
-"""The client for threads, made by `unasync.py`."""
+"""The synchronous client, generated."""

@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
 
 class Granary:
-    """A Granary server, as the owner of a token sees it.
+    """A client for a Granary server.
 
-    ``server`` and ``token`` are those of the environment, ``GRANARY_SERVER`` and
-    ``GRANARY_TOKEN``, unless they are given. A token that changes is given as a function.
-    Calls take ``timeout`` seconds at most. ``http`` is for proxies, certificates and the like.
+    ``server`` and ``token`` default to the environment variables ``GRANARY_SERVER`` and
+    ``GRANARY_TOKEN``. Pass a function as ``token`` if the token is refreshed. ``timeout`` is the
+    request timeout in seconds. Pass your own ``http`` client to configure proxies or TLS.
     """
 
     def __init__(
@@ -36,16 +36,16 @@ class Granary:
     ) -> None:
         self._connection = Connection(server, token, timeout, http)
         self.api = Services(self._connection)
-        """Every method of the API: ``granary.api.tenant.get_usage()``."""
+        """All API methods, for example ``granary.api.tenant.get_usage()``."""
 
     def kb(self, id: str) -> KnowledgeBase:
-        """A knowledge base, which is not asked for yet."""
+        """Returns a handle to a knowledge base without calling the server."""
         return KnowledgeBase(self.api, id)
 
     def create_kb(
         self, id: str, *, display_name: str = "", description: str = "", exist_ok: bool = False
     ) -> KnowledgeBase:
-        """Makes a knowledge base. With ``exist_ok`` one that is there is as good."""
+        """Creates a knowledge base. With ``exist_ok``, an existing one is returned instead of an error."""
         request = CreateKnowledgeBaseRequest(knowledge_base_id=id, display_name=display_name, description=description)
         try:
             self.api.knowledge_base.create_knowledge_base(request)
@@ -55,11 +55,11 @@ class Granary:
         return self.kb(id)
 
     def delete_kb(self, id: str) -> None:
-        """Deletes a knowledge base with everything in it."""
+        """Deletes a knowledge base and all its contents."""
         self.api.knowledge_base.delete_knowledge_base(DeleteKnowledgeBaseRequest(name=id))
 
     def kbs(self) -> Iterator[KnowledgeBase]:
-        """The knowledge bases that you may view, by name."""
+        """Lists the knowledge bases that the caller can view, ordered by name."""
         request = ListKnowledgeBasesRequest()
         while True:
             page = self.api.knowledge_base.list_knowledge_bases(request)

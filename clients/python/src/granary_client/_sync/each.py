@@ -1,4 +1,4 @@
-"""Several things at a time, with threads."""
+"""Bounded concurrency with threads."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ T = TypeVar("T")
 
 
 def each(things: Iterable[T], do: Callable[[T], bool], at_once: int) -> None:
-    """Does something with each thing until it answers False."""
+    """Calls ``do`` for each item, ``at_once`` at a time, and stops when it returns False."""
     left = deque(things)
 
     def work() -> None:

@@ -19,12 +19,12 @@ from .services import Services
 
 
 class KnowledgeBase:
-    """A knowledge base of a server."""
+    """A handle to a knowledge base."""
 
     def __init__(self, api: Services, id: str) -> None:
         self._api = api
         self.id = id.removeprefix("knowledgeBases/")
-        """Its id, such as ``handbook``."""
+        """The knowledge base id, such as ``handbook``."""
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.id!r})"
@@ -38,15 +38,15 @@ class KnowledgeBase:
         expires: datetime.datetime | datetime.timedelta | None = None,
         at_once: int = 4,
     ) -> list[Added]:
-        """Adds files, folders, web pages and bytes; ``name`` is for a single one.
+        """Adds files, folders, URLs and bytes.
 
-        A document belongs to the file or page that it comes from: an edited file is its
-        document's next version, and an unchanged one changes nothing. Of a folder, hidden files
-        and those without text are left out.
+        A document is identified by its file or URL: a changed file creates a new version, and an
+        unchanged one is not processed again. Hidden and non-text files in folders are skipped.
+        ``name`` sets the display name of a single source. ``at_once`` is the upload concurrency.
 
-        The documents are durably queued when this returns and, with ``wait``, processed. One
-        that fails does not stop the others: then the error is ``AddFailed``, and of a single
-        source its own.
+        Returns when the documents are durably queued or, with ``wait``, processed. One failure does
+        not stop the other documents, and ``AddFailed`` is raised at the end. A single document
+        raises its own error.
         """
         what = [item for source in sources for item in items(source, name)]
         begin = self._position() if wait else ""
@@ -90,7 +90,7 @@ class KnowledgeBase:
         metadata: Metadata | None = None,
         expires: datetime.datetime | datetime.timedelta | None = None,
     ) -> Added:
-        """Adds a text. The same ``id`` again is the next version of its document."""
+        """Adds a text document. Reusing an ``id`` creates a new version of that document."""
         begin = self._position() if wait else ""
         spec = v1.DocumentSpec(knowledge_base=self.id, document_id=id, display_name=name or id or "text.txt")
         describe(spec, metadata or {}, expires)
@@ -121,14 +121,14 @@ class KnowledgeBase:
         return Added(item.source, answer.document, answer.duplicate, answer.updated)
 
     def _position(self) -> str:
-        """Where the journal ends at this moment: what happens from here on is behind it."""
+        """Returns a resume token for the current end of the event stream."""
         with closing(self._messages(v1.WatchEventsRequest(knowledge_base=self.id))) as messages:
             for message in messages:
                 return message.resume_token
         return ""
 
     def _processed(self, added: dict[str, Added], begin: str) -> dict[str, Exception]:
-        """Waits until documents are processed, and answers which of them could not be."""
+        """Waits until the documents are processed, and returns the failures."""
         waiting = Waiting(added)
         if waiting.left:
             with closing(self.watch(resume_token=begin)) as events:
@@ -150,11 +150,12 @@ class KnowledgeBase:
         as_of_revision: int = 0,
         retrieval: v1.RetrievalConfig | None = None,
     ) -> v1.SearchResponse:
-        """Finds passages by meaning and by words, the best first.
+        """Searches the knowledge base and returns the matching chunks, best first.
 
-        The answer can be iterated, and tells more than its hits. ``filter`` is like
-        ``metadata.team = "search" AND page >= 3``; ``neighbours`` asks for so many passages before
-        and after each hit; ``as_of_revision`` searches the documents as they were then.
+        Iterate over the response to get its hits. ``filter`` is an expression such as
+        ``metadata.team = "search" AND page >= 3``. ``neighbours`` returns that many adjacent chunks on
+        each side of a hit. ``as_of_revision`` runs a point-in-time search. ``retrieval`` overrides
+        settings such as the mode: hybrid, semantic or keyword search.
         """
         settings = v1.RetrievalConfig(**{**vars(retrieval or v1.RetrievalConfig()), **({"top_n": top_n} if top_n else {})})
         return self._api.search.search(
@@ -171,10 +172,10 @@ class KnowledgeBase:
         )
 
     def watch(self, *, resume_token: str = "", from_start: bool = False) -> Generator[WatchedEvent, None]:
-        """Every change of the knowledge base, in order and without gaps, until you stop.
+        """Streams the events of the knowledge base, in order and without gaps.
 
-        It begins now, with the very first event, or behind the one whose ``resume_token`` you give.
-        A lost connection is made again by itself.
+        The stream starts now, at the first event with ``from_start``, or after the event that had
+        ``resume_token``. It reconnects automatically.
         """
         request = v1.WatchEventsRequest(knowledge_base=self.id, resume_token=resume_token, from_start=from_start)
         with closing(self._messages(request)) as messages:
@@ -202,7 +203,7 @@ class KnowledgeBase:
             failures += 1
 
     def documents(self, *, states: list[v1.DocumentState] | None = None) -> Iterator[v1.Document]:
-        """The documents, in order of creation."""
+        """Lists the documents in order of creation."""
         request = v1.ListDocumentsRequest(parent=self.id, states=states or [], page_size=200)
         while True:
             page = self._api.document.list_documents(request)
@@ -213,13 +214,13 @@ class KnowledgeBase:
                 return
 
     def document(self, id: str) -> v1.Document:
-        """A document, by its id or name."""
+        """Returns a document by id or resource name."""
         answer = self._api.document.get_document(v1.GetDocumentRequest(name=self._name(id)))
         assert answer.document
         return answer.document
 
     def text(self, id: str) -> str:
-        """The text that was extracted from a document."""
+        """Returns the extracted text of a document."""
         request = v1.GetDocumentTextRequest(name=self._name(id), max_bytes=1 << 20)
         parts = []
         while True:
@@ -230,7 +231,7 @@ class KnowledgeBase:
                 return "".join(parts)
 
     def remove(self, *ids: str) -> None:
-        """Deletes documents, by their ids or names. One that is not there is no error."""
+        """Deletes documents by id or resource name. Documents that do not exist are ignored."""
         for at in range(0, len(ids), 1000):
             names = [self._name(one) for one in ids[at : at + 1000]]
             self._api.document.batch_delete_documents(v1.BatchDeleteDocumentsRequest(parent=self.id, names=names))
