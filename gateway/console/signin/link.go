@@ -62,5 +62,5 @@ func (l *Link) redeem(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	answer(w, http.StatusUnauthorized, map[string]any{"reason": kb.ReasonUnauthenticated, "message": "This link was used already, or is too old."})
+	answer(w, http.StatusUnauthorized, map[string]any{"reason": kb.ReasonUnauthenticated, "message": "This sign-in link has expired or has already been used."})
 }

@@ -15,7 +15,7 @@ test("a key is made and revoked by keyboard, and shown once (J1, J3)", async ({ 
   await expect(page.getByLabel("Name")).toBeFocused();
   await page.keyboard.type(markup);
   await tabTo(page.getByRole("combobox", { name: "Role" }), "ArrowDown");
-  await tabTo(page.getByLabel("Holds in"), "End");
+  await tabTo(page.getByLabel("Scope"), "End");
   await tabTo(page.getByRole("textbox", { name: "Knowledge base" }));
   await page.keyboard.type("handbook");
   await looksRight(page, "access-new-key");
@@ -29,14 +29,14 @@ test("a key is made and revoked by keyboard, and shown once (J1, J3)", async ({ 
   await tabTo(button(page, `Revoke: ${markup}`), "Enter");
   expect(page.url() + (await page.content())).not.toContain(holder.token);
   await tabTo(button(page, "Revoke key"), "Enter");
-  await expect(page.getByText("No keys")).toBeVisible();
+  await expect(page.getByText("No API keys")).toBeVisible();
   await expect(() => expect(holder.call("AccessService/WhoAmI")).rejects.toThrow(/unauthenticated/)).toPass();
 });
 
 test("workspaces and roles are made, changed and removed (J1)", async ({ page, open, admin }) => {
   await open("/access/workspaces?dialog=new");
-  await page.getByRole("textbox", { name: "Id" }).fill("legal");
-  await confirm(page, "Make workspace");
+  await page.getByRole("textbox", { name: "ID" }).fill("legal");
+  await confirm(page, "Create workspace");
   await button(page, "Rename: legal").click();
   await page.getByRole("textbox", { name: "Name" }).fill(markup);
   await confirm(page, "Save");
@@ -44,17 +44,17 @@ test("workspaces and roles are made, changed and removed (J1)", async ({ page, o
   await looksRight(page, "access-workspaces");
 
   await tabTo(page.getByRole("link", { name: "Roles" }), "Enter");
-  await button(page, "Give a role").click();
+  await button(page, "Assign a role").click();
   await page.getByLabel("Subject").fill(markup);
-  await page.getByLabel("Holds in").selectOption("workspace");
+  await page.getByLabel("Scope").selectOption("workspace");
   await page.getByRole("combobox", { name: "Workspace" }).selectOption("legal");
-  await confirm(page, "Give role");
-  await expect(rows(page, "Given roles")).toContainText([`${markup}viewer in workspace legal`]);
+  await confirm(page, "Assign role");
+  await expect(rows(page, "Role bindings")).toContainText([`${markup}viewer in workspace legal`]);
   await looksRight(page, "access-roles");
   await button(page, `Remove: ${markup} in workspace legal`).click();
   await page.reload();
   await confirm(page, "Remove role");
-  await expect(page.getByText("No roles were given")).toBeVisible();
+  await expect(page.getByText("No role bindings")).toBeVisible();
 
   await admin.kb("contracts", {}, { workspace: "legal" });
   await open("/access/workspaces?dialog=delete&about=legal");
@@ -72,20 +72,20 @@ test("workspaces and roles are made, changed and removed (J1)", async ({ page, o
 test("each role is offered what it may do (J1)", async ({ page, open, admin, server }) => {
   await admin.kb("handbook", { "hours.md": "The office opens at nine." });
   await open("/access/keys", { tenant: server.caller(admin.tenant, "viewer") });
-  await expect(page.getByText("Your role does not show this")).toBeVisible();
-  const tabs = page.getByRole("navigation", { name: "Access and proof" }).getByRole("link");
+  await expect(page.getByText("You do not have permission to view this")).toBeVisible();
+  const tabs = page.getByRole("navigation", { name: "Access and audit" }).getByRole("link");
   await expect(tabs).toHaveText(["Roles", "Workspaces", "Usage"]);
   await whileAway(page, server, () => tabs.last().click());
-  await button(page, "Count now").click();
+  await button(page, "Recount now").click();
   await page.reload();
-  await expect(rows(page, "Recount").filter({ hasText: /handbook.*documents/ })).toContainText("11agrees");
+  await expect(rows(page, "Recount").filter({ hasText: /handbook.*documents/ })).toContainText("11matches");
   await looksRight(page, "access-usage");
 
   const { secret } = await admin.call("AccessService/CreateApiKey", {
     grants: [{ role: "admin", knowledgeBase: "handbook" }],
   });
   for (const [dialog, action, left] of [
-    ["give", "Give role", 1],
+    ["give", "Assign role", 1],
     ["take", "Remove role", 0],
   ] as const) {
     await open(`/access/roles?dialog=${dialog}`, { tenant: new Caller(server, secret) });
@@ -107,16 +107,16 @@ test("the audit is paged, filtered and exported, and verifying finds a changed r
   await expect.poll(async () => (await admin.call("AuditService/ListAuditEvents")).nextPageToken).toBeTruthy();
   await admin.call("AuditService/GetCheckpoint", { refresh: true });
   await open("/access/audit");
-  await expect(rows(page, "Calls").first()).toContainText("CreateKnowledgeBase");
+  await expect(rows(page, "API calls").first()).toContainText("CreateKnowledgeBase");
   await button(page, "Next page").click();
   await page.reload();
-  await expect(rows(page, "Calls").first()).not.toContainText("CreateKnowledgeBase");
+  await expect(rows(page, "API calls").first()).not.toContainText("CreateKnowledgeBase");
   await page.getByLabel("Method").fill("KnowledgeBaseService/CreateKnowledgeBase");
   await page.keyboard.press("Enter");
-  await expect(rows(page, "Calls")).toHaveText([/CreateKnowledgeBase/]);
+  await expect(rows(page, "API calls")).toHaveText([/CreateKnowledgeBase/]);
   await expect(page.getByLabel("Method")).toHaveValue(/CreateKnowledgeBase/);
   await tabTo(button(page, "Verify"), "Enter");
-  await expect(page.getByText("The audit is whole")).toBeVisible();
+  await expect(page.getByText("The audit log is intact")).toBeVisible();
   await looksRight(page, "access-audit");
   const [saved] = await Promise.all([page.waitForEvent("download"), button(page, "Export").click()]);
   expect(readFileSync(await saved.path(), "utf8")).toContain("CreateKnowledgeBase");
@@ -128,8 +128,8 @@ test("the audit is paged, filtered and exported, and verifying finds a changed r
   execFileSync("python3", ["-c", forge, join(server.data, "granary.db"), statement, admin.tenant]);
   await server.start();
   await page.reload();
-  await expect(page.getByText("The audit is broken")).toBeVisible();
-  await expect(rows(page, "Breaks").first()).toContainText("accesses/");
+  await expect(page.getByText("Verification failed")).toBeVisible();
+  await expect(rows(page, "Integrity problems").first()).toContainText("accesses/");
 });
 
 test("a webhook gets signed messages, and its deliveries are shown and sent again (J1)", async ({ page, open }) => {
@@ -142,7 +142,7 @@ test("a webhook gets signed messages, and its deliveries are shown and sent agai
   async function sendTest(result: string): Promise<void> {
     const secret = Buffer.from((await page.locator("pre").innerText()).replace("whsec_", ""), "base64");
     await button(page, "I have saved it").click();
-    await tabTo(button(page, "Send a test"), "Enter");
+    await tabTo(button(page, "Send test event"), "Enter");
     await expect(page.getByText(result)).toBeVisible();
     const { headers = {}, body } = got[0] ?? {};
     const signed = `${headers["webhook-id"]}.${headers["webhook-timestamp"]}.${body}`;
@@ -151,16 +151,16 @@ test("a webhook gets signed messages, and its deliveries are shown and sent agai
   await withNeighbour(receive, async (server, url) => {
     const admin = server.caller("acme");
     await open("/access/webhooks?dialog=new", { tenant: admin });
-    await page.getByLabel("Address").fill(url);
+    await page.getByLabel("Endpoint URL").fill(url);
     await page.getByLabel("Name").fill(markup);
     await page.getByLabel("document.ready").check();
     await looksRight(page, "access-new-webhook");
-    await confirm(page, "Make webhook");
+    await confirm(page, "Create webhook");
     await sendTest("Test failed: HTTP 500");
     status = 204;
-    await button(page, `New secret: ${markup}`).click();
-    await page.getByLabel("The former one ends").selectOption("at once");
-    await confirm(page, "Make secret");
+    await button(page, `Rotate secret: ${markup}`).click();
+    await page.getByLabel("Previous secret expires").selectOption("immediately");
+    await confirm(page, "Rotate secret");
     await sendTest("Test delivered: HTTP 204");
 
     const heard = (): number => got.filter(({ body }) => body.includes("opening.md")).length;
@@ -170,18 +170,18 @@ test("a webhook gets signed messages, and its deliveries are shown and sent agai
       await expect(rows(page, "Deliveries")).toHaveText([/opening.md.*delivered.*HTTP 204/], { timeout: 2000 });
     }).toPass({ timeout: 45_000 });
     await looksRight(page, "access-webhooks");
-    await button(page, "Send again: document.ready of opening.md").click();
+    await button(page, "Resend: document.ready of opening.md").click();
     await expect.poll(heard).toBe(2);
-    await button(page, "Catch up").click();
-    await confirm(page, "Send all again");
+    await button(page, "Replay events").click();
+    await confirm(page, "Resend all");
     await expect.poll(heard).toBe(3);
     await page.getByLabel("State").selectOption("failed");
     await button(page, `Edit: ${markup}`).click();
     await page.reload();
-    await page.getByLabel("Switched off").check();
+    await page.getByLabel("Disabled").check();
     await confirm(page, "Save");
-    await expect(page.getByText("None in this state")).toBeVisible();
-    await expect(rows(page, "Webhooks")).toContainText([/document.ready.*off/]);
+    await expect(page.getByText("No deliveries in this state")).toBeVisible();
+    await expect(rows(page, "Webhooks")).toContainText([/document.ready.*disabled/]);
     await button(page, `Delete: ${markup}`).click();
     await confirm(page, "Delete webhook");
     await expect(page.getByText("No webhooks")).toBeVisible();

@@ -17,17 +17,17 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
   open,
 }) => {
   await open("/kbs/handbook/ask");
-  await tabTo(page.getByLabel("Question"));
+  await tabTo(page.getByLabel("Query"));
   await whileAway(page, server, () => page.keyboard.type("soup Fridays\n"));
   const hit = page.getByRole("article", { name: "Hit 1" });
   await expect(hit.locator("mark")).toHaveText(["soup", "Fridays"]);
-  await expect(hit).toContainText(/Score 0\.\d+ · words 0\.\d+ .* meaning 0\.\d+/);
+  await expect(hit).toContainText(/Score 0\.\d+ · keyword 0\.\d+ .* semantic 0\.\d+/);
   await expect(page.getByRole("article", { name: "Hit 2" })).toContainText(markup);
-  await tabTo(page.getByText("How it was made"), "Enter");
+  await tabTo(page.getByText("Query plan"), "Enter");
   await expect(page).toHaveURL(/how=1/);
   await page.reload();
   await expect(page.getByRole("row", { name: "mode hybrid built in" })).toBeVisible();
-  for (const name of ["Right", "Wrong", "4", "Missing"]) {
+  for (const name of ["Relevant", "Not relevant", "4", "Missing"]) {
     const button = page.getByRole("button", { name }).first();
     await tabTo(button, "Enter");
     await expect(button).toHaveAttribute("aria-pressed", "true");
@@ -49,7 +49,7 @@ test("N3: a search as of a revision does not find what came later", async ({ pag
   await expect(page.getByRole("article")).toHaveCount(3);
   await page.getByLabel("As of revision").fill("1");
   await page.keyboard.press("Enter");
-  await expect(page.getByText("Nothing was found")).toBeVisible();
+  await expect(page.getByText("No results")).toBeVisible();
   await page.getByLabel("As of revision").fill("999");
   await page.keyboard.press("Enter");
   await expect(page.getByRole("alert")).toContainText("REVISION_NOT_REACHED");
@@ -57,10 +57,10 @@ test("N3: a search as of a revision does not find what came later", async ({ pag
 
 test("J1: two settings stand side by side, and a wrong filter says why", async ({ page, open }) => {
   await open("/kbs/handbook/ask?q=soup");
-  await page.getByRole("button", { name: "Compare two settings" }).click();
+  await page.getByRole("button", { name: "Compare settings" }).click();
   await page.reload();
-  const a = page.getByRole("region", { name: "Answer A" });
-  const b = page.getByRole("region", { name: "Answer B" });
+  const a = page.getByRole("region", { name: "Results A" });
+  const b = page.getByRole("region", { name: "Results B" });
   await expect(a.getByRole("article")).toContainText(["in B", "in B", "Only here"]);
   await expect(b.getByRole("article")).toHaveCount(2);
   await looksRight(page, "ask-compare");
@@ -83,7 +83,7 @@ for (const [label, program] of [
     await open(
       `/kbs/handbook/ask?${new URLSearchParams({ q, filter: 'type = "text/markdown"', mode: "keyword", hits: "1", copy: "1" })}`,
     );
-    await expect(page.getByLabel("Question")).toHaveValue(q);
+    await expect(page.getByLabel("Query")).toHaveValue(q);
     await page.getByRole("button", { name: `Copy ${label}` }).click();
     await expect(page.getByText("Copied")).toBeVisible();
     const input = await page.evaluate(() => navigator.clipboard.readText());

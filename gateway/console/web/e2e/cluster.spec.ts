@@ -43,7 +43,7 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
   const owned = (name: string) => card(name).getByRole("button", { name: "dev/" });
   for (const [index, node] of [...cluster.nodes.entries()].reverse()) {
     await open("/", { operator: cluster.caller("dev-operator-token", node) });
-    await expect(card(`n${index + 1}`)).toContainText("shows this page");
+    await expect(card(`n${index + 1}`)).toContainText("serving this page");
   }
   await expect(page.getByRole("button", { name: "Drain" })).toHaveCount(3);
   await looksRight(page, "cluster-map");
@@ -52,19 +52,19 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
   await looksRight(page, "cluster-scaling");
   await page.goBack();
   await button(page, "Rebalance").click();
-  await expect(page.getByText("Nothing would move now").or(rows(page, "Moves"))).toBeVisible();
+  await expect(page.getByText("No moves are needed").or(rows(page, "Moves"))).toBeVisible();
   await confirm(page, "Cancel");
 
   await tabTo(button(page, "dev/handbook"), "Enter");
   await tabTo(button(page, "Relocate a tenant"), "Enter");
   await page.reload();
-  await page.getByLabel("To node").selectOption("n2");
+  await page.getByLabel("Target node").selectOption("n2");
   await confirm(page, "Relocate");
   await expect(owned("n2")).toHaveCount(bases.length);
   await expect(rows(page, "Owner")).toContainText("n2relocated");
-  await button(page, "Send home: dev").click();
+  await button(page, "Unpin: dev").click();
   await looksRight(page, "cluster-relocated");
-  await confirm(page, "Send home");
+  await confirm(page, "Unpin");
   await expect(owned("n3")).not.toHaveCount(0);
   await expect(page.getByRole("button", { name: "dev/" })).toHaveCount(bases.length);
 
@@ -78,18 +78,18 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
       .or(owned("n2"))
       .evaluateAll((chips) => chips.some((chip) => chip.getAnimations().length));
   await expect.poll(gliding).toBe(true);
-  await expect(card("n3")).toContainText(/left.*Share0 %/);
+  await expect(card("n3")).toContainText(/left.*Partitions0 %/);
   await expect(owned("n1").or(owned("n2"))).toHaveCount(bases.length);
 
   process.kill(Number(cluster.nodes[1]?.pid), "SIGKILL");
   await expect(card("n2")).toContainText(/dead|does not answer/);
   // It is started again, and takes a share.
-  await expect(card("n2")).toContainText(/live.*started.*Share[45]\d %/);
+  await expect(card("n2")).toContainText(/live.*started.*Partitions[45]\d %/);
 });
 
 test("a single server shows what it has, and offers no moves (J1, J3)", async ({ page, open, admin, server }) => {
   await open(`/cluster?tenant=${admin.tenant}`);
-  await expect(page.getByText("One server, which owns everything.")).toBeVisible();
+  await expect(page.getByText("Standalone server")).toBeVisible();
   await whileAway(page, server);
   await admin.kb("handbook");
   await expect(button(page, `${admin.tenant}/handbook`)).toBeVisible();
@@ -100,7 +100,7 @@ test("a single server shows what it has, and offers no moves (J1, J3)", async ({
   await button(page, "Clear").click();
   await expect(page.getByRole("textbox", { name: "Tenant" })).toHaveValue("");
   await tabTo(page.getByRole("link", { name: "Scaling" }), "Enter");
-  await expect(page.getByText("A single server has no plan")).toBeVisible();
+  await expect(page.getByText("A standalone server has no scaling plan")).toBeVisible();
 });
 
 test("a document that was given up is listed and processed again (J1)", async ({ page, open }) => {
@@ -127,8 +127,8 @@ test("a document that was given up is listed and processed again (J1)", async ({
     await looksRight(page, "cluster-dead-letters");
     await tabTo(button(page, `Retry: ${markup}`), "Enter");
     await page.reload();
-    await confirm(page, "Process again");
-    await expect(page.getByText("No document was given up")).toBeVisible();
+    await confirm(page, "Retry processing");
+    await expect(page.getByText("No dead letters")).toBeVisible();
     await expect.poll(state).toMatch(/READY/);
   });
 });
@@ -156,13 +156,13 @@ test("a model that fails shows as a breaker, and holds a generation up until it 
       await admin.call("KnowledgeBaseService/UpdateKnowledgeBase", { knowledgeBase, updateMask: "config" });
       await admin.call("KnowledgeBaseService/RebuildKnowledgeBase", { name: "handbook" });
       await open("/cluster/breakers", { operator: server.operator() });
-      await expect(rows(page, "Breakers")).toContainText([/embedding.*open/]);
+      await expect(rows(page, "Circuit breakers")).toContainText([/embedding.*open/]);
       await looksRight(page, "cluster-breakers");
-      await page.getByRole("link", { name: "Generations" }).click();
-      await expect(rows(page, "Generations")).toContainText(/acme\/handbook.*building.*1 of 1 document to go/);
+      await page.getByRole("link", { name: "Reindexing" }).click();
+      await expect(rows(page, "Reindexing")).toContainText(/acme\/handbook.*building.*1 of 1 document remaining/);
       await looksRight(page, "cluster-generations");
       status = 200;
-      await expect(page.getByText("Nothing is being built")).toBeVisible();
+      await expect(page.getByText("No reindex in progress")).toBeVisible();
     },
     config,
   );

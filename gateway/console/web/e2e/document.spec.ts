@@ -83,7 +83,7 @@ test("J1: a citation in a PDF is marked on its page", async ({ page, admin, open
   // Chunks of the first release go over pages, and so may any link.
   const from = /from=\d+/.exec(page.url())?.[0] ?? "";
   await open((await cite(admin, "silos.pdf", line(2, 0))).replace(/from=\d+/, from));
-  await page.getByRole("button", { name: "The marked text continues on the next page" }).click();
+  await page.getByRole("button", { name: "The highlight continues on the next page" }).click();
   await expect(pane(page, "Page")).toContainText(line(2, 0));
   await expect(page.locator("mark").first()).toBeInViewport();
   await expect(page.getByLabel("Go to page")).toHaveValue("3");
@@ -133,12 +133,12 @@ test("J1: what MCP cites leads here, and says so when its version is replaced", 
     metadata: { [markup]: markup },
   };
   await admin.call("DocumentService/CreateDocument", { spec, text: "The office opens at nine." });
-  await expect(page.getByText("This link is to version 1, which has been replaced")).toBeVisible();
+  await expect(page.getByText("This link points to version 1, which has been replaced")).toBeVisible();
   await expect(pane(page, "Text")).toContainText("nine");
   await expect(page.locator("mark")).toHaveCount(0);
   await page.reload();
   await expect(page.getByRole("blockquote")).toHaveText("The office opens at eight.");
-  await expect(page.getByRole("button", { name: /Delete|Process again/ })).toHaveCount(0);
+  await expect(page.getByRole("button", { name: /Delete|Reprocess/ })).toHaveCount(0);
   await looksRight(page, "document-replaced");
   await page.getByRole("tab", { name: "Details" }).click();
   await expect(pane(page, "Metadata")).toContainText(markup + markup);
@@ -161,21 +161,19 @@ test("J1: stages, tries and the error of each version", async ({ page, open }) =
       url: `http://127.0.0.1:${port}/hours`,
     });
     await open(`${at}/page?tab=history`, { tenant });
-    await expect(page.getByRole("alert")).toContainText(/It could not be fetched: .*404.*2 tries/);
+    await expect(page.getByRole("alert")).toContainText(/Fetching failed: .*404.*2 attempts/);
     await expect(pane(page, "Version 1").getByRole("row")).toContainText([
-      /Waiting for its turn.* m?s/,
+      /Queued.* m?s/,
       /Fetching.*503/,
-      /next try/,
+      /Waiting to retry/,
       /Fetching.*404/,
     ]);
     await looksRight(page, "document-history");
 
-    await tabTo(page.getByRole("button", { name: "Process again" }), "Enter");
-    await expect(pane(page, "Version 2")).toContainText(
-      /1 try.*searches see this one.*ready.*Fetching.*Reading.*Embedding/,
-    );
+    await tabTo(page.getByRole("button", { name: "Reprocess" }), "Enter");
+    await expect(pane(page, "Version 2")).toContainText(/1 attempt.*searchable.*ready.*Fetching.*Parsing.*Embedding/);
     await page.reload();
-    await expect(pane(page, "Version 1")).toContainText(/2 tries.*replaced/);
+    await expect(pane(page, "Version 1")).toContainText(/2 attempts.*replaced/);
   } finally {
     site.close();
     await server.remove();
@@ -195,8 +193,12 @@ test("J1: a deleted document leaves a receipt that the program verifies", async 
   await looksRight(page, "document-receipt");
 
   await page.reload();
-  const files = [await downloaded(page, "Download receipt"), "--public-key", await downloaded(page, "Download key")];
+  const files = [
+    await downloaded(page, "Download receipt"),
+    "--public-key",
+    await downloaded(page, "Download public key"),
+  ];
   expect(execFileSync(binary, ["receipt", "verify", ...files], { encoding: "utf8", env })).toContain(nameOf("hours"));
   await open(`${at}/never`);
-  await expect(page.getByText("This document is not there")).toBeVisible();
+  await expect(page.getByText("Document not found")).toBeVisible();
 });

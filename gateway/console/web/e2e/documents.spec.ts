@@ -52,7 +52,7 @@ test("J1: folders are dropped, updated and kept apart, and a large file arrives 
   await expect(page.getByText("No documents yet")).toBeVisible();
   await looksRight(page, "documents-empty");
   await drop(page, info.outputPath("a"));
-  await expect(page.getByText("2 added, 2 left out")).toBeVisible();
+  await expect(page.getByText("2 added, 2 skipped")).toBeVisible();
   await expect(row(page, "docs/tea.md")).toContainText("ready");
   // The id that client/sources/testdata/names.json has for all clients.
   await expect(page.getByRole("link", { name: "keys.md" })).toHaveAttribute("href", /keys\.md-16af9751$/);
@@ -101,10 +101,10 @@ test("J1, J3: documents are filtered, labelled, retried and deleted by keyboard"
 
   await button(page, "all 4").click();
   await expect(row(page, "broken.docx")).toContainText("failed");
-  await page.getByLabel("Select all that match").check();
+  await page.getByLabel("Select all matching documents").check();
   await act(page, "Retry");
-  await expect(page.getByText("1 document queued again, 3 left unchanged.")).toBeVisible();
-  await page.getByLabel("Select all that match").check();
+  await expect(page.getByText("1 document requeued, 3 skipped.")).toBeVisible();
+  await page.getByLabel("Select all matching documents").check();
   await page.getByLabel("Select keys.md").uncheck();
   await looksRight(page, "documents");
   await tabTo(button(page, "Delete"), "Enter");
@@ -139,15 +139,17 @@ test("J1: URLs are added, and a document says why it waits and until when", asyn
     const tenant = (await server.start()).caller("small");
     await tenant.kb("notes");
     await open(`${address}?do=urls`, { tenant });
-    await page.getByLabel("Addresses").fill("soup");
+    await page.getByRole("textbox", { name: "URLs" }).fill("soup");
     await button(page, "Add").click();
-    await expect(page.getByText("soup does not begin with https://")).toBeVisible();
+    await expect(page.getByText("soup must start with https://")).toBeVisible();
     await looksRight(page, "documents-urls");
-    await page.getByLabel("Addresses").fill(`http://127.0.0.1:${port}/soup\nhttp://127.0.0.1:${port}/busy`);
+    await page
+      .getByRole("textbox", { name: "URLs" })
+      .fill(`http://127.0.0.1:${port}/soup\nhttp://127.0.0.1:${port}/busy`);
     await button(page, "Add").click();
     await expect(row(page, "/soup")).toContainText("ready");
-    await expect(row(page, "/busy")).toContainText(/Next try in .*503/);
-    await page.getByLabel("Select all that match").check();
+    await expect(row(page, "/busy")).toContainText(/Next attempt in .*503/);
+    await page.getByLabel("Select all matching documents").check();
     await act(page, "Cancel processing");
     await expect(row(page, "/busy")).toContainText("cancelled");
 
@@ -156,7 +158,7 @@ test("J1: URLs are added, and a document says why it waits and until when", asyn
       await add(tenant, `barn-${n}.txt`, `Die Ernte liegt in der Scheune ${n}.`);
     }
     await page.getByRole("button", { name: /^processing/ }).click();
-    await expect(page.getByText(/Goes on in .*vector operations are used up/).first()).toBeVisible();
+    await expect(page.getByText(/Resumes in .*rate limit for vector operations was reached/).first()).toBeVisible();
     await looksRight(page, "documents-waiting");
   } finally {
     await server.remove();
@@ -175,10 +177,10 @@ test("J1, J3: a draft shows its chunks, and is added as it was shown", async ({ 
   await choose(page, "rooms.txt", `${sentences.join(" ")} ${markup}`);
   await expect(page.getByRole("article")).toHaveCount(1);
   await choose(page, "broken.docx", "PK\x03\x04 no");
-  await page.getByLabel("Words a chunk aims at").fill("30");
-  await page.getByLabel("Words at most").fill("40");
+  await page.getByLabel("Target size (words)").fill("30");
+  await page.getByLabel("Maximum size (words)").fill("40");
   await page.keyboard.press("Enter");
-  await expect(page.getByText("1 unreadable")).toBeVisible();
+  await expect(page.getByText("1 failed to parse")).toBeVisible();
   await page.reload();
   await expect(page.getByRole("article").nth(2)).toBeVisible();
   const chunkCount = await page.getByRole("article").count();
@@ -212,9 +214,9 @@ test("J1: a long list jumps to its end, keeps its place, and is deleted at once"
   await expect(page).toHaveURL(/at=59\d/);
   await page.reload();
   await expect(page.locator("[aria-rowindex='600'] a")).toBeInViewport();
-  await page.getByLabel("Find by name").fill("NOTE");
+  await page.getByLabel("Filter by name").fill("NOTE");
   await expect(button(page, "all 600")).toBeVisible();
-  await page.getByLabel("Select all that match").check();
+  await page.getByLabel("Select all matching documents").check();
   await act(page, "Delete");
   await expect(page.getByText("600 documents deleted.")).toBeVisible();
   await open(`${address}?at=590`);

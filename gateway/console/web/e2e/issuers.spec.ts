@@ -56,7 +56,7 @@ test("J1: issuers sign in a member and an operator, at the address asked for, an
   await page.getByRole("button", { name: "Sign out" }).click();
   await expect.poll(() => [staff.events.at(-1), operations.events.at(-1)]).toEqual(["revoked", "revoked"]);
   expect(await page.evaluate(() => JSON.stringify([localStorage, sessionStorage]))).not.toContain("eyJ");
-  await page.getByRole("link", { name: "Sign out of Acme, too" }).click();
+  await page.getByRole("link", { name: "Also sign out of Acme" }).click();
   await page.getByRole("button", { name: "End the session" }).click();
   await expect(page.getByText("The session has ended")).toBeVisible();
 });
@@ -72,7 +72,7 @@ test("J1: a token that has ended is renewed once for all tabs, also after its is
   staff.down = true;
   await untilTokenEnds(page);
   await page.reload();
-  await expect(page.getByText("Acme does not answer").first()).toBeVisible();
+  await expect(page.getByText("Acme is unavailable").first()).toBeVisible();
 
   // Or a late call of this page would use the refresh token, and be gone before it has the next.
   await page.goto(`${server.url}/health`);
@@ -109,7 +109,7 @@ test("J1: a session that was ended at the issuer ends with its token", async ({ 
   await page.goto(`${server.url}/health`);
   await untilTokenEnds(page);
   await page.goto(question());
-  await expect(page.getByRole("alert")).toContainText("Your sign-in has ended");
+  await expect(page.getByRole("alert")).toContainText("Your session has expired");
 });
 
 test("J1: a refusal, a token without a tenant and an answer to another attempt sign nobody in, and say why", async ({
@@ -117,16 +117,16 @@ test("J1: a refusal, a token without a tenant and an answer to another attempt s
 }) => {
   await page.goto(question());
   await signIn(page, "Acme", "Deny");
-  await expect(page.getByRole("alert")).toHaveText("Acme did not sign you in: <b>no</b>");
+  await expect(page.getByRole("alert")).toHaveText("Sign-in with Acme failed: <b>no</b>");
   await expect(page).toHaveURL(question());
 
   staff.claims = {};
   await signIn(page, "Acme");
-  await expect(page.getByRole("alert")).toContainText("this server does not take its token");
+  await expect(page.getByRole("alert")).toContainText("this server rejected the token");
 
   await page.getByRole("button", { name: "Continue with Acme" }).click();
   await expect(page.getByRole("link", { name: "Allow" })).toBeVisible();
   await page.goto(`${server.url}/console/sign-in?code=some&state=another`);
-  await expect(page.getByRole("alert")).toContainText("not begun in this tab");
+  await expect(page.getByRole("alert")).toContainText("started in another tab");
   await expect(page.getByRole("button", { name: "Sign out" })).toBeHidden();
 });

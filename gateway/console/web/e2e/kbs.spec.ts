@@ -9,7 +9,7 @@ test("J1 J3: knowledge bases show their documents, failures and the limits", asy
   await admin.kb("contracts");
   await open("/");
   const card = page.getByRole("article", { name: "handbook" });
-  for (const text of [markup, "2 documents · 1 chunk · 29 B", "1 ready", "1 failed", /Changed (now|.* ago)/]) {
+  for (const text of [markup, "2 documents · 1 chunk · 29 B", "1 ready", "1 failed", /Updated (now|.* ago)/]) {
     await expect(card).toContainText(text);
   }
   const { document } = await admin.call("DocumentService/GetDocument", {
@@ -18,7 +18,7 @@ test("J1 J3: knowledge bases show their documents, failures and the limits", asy
   const changed = await card.locator("time").getAttribute("datetime");
   expect(Date.parse(changed ?? "")).toBeGreaterThanOrEqual(Date.parse(document.updateTime));
   await expect(page.getByRole("progressbar")).toHaveCount(5);
-  await expect(page.getByText(/^Renews /)).toHaveCount(2);
+  await expect(page.getByText(/^Resets /)).toHaveCount(2);
   await looksRight(page, "kbs");
   await tabTo(card.getByRole("link", { name: "1 failed" }), "Enter");
   await expect(page.getByRole("link", { name: "broken.png" })).toBeVisible();
@@ -43,7 +43,7 @@ test("J1: one is made and deleted by keyboard, through a reload and a restart", 
   await tabTo(page.getByRole("button", { name: "Delete cafe-menus" }), "Enter");
   await expect(page.getByLabel("to confirm")).toBeFocused();
   await page.keyboard.type("cafe-menus\n");
-  await expect(page.getByText("No knowledge base here")).toBeVisible();
+  await expect(page.getByText("No knowledge bases")).toBeVisible();
   expect((await admin.call("KnowledgeBaseService/ListKnowledgeBases")).knowledgeBases ?? []).toEqual([]);
 });
 
@@ -60,6 +60,6 @@ test("J1: a viewer turns pages, and a screen first opened without a server comes
   await expect(page.getByRole("article")).toHaveCount(1);
   await expect(page.getByRole("banner")).toContainText("viewer");
   await expect(page.getByRole("button", { name: /New|Delete/ })).toHaveCount(0);
-  await whileAway(page, server, () => page.getByRole("link", { name: "Ask m" }).click());
-  await expect(page.getByLabel("Question")).toBeVisible();
+  await whileAway(page, server, () => page.getByRole("link", { name: "Search m" }).click());
+  await expect(page.getByLabel("Query")).toBeVisible();
 });

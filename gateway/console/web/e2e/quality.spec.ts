@@ -21,7 +21,7 @@ test("C8 J1: use, content and unanswered questions; a viewer sees no questions",
 }) => {
   await admin.kb(knowledgeBase, { ...documents, "broken.png": Buffer.from("89504e470d0a1a0a0000", "hex") });
   await open("/kbs/office/quality");
-  await expect(page.getByText("No searches in this time")).toBeVisible();
+  await expect(page.getByText("No searches in this period")).toBeVisible();
   for (const query of ["office open", "bicycles", "yard", "Zebras?", "zebras"]) {
     await admin.call("SearchService/Search", { knowledgeBase, query, retrieval: byWords });
   }
@@ -29,14 +29,14 @@ test("C8 J1: use, content and unanswered questions; a viewer sees no questions",
   await press(page, "Refresh");
   await expect(page.getByRole("definition")).toHaveText(["5", "40%", /s$/, "1.0 of 5"]);
   await expect(row(page, /^ready 2 2 /)).toBeVisible();
-  await expect(page.getByText("Searches find nothing of 1 document.")).toBeVisible();
+  await expect(page.getByText("1 document is not indexed.")).toBeVisible();
   await tabTo(page.getByLabel("Period"), "ArrowDown");
   await page.reload();
   await expect(page.locator("canvas")).toHaveCount(2);
   await looksRight(page, "quality");
   await page.getByRole("img", { name: "Searches over time" }).hover();
   await expect(page.getByText(/^Day .*: 0 · 0$/)).toBeVisible();
-  await tabTo(page.getByText("As a table").first(), "Enter");
+  await tabTo(page.getByText("Show as table").first(), "Enter");
   await expect(page.getByRole("figure").getByRole("row")).toHaveCount(31);
   await expect(row(page, / 5 2$/)).toBeVisible();
 
@@ -49,7 +49,7 @@ test("C8 J1: use, content and unanswered questions; a viewer sees no questions",
   await looksRight(page, "quality-dismiss");
   await press(page, "Dismiss");
   await expect(page.getByRole("listitem")).toHaveCount(1);
-  await press(page, "Make a test question", "link");
+  await press(page, "Add as test question", "link");
   await expect(page.getByRole("textbox", { name: "Question" })).toHaveValue("Zebras?");
   await press(page, "Save");
   await expect(page.getByRole("alert")).toContainText("needs a document");
@@ -79,11 +79,11 @@ test("C6 J1: feedback becomes test questions, which are edited and deleted", asy
   await press(page, "Add all");
   await press(page, "Edit Where do bikes go?");
   await page.reload();
-  await tabTo(page.getByLabel("Find by name"), "z");
-  await expect(page.getByText("No document found.")).toBeVisible();
+  await tabTo(page.getByLabel("Filter by name"), "z");
+  await expect(page.getByText("No matching documents.")).toBeVisible();
   await page.keyboard.press("Backspace");
   await tabTo(page.getByLabel("hours.txt"), "Space");
-  await tabTo(page.getByLabel("Phrase"));
+  await tabTo(page.getByLabel("Expected phrase"));
   await looksRight(page, "quality-question");
   await page.keyboard.type("the yard\n");
   await expect(page.getByRole("dialog")).toBeHidden();
@@ -115,7 +115,7 @@ test("C6 J1: runs by setting and by revision, one of them through a restart", as
   await press(page, "New run");
   await page.reload();
   await tabTo(page.getByLabel("Mode"), "End");
-  await tabTo(page.getByLabel("Note"));
+  await tabTo(page.getByLabel("Label"));
   await page.keyboard.insertText(markup);
   await looksRight(page, "quality-new-run");
   await whileAway(page, server, () => page.keyboard.press("Enter"));
@@ -129,7 +129,7 @@ test("C6 J1: runs by setting and by revision, one of them through a restart", as
   await press(page, "All runs");
   await expect(page.locator("canvas")).toHaveCount(2);
   await looksRight(page, "quality-runs");
-  await tabTo(page.getByLabel("Only the setting"), "End");
+  await tabTo(page.getByLabel("Filter by setting"), "End");
   await page.reload();
   await expect(row(page, /^Run \d/)).toHaveText([/^Run 3Hybrid.*100%/, /^Run 1Hybrid.*75%/]);
 });
@@ -144,5 +144,5 @@ test("C6 B4: a run beyond the limit of vector operations says so", async ({ page
   await tenant.call("QualityService/CreateTestRun", { knowledgeBase });
   await open("/kbs/office/quality/runs?new=run", { tenant });
   await press(page, "Run");
-  await expect(page.getByRole("alert")).toContainText(/A weaker method had to answer \d+ questions/);
+  await expect(page.getByRole("alert")).toContainText(/A fallback search method was used for \d+ questions/);
 });

@@ -15,10 +15,10 @@ test("J1, J3: a token signs in by keyboard at the address asked for, in all tabs
     await page.keyboard.press("Enter");
   }
   await enter("wrong");
-  await expect(page.getByRole("alert")).toContainText("does not take this token");
+  await expect(page.getByRole("alert")).toContainText("rejected this token");
   await looksRight(page, "signin");
   await enter(server.operator().token);
-  await expect(page.getByRole("alert")).toContainText("That was an operator's token");
+  await expect(page.getByRole("alert")).toContainText("That is an operator token");
   await whileAway(page, server, () => enter(` Bearer ${admin.token} `));
   await page.keyboard.press("Enter");
   await expect(page.getByRole("heading", { name: "Knowledge bases", level: 1 })).toBeVisible();
@@ -63,6 +63,6 @@ test("J1: an API key signs in until it is revoked", async ({ page, server, admin
     .poll(async () => (await page.request.post(`${server.url}/granary.v1.AccessService/WhoAmI`, call)).status())
     .toBe(401);
   await page.goto(`${server.url}/console/kbs`);
-  await expect(page.getByRole("alert")).toContainText("Your sign-in has ended");
+  await expect(page.getByRole("alert")).toContainText("Your session has expired");
   await expect(page).toHaveURL(/\/kbs$/);
 });

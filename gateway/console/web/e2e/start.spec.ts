@@ -59,18 +59,18 @@ test("J1, J3: a mouse alone gets from a new server's terminal to a cited answer 
   link,
 }) => {
   await page.goto(link);
-  await expect(button(page, "Take the sample")).toBeVisible();
+  await expect(button(page, "Use sample document")).toBeVisible();
   await expect(page).toHaveURL(/\/console\/start$/);
   await looksRight(page, "start-new");
-  await button(page, "Take the sample").click();
-  await expect(page.getByText("Found by words and by meaning")).toBeVisible();
+  await button(page, "Use sample document").click();
+  await expect(page.getByText("Ready for keyword and semantic search")).toBeVisible();
   const suggestions = page.getByRole("group", { name: "Suggestions" }).getByRole("button");
   for (const [i, answer] of ["money back", "generator", "clogged", "48 euros"].entries()) {
     await suggestions.nth(i).click();
     await expect(firstHit(page)).toContainText(answer);
-    await expect(page.getByText("Nothing seems to answer")).toBeHidden();
+    await expect(page.getByText("Low confidence")).toBeHidden();
   }
-  await button(page, "Make a key").click();
+  await button(page, "Create API key").click();
   const key = new Caller({ url: new URL(link).origin }, await copied(page, "Your key"));
   expect((await key.call("AccessService/WhoAmI")).grants).toMatchObject([
     { role: "viewer", knowledgeBase: "first-steps" },
@@ -87,18 +87,18 @@ test("J1, J3: a mouse alone gets from a new server's terminal to a cited answer 
   await expect(page.getByRole("heading", { name: "Cluster", level: 1 })).toBeVisible();
   await button(page, "Sign out").click();
   await page.goto(link);
-  await expect(page.getByRole("alert")).toContainText("This link was used already");
+  await expect(page.getByRole("alert")).toContainText("has already been used");
 });
 
 test("J1: the first minute by keyboard, over an outage and a reload", async ({ page, open, server }) => {
   await open("/start");
-  await tabTo(button(page, "Take the sample"));
+  await tabTo(button(page, "Use sample document"));
   await whileAway(page, server, () => page.keyboard.press("Enter"));
-  await tabTo(page.getByRole("textbox", { name: "Question" }));
+  await tabTo(page.getByRole("textbox", { name: "Query" }));
   const question = `When's the "boat" $(leaving)? ${markup}`;
   await page.keyboard.insertText(question);
   await page.keyboard.press("Enter");
-  await tabTo(button(page, "Make a key"), "Enter");
+  await tabTo(button(page, "Create API key"), "Enter");
   await tabTo(button(page, "Copy Your key"));
   await tabTo(button(page, "Copy Command"), "Enter");
   await expect(button(page, "Copy Command")).toHaveText("Copied");
@@ -106,7 +106,7 @@ test("J1: the first minute by keyboard, over an outage and a reload", async ({ p
   await tabTo(button(page, "Cursor"), "Enter");
 
   await page.reload();
-  await expect(page.getByRole("textbox", { name: "Question" })).toHaveValue(question);
+  await expect(page.getByRole("textbox", { name: "Query" })).toHaveValue(question);
   await expect(firstHit(page)).toContainText("Tuesdays");
   await expect(page.getByText('"Authorization": "Bearer YOUR_KEY"')).toBeVisible();
 });
@@ -137,7 +137,7 @@ test("J1: dropped files are followed live, say why they fail, and suggest what t
 test("J1: the lines for other tools reach the knowledge base", async ({ page, open, admin }) => {
   await admin.kb("first-steps", { "parking.md": "Bicycles stand in the yard." });
   await open("/start?q=bicycles&tool=Dify");
-  await button(page, "Make a key").click();
+  await button(page, "Create API key").click();
   const key = await copied(page, "Your key");
   const dify = await page.request.post(`${await copied(page, "API Endpoint")}/retrieval`, {
     headers: { Authorization: `Bearer ${await copied(page, "API Key")}` },
@@ -187,15 +187,15 @@ test("J1: the first minute offers what a role may do", async ({ page, open, serv
     grants: [{ role: "editor", workspace: "legal" }],
   });
   await open("/start?q=boat", { tenant: new Caller(server, secret) });
-  await button(page, "Take the sample").click();
-  await expect(page.getByText("Ask an admin for a key that may view first-steps-legal")).toBeVisible();
+  await button(page, "Use sample document").click();
+  await expect(page.getByText("Ask an admin for an API key with the viewer role in first-steps-legal")).toBeVisible();
   await open("/start", { tenant: server.caller(admin.tenant, "viewer") });
-  await expect(page.getByText("Your role cannot make a knowledge base")).toBeVisible();
+  await expect(page.getByText("You do not have permission to create a knowledge base")).toBeVisible();
 });
 
 for (const [screen, ready] of [
   ["sign-in", "Choose a file"],
-  ["first minute", "Take the sample"],
+  ["first minute", "Use sample document"],
 ] as const) {
   test(`J1: the ${screen} comes in under 200 KB with a cold cache`, async ({ page, open }) => {
     const sizes: Promise<number>[] = [];

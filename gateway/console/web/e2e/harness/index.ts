@@ -103,7 +103,7 @@ export async function tabTo(target: Locator, key?: string): Promise<void> {
 
 /** Kills the server, does something that needs it, and starts it again when the page has said that it is away. */
 export async function whileAway(page: Page, server: Server, act?: () => Promise<unknown>): Promise<void> {
-  const banner = page.getByText("The server does not answer");
+  const banner = page.getByText("The server is unavailable");
   await server.kill();
   try {
     await act?.();

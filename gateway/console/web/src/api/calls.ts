@@ -47,7 +47,7 @@ async function* untilTokenEnds<T>(messages: AsyncIterable<T>, kind: Kind, token:
   } catch (thrown) {
     if (errorOf(thrown) instanceof Unauthenticated) {
       if ((await tokenOf(kind)) !== token) {
-        throw new Unavailable("The sign-in was renewed.", { reason: "UNAVAILABLE" });
+        throw new Unavailable("The session was refreshed.", { reason: "UNAVAILABLE" });
       }
       refused(kind, token);
     }

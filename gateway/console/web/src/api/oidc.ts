@@ -61,7 +61,7 @@ function requestOptions({ parameters }: Issuer): oauth.TokenEndpointRequestOptio
 /** Leaves for the issuer. `back` is the console's address to go on at afterwards. */
 export async function begin(by: Issuer, back: string): Promise<void> {
   if (!isSecureContext) {
-    throw new Error(`To sign in with ${by.name}, open the console over https.`);
+    throw new Error(`To sign in with ${by.name}, open the console over HTTPS.`);
   }
   if (!by.endpoints) {
     throw new Error(`The server cannot reach ${by.name}. Try again in a moment.`);
@@ -96,7 +96,7 @@ export async function begin(by: Issuer, back: string): Promise<void> {
 export function takeAttempt(answer: URLSearchParams): Attempt {
   const attempt: Attempt | null = JSON.parse(sessionStorage.getItem(attemptKey) ?? "null");
   if (!attempt || attempt.state !== answer.get("state")) {
-    throw new Error("This sign-in was not begun in this tab, or is over. Begin again.");
+    throw new Error("This sign-in has expired or was started in another tab. Sign in again.");
   }
   sessionStorage.removeItem(attemptKey);
   return attempt;
@@ -121,7 +121,7 @@ export async function finish({ by, state, nonce, verifier }: Attempt, answer: UR
   } catch (error) {
     const told = error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError;
     throw new Error(
-      `${by.name} did not sign you in: ${told ? (error.error_description ?? error.error) : (error as Error).message}`,
+      `Sign-in with ${by.name} failed: ${told ? (error.error_description ?? error.error) : (error as Error).message}`,
     );
   }
 }
@@ -176,7 +176,7 @@ async function renewed(before: Login, refreshToken: string): Promise<Login> {
     if (Date.now() < before.endsAt) {
       return { ...before, renewAt: Math.min(before.endsAt, Date.now() + 10_000) };
     }
-    throw new Error(`${by.name} does not answer, so your sign-in cannot be renewed.`);
+    throw new Error(`${by.name} is unavailable, so your session cannot be refreshed.`);
   }
 }
 

@@ -75,6 +75,6 @@ export async function tokenOf(kind: Kind): Promise<string> {
 export function refused(kind: Kind, token: string): void {
   if (token && token === current(kind)) {
     keep(kind);
-    notice.set({ problem: "Your sign-in has ended. Sign in again to go on where you were." });
+    notice.set({ problem: "Your session has expired. Sign in again to continue." });
   }
 }

@@ -52,7 +52,7 @@ export function Frame({ children }: { children: ReactNode }): ReactNode {
       </header>
       {isAway && (
         <div role="alert" className="away">
-          The server does not answer. This page goes on when it is back.
+          The server is unavailable. This page will reconnect automatically.
         </div>
       )}
       <main className="width" ref={main} tabIndex={-1}>
@@ -66,7 +66,7 @@ function ColourSwitch(): ReactNode {
   const { toggleColorScheme } = useMantineColorScheme({ keepTransitions: true });
   const other = useComputedColorScheme() === "dark" ? "Light" : "Dark";
   return (
-    <Button variant="default" size="xs" aria-label={`${other} colours`} onClick={toggleColorScheme}>
+    <Button variant="default" size="xs" aria-label={`${other} theme`} onClick={toggleColorScheme}>
       {other}
     </Button>
   );

@@ -37,11 +37,8 @@ export class Rescue extends Component<Props, { failed: boolean }> {
       return this.props.children;
     }
     return (
-      <Page
-        title="This page cannot be shown"
-        actions={<Button onClick={() => location.reload()}>Load it again</Button>}
-      >
-        <Text>The server may be away, or have a newer console.</Text>
+      <Page title="This page failed to load" actions={<Button onClick={() => location.reload()}>Reload</Button>}>
+        <Text>The server may be unavailable, or it may have been upgraded.</Text>
       </Page>
     );
   }

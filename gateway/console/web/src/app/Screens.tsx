@@ -52,7 +52,7 @@ export function Screens(): ReactNode {
           <Route path="/kbs/:kb/quality/:tab?">{({ kb, tab }) => <Quality key={kb} kb={kb} tab={tab} />}</Route>
           <Route path="/access/:tab?">{({ tab }) => <Access tab={tab} />}</Route>
           <Route>
-            <Page title="There is no such page">
+            <Page title="Page not found">
               <Anchor component={Link} to="/kbs">
                 Go to your knowledge bases
               </Anchor>

@@ -5,7 +5,7 @@ import { Loaded } from "./Loaded";
 import { Page } from "./Page";
 import { TabLinks } from "./TabLinks";
 
-const labels = ["Documents", "Ask", "Quality"];
+const tabs = { documents: "Documents", ask: "Search", quality: "Quality" };
 
 interface Props {
   kb: string;
@@ -21,7 +21,7 @@ export function KbPage({ kb, actions, children }: Props): ReactNode {
     <Page title={base?.displayName || kb} about={base?.description} actions={actions}>
       <TabLinks
         label="Knowledge base"
-        tabs={labels.map((label) => ({ label, to: `/kbs/${kb}/${label.toLowerCase()}` }))}
+        tabs={Object.entries(tabs).map(([path, label]) => ({ label, to: `/kbs/${kb}/${path}` }))}
       />
       <Loaded of={read}>{() => base && children(base)}</Loaded>
     </Page>

@@ -7,11 +7,11 @@ import { Loaded } from "./Loaded";
 import { When } from "./When";
 
 const names: Record<string, string> = {
-  api_calls_per_hour: "API calls an hour",
-  vector_operations_per_minute: "Vector operations a minute",
+  api_calls_per_hour: "API calls per hour",
+  vector_operations_per_minute: "Vector operations per minute",
   storage_bytes: "Storage",
   documents_per_knowledge_base: "Documents",
-  concurrent_processing: "Documents processed at once",
+  concurrent_processing: "Concurrent processing",
 };
 
 /** The tenant's limits. Reading them is no call that counts, so they are shown at the limit, too. */
@@ -60,11 +60,11 @@ function Bar({ quota }: { quota: Quota }): ReactNode {
       <Text size="xs" c="dimmed">
         {quota.resetTime && (
           <>
-            Renews <When time={quota.resetTime} />
+            Resets <When time={quota.resetTime} />
           </>
         )}
-        {quota.limit > quota.base && `, ${amount(quota.limit - quota.base)} of it saved before`}
-        {quota.knowledgeBase && `In ${idOf(quota.knowledgeBase)}, the fullest knowledge base`}
+        {quota.limit > quota.base && `; includes a burst allowance of ${amount(quota.limit - quota.base)}`}
+        {quota.knowledgeBase && `In ${idOf(quota.knowledgeBase)}, the largest knowledge base`}
       </Text>
     </div>
   );

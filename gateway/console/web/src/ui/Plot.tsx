@@ -79,7 +79,7 @@ function Canvas(props: Props): ReactNode {
     };
   }, [props, scheme]);
   return (
-    <div role="img" aria-label={`Plot: ${props.title}. Its values are in the table below.`}>
+    <div role="img" aria-label={`Chart: ${props.title}. Its values are in the table below.`}>
       <Text size="xs" c="dimmed" h={18} truncate>
         {typeof pointed === "number" &&
           `${props.over} ${props.steps[pointed]}: ${valuesAt(props, pointed).join(" · ")}`}
@@ -143,7 +143,7 @@ function Values(props: Props): ReactNode {
   const body = props.steps.map((step, i) => [step, ...valuesAt(props, i)]).reverse();
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>As a table</summary>
+      <summary>Show as table</summary>
       {open && (
         <Table
           className="written"

@@ -16,7 +16,7 @@ export function stateColour(state: string): string {
 }
 
 export function stateLabel(state: string): string {
-  return state === "READY_EMPTY" ? "without text" : words(state);
+  return state === "READY_EMPTY" ? "no text" : words(state);
 }
 
 /** A document's state, or how many documents are in it. */

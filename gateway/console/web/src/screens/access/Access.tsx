@@ -17,25 +17,27 @@ export default function Access({ tab }: { tab?: string }): ReactNode {
   const caller = useRead(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
   const admin = useMay("admin");
   const all = [
-    { to: "/access/keys", label: "Keys", Content: Keys, offered: admin },
+    { to: "/access/keys", label: "API keys", Content: Keys, offered: admin },
     { to: "/access/roles", label: "Roles", Content: Roles, offered: true },
     { to: "/access/workspaces", label: "Workspaces", Content: Workspaces, offered: true },
     { to: "/access/usage", label: "Usage", Content: Usage, offered: true },
-    { to: "/access/audit", label: "Audit", Content: Audit, offered: admin },
+    { to: "/access/audit", label: "Audit log", Content: Audit, offered: admin },
     { to: "/access/webhooks", label: "Webhooks", Content: Webhooks, offered: useMay("editor") },
   ];
   const current = all.find(({ to }) => to === `/access/${tab}`);
   return (
-    <Page title="Access and proof" about="Who may do what, and what was done.">
+    <Page title="Access and audit" about="Manage permissions, monitor usage and review the audit log.">
       <Loaded of={caller}>
         {() =>
           current ? (
             <>
-              <TabLinks label="Access and proof" tabs={all.filter(({ offered }) => offered)} />
+              <TabLinks label="Access and audit" tabs={all.filter(({ offered }) => offered)} />
               {current.offered ? (
                 <current.Content />
               ) : (
-                <Empty title="Your role does not show this">An admin of the tenant can give you another.</Empty>
+                <Empty title="You do not have permission to view this">
+                  Ask a tenant admin for a role with access.
+                </Empty>
               )}
             </>
           ) : (

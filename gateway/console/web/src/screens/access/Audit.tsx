@@ -18,21 +18,21 @@ const clock = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyl
 const apiPackage = "granary.v1.";
 
 const columns: Columns<AuditEvent> = {
-  When: ({ time, duration }) => (
+  Time: ({ time, duration }) => (
     <>
       {time && clock.format(timestampMs(time))}
       <Aside>took {took(duration)}</Aside>
     </>
   ),
-  Who: (event) => (
+  Caller: (event) => (
     <>
-      {event.principal || "nobody known"}
+      {event.principal || "unauthenticated"}
       <Aside>
         {words(event.credential)} {event.keyId} from {event.remoteAddress}
       </Aside>
     </>
   ),
-  What: (event) => (
+  Method: (event) => (
     <>
       {event.method.replace(apiPackage, "")} {event.phase && `(${event.phase})`}
       <Aside>{event.resource}</Aside>
@@ -74,12 +74,17 @@ function Calls(): ReactNode {
   });
   const list = useRead(AuditService.method.listAuditEvents, { filter, pageToken: usePageToken() });
   return (
-    <Section title="Calls" about="The oldest first. A call is listed some seconds after it was made.">
+    <Section title="API calls" about="Oldest first. New calls appear after a few seconds.">
       <Filter filter={filter} seen={list.data?.events ?? []} />
       <Loaded of={list}>
         {({ events }) => (
-          <Records label="Calls" rows={events} keyOf={(event) => `${event.stream}/${event.sequence}`} columns={columns}>
-            <Empty title="No such calls">Look further back, or leave a field empty.</Empty>
+          <Records
+            label="API calls"
+            rows={events}
+            keyOf={(event) => `${event.stream}/${event.sequence}`}
+            columns={columns}
+          >
+            <Empty title="No matching calls">Widen the time range or clear a filter.</Empty>
           </Records>
         )}
       </Loaded>
@@ -109,7 +114,7 @@ function Filter({ filter, seen }: { filter: AuditFilter; seen: AuditEvent[] }): 
     <AddressForm onSubmit={show}>
       <Group align="end" gap="xs">
         <TextInput name="from" label="From" defaultValue={from} {...time} />
-        <TextInput name="to" label="Until" defaultValue={to} {...time} />
+        <TextInput name="to" label="To" defaultValue={to} {...time} />
         <TextInput name="who" label="Subject" defaultValue={filter.principal} {...text} />
         <TextInput
           name="method"
@@ -125,7 +130,7 @@ function Filter({ filter, seen }: { filter: AuditFilter; seen: AuditEvent[] }): 
           ))}
         </datalist>
         <Button type="submit" variant="default">
-          Show
+          Apply
         </Button>
       </Group>
     </AddressForm>

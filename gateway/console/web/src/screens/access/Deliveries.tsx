@@ -32,16 +32,16 @@ const columns: Columns<WebhookDelivery> = {
     </>
   ),
   State: (sent) => <Badge color={colours[stateOf(sent)]}>{stateOf(sent)}</Badge>,
-  Answer: (sent) => (
+  Response: (sent) => (
     <>
       {answerTo(sent)}
       <Aside>after {took(sent.lastAttemptDuration)}</Aside>
     </>
   ),
-  "Last try": (sent) => (
+  "Last attempt": (sent) => (
     <>
       <When time={sent.lastAttemptTime} />
-      <Aside>{count(sent.attempts, "try", "tries")}</Aside>
+      <Aside>{count(sent.attempts, "attempt")}</Aside>
     </>
   ),
 };
@@ -57,7 +57,7 @@ export function Deliveries({ hook }: { hook: Webhook }): ReactNode {
   return (
     <Section
       title={`Deliveries to ${webhookName(hook)}`}
-      about="The last 100, the newest first."
+      about="The last 100 deliveries, newest first."
       actions={
         <>
           <NativeSelect
@@ -71,12 +71,12 @@ export function Deliveries({ hook }: { hook: Webhook }): ReactNode {
           </Button>
           {admin && !hook.disabled && (
             <Button variant="default" onClick={() => open("resend")}>
-              Catch up
+              Replay events
             </Button>
           )}
           {admin && (
             <Button variant="default" loading={test.isPending} onClick={() => test.mutate({ name: hook.name })}>
-              Send a test
+              Send test event
             </Button>
           )}
         </>
@@ -113,7 +113,7 @@ function Sent({ hook, state, resent, onResent }: SentProps): ReactNode {
   const mayResend = useMay("admin") && !hook.disabled;
   const again = (sent: WebhookDelivery): ReactNode => (
     <RowAction
-      verb="Send again"
+      verb="Resend"
       of={`${sent.eventType} of ${idOf(sent.subject)}`}
       onClick={() =>
         resend.mutate({ name: hook.name, what: { case: "delivery", value: idOf(sent.name) } }, { onSuccess: onResent })
@@ -132,7 +132,7 @@ function Sent({ hook, state, resent, onResent }: SentProps): ReactNode {
             columns={columns}
             actions={mayResend && again}
           >
-            <Empty title={state ? "None in this state" : "Nothing was sent yet"} />
+            <Empty title={state ? "No deliveries in this state" : "No deliveries yet"} />
           </Records>
         )}
       </Loaded>
@@ -143,9 +143,9 @@ function Sent({ hook, state, resent, onResent }: SentProps): ReactNode {
 function CatchUp({ hook, onDone }: { hook: Webhook; onDone(): void }): ReactNode {
   return (
     <CallDialog
-      title="Catch up"
-      says="Sends all events again from a moment on, under the ids that they had."
-      action="Send all again"
+      title="Replay events"
+      says="Resends all events since the given time, with their original IDs."
+      action="Resend all"
       method={resendWebhookDeliveries}
       outdates={listWebhookDeliveries}
       onDone={onDone}

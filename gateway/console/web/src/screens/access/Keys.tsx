@@ -31,7 +31,7 @@ const columns: Columns<ApiKey> = {
     </>
   ),
   Role: (key) => <Grants grants={key.grants} />,
-  Made: (key) => (
+  Created: (key) => (
     <>
       <When time={key.createTime} />
       <Aside>by {key.createdBy}</Aside>
@@ -54,7 +54,7 @@ export function Keys(): ReactNode {
   return (
     <Section
       title="API keys"
-      about="For programs. A key outlives the roles of whoever made it."
+      about="Credentials for applications. A key stays valid even if its creator loses their roles."
       actions={<Button onClick={() => open("new")}>New key</Button>}
     >
       {secret && <Secret label="API key" text={secret} onDone={() => setSecret("")} />}
@@ -69,7 +69,7 @@ export function Keys(): ReactNode {
               <RowAction verb="Revoke" of={nameOf(key)} onClick={() => open("revoke", idOf(key.name))} />
             )}
           >
-            <Empty title="No keys">Make one for each program, so that you can revoke it alone.</Empty>
+            <Empty title="No API keys">Create one key per application, so that you can revoke each separately.</Empty>
           </Records>
         )}
       </Loaded>
@@ -84,7 +84,7 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
   return (
     <CallDialog
       title="New API key"
-      action="Make key"
+      action="Create key"
       method={createApiKey}
       outdates={listApiKeys}
       onDone={({ secret }) => onMade(secret)}
@@ -94,7 +94,14 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
         return { displayName: typed(form, "name"), grants: [grantIn(form)], expireTime };
       }}
     >
-      <TextInput name="name" label="Name" description="What it is for" required maxLength={200} data-autofocus />
+      <TextInput
+        name="name"
+        label="Name"
+        description="What the key is used for"
+        required
+        maxLength={200}
+        data-autofocus
+      />
       <RoleField />
       <PlaceFields />
       <NativeSelect name="days" label="Expires" data={lifetimes} defaultValue="90" />
@@ -107,7 +114,7 @@ function Revoke({ apiKey }: { apiKey: ApiKey }): ReactNode {
   return (
     <CallDialog
       title={`Revoke ${nameOf(apiKey)}?`}
-      says="Programs that use this key are refused within a second. There is no way back."
+      says="Requests with this key are rejected within a second. This cannot be undone."
       action="Revoke key"
       danger
       method={revokeApiKey}

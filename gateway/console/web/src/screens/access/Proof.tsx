@@ -49,8 +49,8 @@ export function Proof(): ReactNode {
   const saving = useMutation({ mutationFn: download });
   return (
     <Section
-      title="Proof"
-      about="Every call and change is a link of a chain. Verifying recomputes the chains and checks their signatures."
+      title="Integrity"
+      about="Every call and change is recorded in a hash chain. Verification recomputes the chains and checks their signatures."
       actions={
         <>
           <Button variant="default" loading={saving.isPending} onClick={() => saving.mutate()}>
@@ -82,27 +82,29 @@ function Verdict({ report }: { report: AuditReport }): ReactNode {
     <>
       <Alert
         color={problems ? "red" : "teal"}
-        title={problems ? `The audit is broken in ${count(problems, "place")}` : "The audit is whole"}
+        title={problems ? `Verification failed: ${count(problems, "problem")} found` : "The audit log is intact"}
       >
         Checked {count(report.accesses, "call")}, {count(report.events, "change")} in{" "}
         {count(report.journals, "journal")}, and {count(report.checkpoints, "signed checkpoint")}.
-        {report.uncovered > 0 &&
-          ` No signature covers the last ${count(report.uncovered, "record")} yet, only the chains.`}
-        {report.retired > 0 && ` Retired for their age: ${count(report.retired, "call")}.`}
+        {report.uncovered > 0 && ` Hash-chained but not yet signed: ${count(report.uncovered, "record")}.`}
+        {report.retired > 0 && ` Removed by retention: ${count(report.retired, "call")}.`}
         {report.erasures.length > 0 && ` Erased: ${report.erasures.map(({ chain }) => chain).join(", ")}.`}
       </Alert>
       <Records
-        label="Breaks"
+        label="Integrity problems"
         rows={report.problems}
         keyOf={({ chain, sequence, what }) => chain + sequence + what}
-        columns={{ Chain: ({ chain }) => chain, Link: ({ sequence }) => count(sequence), Problem: ({ what }) => what }}
+        columns={{
+          Chain: ({ chain }) => chain,
+          Sequence: ({ sequence }) => count(sequence),
+          Problem: ({ what }) => what,
+        }}
       />
       {report.lastCheckpoint > 0 && (
         <Paper p="md">
           <Copyable label="Last checkpoint" text={`${report.lastCheckpoint}:${hash}`} />
           <Aside>
-            Signed <When time={report.lastCheckpointTime} />. Kept elsewhere, it shows later that the store was not set
-            back.
+            Signed <When time={report.lastCheckpointTime} />. Keep a copy elsewhere to detect a rollback of the store.
           </Aside>
         </Paper>
       )}

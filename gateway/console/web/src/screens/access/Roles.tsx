@@ -23,7 +23,7 @@ const columns: Columns<RoleBinding> = {
 const ownColumns: Columns<WhoAmIResponse> = {
   Subject: ({ subject }) => <b>{subject}</b>,
   Role: ({ grants }) => <Grants grants={grants} />,
-  "Sign-in ends": ({ expireTime }) => <When time={expireTime} />,
+  "Session expires": ({ expireTime }) => <When time={expireTime} />,
 };
 
 export function Roles(): ReactNode {
@@ -52,7 +52,7 @@ function Given(): ReactNode {
     <TextInput
       name="subject"
       label="Subject"
-      description="As their token names them"
+      description="The sub claim of the user's token"
       required
       maxLength={256}
       data-autofocus
@@ -60,35 +60,35 @@ function Given(): ReactNode {
   );
   return (
     <Section
-      title="Roles that were given"
-      about="They count beside those in a person's token. The strongest holds."
+      title="Role bindings"
+      about="Bindings add to the roles in a user's token. The highest role applies."
       actions={
         <>
           {!mayList && (
             <Button variant="default" onClick={() => open("take")}>
-              Take a role away
+              Remove a role
             </Button>
           )}
-          <Button onClick={() => open("give")}>Give a role</Button>
+          <Button onClick={() => open("give")}>Assign a role</Button>
         </>
       }
     >
       {mayList ? (
         <Bindings />
       ) : (
-        <Empty title="Only admins of the whole tenant see the list">
+        <Empty title="Only tenant-wide admins can list role bindings">
           <span role="status">{done}</span>
         </Empty>
       )}
       {dialog === "give" && (
         <CallDialog
-          title="Give a role"
-          says="It replaces a role that was given in the same place."
-          action="Give role"
+          title="Assign a role"
+          says="This replaces the subject's existing binding in the same scope."
+          action="Assign role"
           method={setRoleBinding}
           outdates={listRoleBindings}
           request={(form) => ({ binding: { subject: typed(form, "subject"), grant: grantIn(form) } })}
-          onDone={() => setDone("The role was given.")}
+          onDone={() => setDone("The role was assigned.")}
         >
           {subject}
           <RoleField />
@@ -97,13 +97,13 @@ function Given(): ReactNode {
       )}
       {dialog === "take" && (
         <CallDialog
-          title="Take a role away"
+          title="Remove a role"
           action="Remove role"
           danger
           method={removeRoleBinding}
           outdates={listRoleBindings}
           request={(form) => ({ subject: typed(form, "subject"), ...placeIn(form) })}
-          onDone={() => setDone("That subject has no given role there now.")}
+          onDone={() => setDone("The subject no longer has a role binding in that scope.")}
         >
           {subject}
           <PlaceFields />
@@ -122,13 +122,13 @@ function Bindings(): ReactNode {
       <Loaded of={list}>
         {({ bindings }) => (
           <Records
-            label="Given roles"
+            label="Role bindings"
             rows={bindings}
             keyOf={nameOf}
             columns={columns}
             actions={(row) => <RowAction verb="Remove" of={nameOf(row)} onClick={() => open("remove", nameOf(row))} />}
           >
-            <Empty title="No roles were given">People may do what their tokens say.</Empty>
+            <Empty title="No role bindings">Users have only the roles in their tokens.</Empty>
           </Records>
         )}
       </Loaded>
@@ -136,7 +136,7 @@ function Bindings(): ReactNode {
       {dialog === "remove" && chosen && (
         <CallDialog
           title={`Remove the role of ${about}?`}
-          says="Roles in their token stay, and so do API keys that they made."
+          says="Roles in their token and API keys that they created are not affected."
           action="Remove role"
           danger
           method={removeRoleBinding}

@@ -10,7 +10,7 @@ function bringIntoView(box: HTMLElement | null): void {
 /** What the server tells once. It is in neither the address nor the browser's storage. */
 export function Secret({ label, text, onDone }: { label: string; text: string; onDone(): void }): ReactNode {
   return (
-    <Alert key={text} ref={bringIntoView} color="yellow" title="Copy it now: it is not shown again">
+    <Alert key={text} ref={bringIntoView} color="yellow" title="Copy this secret now. It will not be shown again.">
       <Copyable label={label} text={text} />
       <Button mt="sm" size="xs" variant="default" onClick={onDone}>
         I have saved it

@@ -13,12 +13,12 @@ import { type Columns, Records } from "../../ui/Records";
 const amount = ({ metric }: Recount, n: bigint): string => (metric.endsWith("_bytes") ? bytes(n) : count(n));
 
 const columns: Columns<Recount> = {
-  Of: ({ knowledgeBase }) => <b>{idOf(knowledgeBase) || "the whole tenant"}</b>,
-  What: ({ metric }) => words(metric),
+  Scope: ({ knowledgeBase }) => <b>{idOf(knowledgeBase) || "the whole tenant"}</b>,
+  Metric: ({ metric }) => words(metric),
   Counter: (row) => amount(row, row.counter),
   Recount: (row) => amount(row, row.recount),
   Result: ({ note, drift }) =>
-    note || (drift ? <Badge color="red">differs by {count(drift)}</Badge> : <Badge>agrees</Badge>),
+    note || (drift ? <Badge color="red">differs by {count(drift)}</Badge> : <Badge>matches</Badge>),
 };
 
 export function Usage(): ReactNode {
@@ -26,8 +26,8 @@ export function Usage(): ReactNode {
   return (
     <>
       <Section
-        title="Limits"
-        about={tenant && `Tier ${tenant.tier}. A file may have up to ${bytes(tenant.limits?.fileBytes ?? 0)}.`}
+        title="Quotas and rate limits"
+        about={tenant && `Tier: ${tenant.tier}. Maximum file size: ${bytes(tenant.limits?.fileBytes ?? 0)}.`}
       >
         <LimitBars />
       </Section>
@@ -43,15 +43,15 @@ function Recounts(): ReactNode {
   const read = useRead(TenantService.method.recountUsage, {}, { enabled });
   return (
     <Section
-      title="By knowledge base"
-      about="Counts what is stored, and compares it with the counters that the limits go by."
+      title="Usage by knowledge base"
+      about="Recounts stored data and compares it with the usage counters behind the quotas."
       actions={
         <Button
           variant="default"
           loading={read.isFetching}
           onClick={() => (enabled ? read.refetch() : change({ recount: 1 }))}
         >
-          Count now
+          Recount now
         </Button>
       }
     >

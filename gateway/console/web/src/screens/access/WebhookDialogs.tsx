@@ -16,7 +16,7 @@ const eventTypes = [
 const overlaps = [
   { value: "86400", label: "in a day" },
   { value: "604800", label: "in a week" },
-  { value: "0", label: "at once" },
+  { value: "0", label: "immediately" },
 ];
 
 export function webhookName(hook: Webhook): string {
@@ -31,7 +31,7 @@ export function WebhookDialogs({ hook, onSecret }: { hook?: Webhook; onSecret(se
       {dialog === "new" && (
         <CallDialog
           title="New webhook"
-          action="Make webhook"
+          action="Create webhook"
           method={createWebhook}
           outdates={listWebhooks}
           request={(form) => ({ webhook: webhookIn(form) })}
@@ -46,21 +46,21 @@ export function WebhookDialogs({ hook, onSecret }: { hook?: Webhook; onSecret(se
       {dialog === "edit" && hook && <Edit hook={hook} />}
       {dialog === "rotate" && hook && (
         <CallDialog
-          title={`New secret for ${webhookName(hook)}`}
-          says="Messages are signed with both secrets until the former one ends."
-          action="Make secret"
+          title={`Rotate the secret of ${webhookName(hook)}`}
+          says="Deliveries are signed with both secrets until the previous one expires."
+          action="Rotate secret"
           method={rotateWebhookSecret}
           outdates={listWebhooks}
           onDone={({ secret }) => onSecret(secret)}
           request={(form) => ({ name: hook.name, keepFormer: { seconds: BigInt(typed(form, "keep")) } })}
         >
-          <NativeSelect name="keep" label="The former one ends" data={overlaps} />
+          <NativeSelect name="keep" label="Previous secret expires" data={overlaps} />
         </CallDialog>
       )}
       {dialog === "delete" && hook && (
         <CallDialog
           title={`Delete ${webhookName(hook)}?`}
-          says="What it was not told yet is dropped. There is no way back."
+          says="Pending deliveries are discarded. This cannot be undone."
           action="Delete webhook"
           danger
           method={deleteWebhook}
@@ -85,7 +85,7 @@ function Edit({ hook }: { hook: Webhook }): ReactNode {
       })}
     >
       <Fields hook={hook} />
-      <Checkbox name="off" label="Switched off" defaultChecked={hook.disabled} />
+      <Checkbox name="off" label="Disabled" defaultChecked={hook.disabled} />
     </CallDialog>
   );
 }
@@ -97,7 +97,7 @@ function Fields({ hook }: { hook?: Webhook }): ReactNode {
       <TextInput
         name="url"
         type="url"
-        label="Address"
+        label="Endpoint URL"
         placeholder="https://example.com/hooks"
         required
         maxLength={2048}
@@ -108,10 +108,10 @@ function Fields({ hook }: { hook?: Webhook }): ReactNode {
       <TextInput
         name="kbs"
         label="Knowledge bases"
-        description="Their ids, with commas between. Empty: all."
+        description="Comma-separated IDs. Leave empty for all."
         defaultValue={hook?.knowledgeBases.map(idOf).join(", ")}
       />
-      <Fieldset legend="Events (none chosen: all)">
+      <Fieldset legend="Events (all if none is selected)">
         <Stack gap={8}>
           {[...new Set([...eventTypes, ...heard])].map((type) => (
             <Checkbox key={type} name="event" value={type} label={type} defaultChecked={heard.includes(type)} />

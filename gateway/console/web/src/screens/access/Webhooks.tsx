@@ -18,8 +18,8 @@ import { WebhookDialogs, webhookName } from "./WebhookDialogs";
 const { listWebhooks } = WebhookService.method;
 
 const whyOff: Record<string, string> = {
-  GONE: "the address answered with 410",
-  FAILING: "the address took nothing for five days",
+  GONE: "the endpoint returned HTTP 410",
+  FAILING: "no successful delivery for five days",
 };
 
 const columns: Columns<Webhook> = {
@@ -31,7 +31,7 @@ const columns: Columns<Webhook> = {
       <Aside>{hook.url}</Aside>
     </>
   ),
-  "Hears of": (hook) => (
+  Events: (hook) => (
     <>
       {hook.eventTypes.join(", ") || "all events"}
       <Aside>in {hook.knowledgeBases.map(idOf).join(", ") || "all knowledge bases"}</Aside>
@@ -41,7 +41,7 @@ const columns: Columns<Webhook> = {
     if (disabled) {
       return (
         <>
-          <Badge color="gray">off</Badge>
+          <Badge color="gray">disabled</Badge>
           <Aside>{whyOff[disabledReason]}</Aside>
         </>
       );
@@ -50,11 +50,11 @@ const columns: Columns<Webhook> = {
       <>
         <Badge color="red">failing</Badge>
         <Aside>
-          began <When time={failingSince} />
+          started <When time={failingSince} />
         </Aside>
       </>
     ) : (
-      <Badge>on</Badge>
+      <Badge>enabled</Badge>
     );
   },
 };
@@ -68,14 +68,14 @@ export function Webhooks(): ReactNode {
   const find = (id: string | null): Webhook | undefined => list.data?.webhooks.find(({ name }) => idOf(name) === id);
   const shown = find(address.get("webhook")) ?? list.data?.webhooks[0];
   const actions = (hook: Webhook): ReactNode =>
-    Object.entries({ edit: "Edit", rotate: "New secret", delete: "Delete" }).map(([dialog, verb]) => (
+    Object.entries({ edit: "Edit", rotate: "Rotate secret", delete: "Delete" }).map(([dialog, verb]) => (
       <RowAction key={dialog} verb={verb} of={webhookName(hook)} onClick={() => open(dialog, idOf(hook.name))} />
     ));
   return (
     <>
       <Section
         title="Webhooks"
-        about="Signed messages to your programs when documents and knowledge bases change."
+        about="Signed HTTP notifications when documents and knowledge bases change."
         actions={admin && <Button onClick={() => open("new")}>New webhook</Button>}
       >
         {secret && <Secret label="Signing secret" text={secret} onDone={() => setSecret("")} />}
@@ -88,7 +88,7 @@ export function Webhooks(): ReactNode {
               columns={columns}
               actions={admin && actions}
             >
-              <Empty title="No webhooks">With one, a program hears that a document is ready without asking.</Empty>
+              <Empty title="No webhooks">Add a webhook to learn when a document is ready, without polling.</Empty>
             </Records>
           )}
         </Loaded>

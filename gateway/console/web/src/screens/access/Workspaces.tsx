@@ -16,8 +16,8 @@ const { listWorkspaces, createWorkspace, updateWorkspace, deleteWorkspace } = Ac
 
 const columns: Columns<Workspace> = {
   Workspace: ({ name, displayName }) => <b>{displayName || idOf(name)}</b>,
-  Id: ({ name }) => idOf(name),
-  Made: ({ createTime }) => <When time={createTime} otherwise="with the tenant" />,
+  ID: ({ name }) => idOf(name),
+  Created: ({ createTime }) => <When time={createTime} otherwise="with the tenant" />,
 };
 
 export function Workspaces(): ReactNode {
@@ -36,7 +36,7 @@ export function Workspaces(): ReactNode {
   return (
     <Section
       title="Workspaces"
-      about="Groups of knowledge bases. A role in a workspace holds in all of them."
+      about="Groups of knowledge bases. A workspace role applies to all knowledge bases in it."
       actions={admin && <Button onClick={() => open("new")}>New workspace</Button>}
     >
       <Loaded of={list}>
@@ -48,7 +48,7 @@ export function Workspaces(): ReactNode {
             columns={columns}
             actions={admin && actions}
           >
-            <Empty title="You have a role in no workspace" />
+            <Empty title="You have no role in any workspace" />
           </Records>
         )}
       </Loaded>
@@ -65,12 +65,12 @@ function Dialogs({ chosen }: { chosen?: Workspace }): ReactNode {
       {dialog === "new" && (
         <CallDialog
           title="New workspace"
-          action="Make workspace"
+          action="Create workspace"
           method={createWorkspace}
           outdates={listWorkspaces}
           request={(form) => ({ workspaceId: typed(form, "id"), displayName: typed(form, "name") })}
         >
-          <TextInput name="id" label="Id" description={idRule.title} required data-autofocus {...idRule} />
+          <TextInput name="id" label="ID" description={idRule.title} required data-autofocus {...idRule} />
           <TextInput name="name" label="Name" maxLength={200} />
         </CallDialog>
       )}
@@ -88,7 +88,7 @@ function Dialogs({ chosen }: { chosen?: Workspace }): ReactNode {
       {dialog === "delete" && chosen && (
         <CallDialog
           title={`Delete ${about}?`}
-          says="It must have no knowledge bases. The roles in it end with it."
+          says="The workspace must be empty. Its role bindings are deleted with it."
           action="Delete workspace"
           danger
           method={deleteWorkspace}

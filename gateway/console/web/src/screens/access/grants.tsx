@@ -13,13 +13,13 @@ type Place = Pick<AccessGrant, "workspace" | "knowledgeBase">;
 export const idRule = {
   pattern: "[a-z]([a-z0-9\\-]*[a-z0-9])?",
   maxLength: 63,
-  title: "Small letters, digits and hyphens, beginning with a letter",
+  title: "Lowercase letters, digits and hyphens, starting with a letter",
 };
 
 const roles = [
-  { value: "viewer", label: "viewer: reads and searches" },
-  { value: "editor", label: "editor: also changes documents" },
-  { value: "admin", label: "admin: also gives access" },
+  { value: "viewer", label: "viewer: read and search" },
+  { value: "editor", label: "editor: also manage documents" },
+  { value: "admin", label: "admin: also manage access" },
 ];
 
 export function placeOf(grant?: Place): string {
@@ -58,10 +58,16 @@ export function PlaceFields(): ReactNode {
   ];
   return (
     <>
-      <NativeSelect label="Holds in" data={scopes} value={scope} onChange={({ target }) => setScope(target.value)} />
+      <NativeSelect label="Scope" data={scopes} value={scope} onChange={({ target }) => setScope(target.value)} />
       {scope === "workspace" && <NativeSelect name="workspace" label="Workspace" required data={workspaces} />}
       {scope === "kb" && (
-        <TextInput name="kb" label="Knowledge base" description="Its id. It need not exist yet." required {...idRule} />
+        <TextInput
+          name="kb"
+          label="Knowledge base"
+          description="The ID. It does not have to exist yet."
+          required
+          {...idRule}
+        />
       )}
       <Problem error={all.error} />
     </>

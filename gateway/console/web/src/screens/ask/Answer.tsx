@@ -21,19 +21,21 @@ interface Props {
 
 export function Answer({ side, request, found, other }: Props): ReactNode {
   const coming = (found.onTheWay?.notFound ?? 0) + (found.onTheWay?.foundByWords ?? 0);
-  const note = found.message || (found.doubtful && "Nothing seems to answer this. These come nearest.");
+  const note =
+    found.message ||
+    (found.doubtful && "Low confidence: no result appears to answer this query. These are the closest matches.");
   function elsewhere(hit: Hit): ReactNode {
     const rank = 1 + (other?.hits.findIndex((o) => o.document === hit.document && o.chunk === hit.chunk) ?? -1);
     return (
       other && (
-        <Badge color={rank ? "gray" : "violet"}>{rank ? `No. ${rank} in ${side ? "A" : "B"}` : "Only here"}</Badge>
+        <Badge color={rank ? "gray" : "violet"}>{rank ? `Rank ${rank} in ${side ? "A" : "B"}` : "Only here"}</Badge>
       )
     );
   }
   return (
     <Stack key={request.query} gap="sm">
       <Paper px="md" py="xs">
-        <Fold name={`${side}how`} title="How it was made">
+        <Fold name={`${side}how`} title="Query plan">
           <Making found={found} />
         </Fold>
         <Fold name={`${side}copy`} title="Copy as curl, Python or MCP">
@@ -52,7 +54,9 @@ export function Answer({ side, request, found, other }: Props): ReactNode {
           Still being processed: {count(coming, "document")}.
         </Alert>
       )}
-      {found.hits.length === 0 && <Empty title="Nothing was found">Try other words, another mode, or no filter.</Empty>}
+      {found.hits.length === 0 && (
+        <Empty title="No results">Try a different query or search mode, or remove the filter.</Empty>
+      )}
       <HitList
         hits={found.hits}
         below={(hit) => (

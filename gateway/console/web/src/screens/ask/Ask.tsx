@@ -29,7 +29,7 @@ export default function Ask({ kb }: { kb: string }): ReactNode {
           {asked ? (
             <SimpleGrid cols={{ base: 1, sm: sides.length }}>
               {sides.map((side) => (
-                <Section key={side} title={sides.length === 1 ? "Answer" : side ? "Answer B" : "Answer A"}>
+                <Section key={side} title={sides.length === 1 ? "Results" : side ? "Results B" : "Results A"}>
                   <Loaded of={side ? second : first}>
                     {(found) => (
                       <Answer
@@ -44,8 +44,8 @@ export default function Ask({ kb }: { kb: string }): ReactNode {
               ))}
             </SimpleGrid>
           ) : (
-            <Empty title="Ask in your own words">
-              Each hit cites its place in a document, and says why it was found.
+            <Empty title="Search this knowledge base">
+              Each hit links to its passage in the source document and shows how it was scored.
             </Empty>
           )}
         </>
@@ -90,8 +90,8 @@ function Question({ sides }: { sides: Side[] }): ReactNode {
       <Stack gap="sm">
         <Group gap="xs">
           <TextInput
-            aria-label="Question"
-            placeholder="What do you want to know?"
+            aria-label="Query"
+            placeholder="Enter a question or keywords"
             size="md"
             flex="1 1 300px"
             dir="auto"
@@ -100,10 +100,10 @@ function Question({ sides }: { sides: Side[] }): ReactNode {
             onChange={(event) => type({ q: event.target.value })}
           />
           <Button type="submit" size="md">
-            Ask
+            Search
           </Button>
           <Button variant="default" size="md" onClick={() => ask(sides.length > 1 ? { compare: "" } : compare)}>
-            {sides.length > 1 ? "Stop comparing" : "Compare two settings"}
+            {sides.length > 1 ? "Stop comparing" : "Compare settings"}
           </Button>
         </Group>
         <SimpleGrid cols={{ base: 1, sm: sides.length }}>

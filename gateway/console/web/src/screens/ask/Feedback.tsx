@@ -13,8 +13,8 @@ export function HitFeedback({ request, hit }: { request: SearchRequest; hit: Hit
     <Choices
       kb={request.knowledgeBase}
       choices={[
-        ["Right", { ...about, kind: FeedbackKind.RIGHT }],
-        ["Wrong", { ...about, kind: FeedbackKind.WRONG }],
+        ["Relevant", { ...about, kind: FeedbackKind.RIGHT }],
+        ["Not relevant", { ...about, kind: FeedbackKind.WRONG }],
       ]}
     />
   );
@@ -25,16 +25,16 @@ export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNo
   const about = { query: request.query, comment };
   const ratings = [1, 2, 3, 4, 5].map((rating): [string, Said] => [String(rating), { ...about, rating }]);
   return (
-    <Paper p="md" role="group" aria-label="Rate this answer">
+    <Paper p="md" role="group" aria-label="Rate these results">
       <Text size="sm" mb="xs">
-        How good was this, from 1 (bad) to 5 (good)? Or is the answer missing?
+        Rate these results from 1 (bad) to 5 (good), or report that the answer is missing.
       </Text>
       <Group gap="xs">
         <TextInput
           size="xs"
           flex="1 1 200px"
           aria-label="Comment"
-          placeholder="A comment, if you like"
+          placeholder="Comment (optional)"
           maxLength={1000}
           value={comment}
           onChange={(event) => setComment(event.target.value)}

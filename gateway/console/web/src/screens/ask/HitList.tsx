@@ -28,8 +28,8 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
           </Text>
           <Group justify="space-between" gap="xs">
             <Text size="xs" c="dimmed">
-              <b>Score {hit.score.toFixed(3)}</b> · words {hit.parts?.keyword.toFixed(2)} (BM25{" "}
-              {hit.parts?.bm25.toFixed(1)}){hit.parts?.hasVector && ` · meaning ${hit.parts.vector.toFixed(2)}`}
+              <b>Score {hit.score.toFixed(3)}</b> · keyword {hit.parts?.keyword.toFixed(2)} (BM25{" "}
+              {hit.parts?.bm25.toFixed(1)}){hit.parts?.hasVector && ` · semantic ${hit.parts.vector.toFixed(2)}`}
             </Text>
             {below?.(hit)}
           </Group>

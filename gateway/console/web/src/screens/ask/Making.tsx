@@ -17,18 +17,18 @@ export function Making({ found: { explain, applied, revision } }: { found: Searc
         </Text>
         <Text size="sm" className="written">
           Revision {count(revision)} has {count(explain.chunks, "chunk")} of {count(explain.documents, "document")}.
-          After the filter: {count(explain.eligibleChunks)}. Candidates: {count(explain.candidates)}.
-          {explain.terms.length > 0 && ` Words looked for: ${explain.terms.join(", ")}.`}
+          After filtering: {count(explain.eligibleChunks)}. Candidates: {count(explain.candidates)}.
+          {explain.terms.length > 0 && ` Query terms: ${explain.terms.join(", ")}.`}
         </Text>
         <Table
           fz="xs"
           layout="fixed"
           data={{
-            head: ["Step", "Time", "What it did"],
+            head: ["Step", "Time", "Details"],
             body: explain.steps.map((step) => [step.name, took(step.took), step.detail]),
           }}
         />
-        <Table fz="xs" layout="fixed" data={{ head: ["Setting", "Value", "Decided by"], body: settings(applied) }} />
+        <Table fz="xs" layout="fixed" data={{ head: ["Setting", "Value", "Source"], body: settings(applied) }} />
       </>
     )
   );

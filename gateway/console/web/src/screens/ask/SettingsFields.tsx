@@ -15,10 +15,10 @@ const unset = { value: "", label: "Default" };
 const modes = [
   unset,
   { value: "hybrid", label: "Hybrid" },
-  { value: "vector", label: "Meaning" },
-  { value: "keyword", label: "Words" },
+  { value: "vector", label: "Semantic" },
+  { value: "keyword", label: "Keyword" },
 ];
-const fusions = [unset, { value: "convex", label: "By score" }, { value: "rank", label: "By rank" }];
+const fusions = [unset, { value: "convex", label: "Weighted score" }, { value: "rank", label: "Reciprocal rank" }];
 
 export function SettingsFields({ side, named, values, onType, onChoose }: Props): ReactNode {
   const field = (name: string, tell = onType) => ({
@@ -33,7 +33,7 @@ export function SettingsFields({ side, named, values, onType, onChoose }: Props)
         <NativeSelect label="Mode" data={modes} {...field("mode", onChoose)} />
         <NativeSelect label="Fusion" data={fusions} {...field("fusion", onChoose)} />
         <TextInput
-          label="Weight of words"
+          label="Keyword weight"
           type="number"
           min={0}
           max={1}
@@ -41,8 +41,15 @@ export function SettingsFields({ side, named, values, onType, onChoose }: Props)
           placeholder="0 to 1"
           {...field("weight")}
         />
-        <TextInput label="Hits" type="number" min={1} max={100} placeholder="1 to 100" {...field("hits")} />
-        <TextInput label="As of revision" type="number" min={1} max={1e15} placeholder="Now" {...field("revision")} />
+        <TextInput label="Max hits" type="number" min={1} max={100} placeholder="1 to 100" {...field("hits")} />
+        <TextInput
+          label="As of revision"
+          type="number"
+          min={1}
+          max={1e15}
+          placeholder="Latest"
+          {...field("revision")}
+        />
         <TextInput
           label="Filter"
           placeholder='metadata.team = "search" AND page >= 3'

@@ -44,8 +44,8 @@ export function asMcp({ knowledgeBase, query, filter, retrieval, asOfRevision }:
   const params = { name: "query", arguments: { query, filter: filter || undefined, top_n: retrieval?.topN } };
   const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "tools/call", params });
   const lost = (retrieval?.mode ?? retrieval?.fusion ?? retrieval?.keywordWeight) !== undefined;
-  const note = lost ? "# MCP searches with the mode, fusion and weight of the knowledge base.\n" : "";
-  const past = asOfRevision ? "# MCP searches the documents as they are now.\n" : "";
+  const note = lost ? "# MCP uses the knowledge base's own search mode, fusion and keyword weight.\n" : "";
+  const past = asOfRevision ? "# MCP always searches the latest revision.\n" : "";
   return (
     past +
     note +

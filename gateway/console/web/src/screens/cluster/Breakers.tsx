@@ -29,24 +29,24 @@ const columns: Columns<Breaker> = {
       </Aside>
     </>
   ),
-  "Next try": ({ nextTryTime }) =>
-    nextTryTime && timestampMs(nextTryTime) > Date.now() ? <When time={nextTryTime} /> : "with the next call",
+  "Next attempt": ({ nextTryTime }) =>
+    nextTryTime && timestampMs(nextTryTime) > Date.now() ? <When time={nextTryTime} /> : "on the next call",
 };
 
 export function Breakers({ map }: { map: ClusterMap }): ReactNode {
   return (
     <Section
-      title="Breakers"
-      about="A node leaves a service that fails alone for a while. The breaker closes by itself when the service is back."
+      title="Circuit breakers"
+      about="An open circuit breaker stops a node from calling a failing dependency. It closes automatically on recovery."
     >
       <Records
-        label="Breakers"
+        label="Circuit breakers"
         rows={map.health?.breakers ?? []}
         keyOf={({ node, service, operation }) => `${node}/${service}/${operation}`}
         columns={columns}
       >
-        <Empty title="All breakers are closed">
-          No node has given up on its database, cache, vector store or models.
+        <Empty title="All circuit breakers are closed">
+          No node is blocking calls to its database, cache, vector store or models.
         </Empty>
       </Records>
     </Section>

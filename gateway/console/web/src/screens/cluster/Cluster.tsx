@@ -15,10 +15,10 @@ import { NodeMap } from "./NodeMap";
 import { Scaling } from "./Scaling";
 
 const tabs = [
-  { to: "/cluster", label: "Map", Content: NodeMap },
+  { to: "/cluster", label: "Nodes", Content: NodeMap },
   { to: "/cluster/dead-letters", label: "Dead letters", Content: DeadLetters },
-  { to: "/cluster/breakers", label: "Breakers", Content: Breakers },
-  { to: "/cluster/generations", label: "Generations", Content: Generations },
+  { to: "/cluster/breakers", label: "Circuit breakers", Content: Breakers },
+  { to: "/cluster/generations", label: "Reindexing", Content: Generations },
   { to: "/cluster/scaling", label: "Scaling", Content: Scaling },
 ];
 
@@ -67,7 +67,7 @@ export default function Cluster({ tab }: { tab?: string }): ReactNode {
 
 function summary({ view, health }: ClusterMap): ReactNode {
   if (!view) {
-    return "One server, which owns everything.";
+    return "Standalone server";
   }
   return (
     <>

@@ -23,8 +23,8 @@ const columns: Columns<DeadLetter> = {
     </>
   ),
   Tenant: ({ tenant }) => idOf(tenant),
-  Why: ({ reason }) => <Badge color="red">{words(reason)}</Badge>,
-  "Given up": ({ time }) => <When time={time} />,
+  Reason: ({ reason }) => <Badge color="red">{words(reason)}</Badge>,
+  Failed: ({ time }) => <When time={time} />,
 };
 
 export function DeadLetters(): ReactNode {
@@ -32,7 +32,10 @@ export function DeadLetters(): ReactNode {
   const { dialog, about, open } = useAsked();
   const chosen = list.data?.deadLetters.find((letter) => keyOf(letter) === about);
   return (
-    <Section title="Dead letters" about="Documents that were given up: each try failed, or took the node down.">
+    <Section
+      title="Dead letters"
+      about="Documents whose processing was abandoned because every attempt failed or crashed the node."
+    >
       <Loaded of={list}>
         {({ deadLetters }) => (
           <Records
@@ -44,7 +47,7 @@ export function DeadLetters(): ReactNode {
               <RowAction verb="Retry" of={nameOf(letter)} onClick={() => open("retry", keyOf(letter))} />
             )}
           >
-            <Empty title="No document was given up" />
+            <Empty title="No dead letters" />
           </Records>
         )}
       </Loaded>
@@ -52,11 +55,11 @@ export function DeadLetters(): ReactNode {
       {dialog === "retry" && chosen && (
         <CallDialog
           title={`Retry ${nameOf(chosen)}?`}
-          action="Process again"
+          action="Retry processing"
           says={
             chosen.reason === "QUARANTINED"
-              ? "A node went down each time that it worked on this document. That may happen again."
-              : "It is queued, and has all its tries again."
+              ? "Every attempt to process this document crashed a node. Retrying may cause another crash."
+              : "The document is queued again and its attempt count is reset."
           }
           method={retryDeadLetter}
           outdates={listDeadLetters}

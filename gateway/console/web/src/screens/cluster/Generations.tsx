@@ -12,8 +12,8 @@ import type { ClusterMap } from "./map";
 const states: Partial<Record<GenerationState, { label: string; colour: string }>> = {
   [GenerationState.BUILDING]: { label: "building", colour: "blue" },
   [GenerationState.PAUSED]: { label: "paused", colour: "gray" },
-  [GenerationState.READY]: { label: "waits to be promoted", colour: "teal" },
-  [GenerationState.SERVING]: { label: "serves, partly by words", colour: "yellow" },
+  [GenerationState.READY]: { label: "awaiting promotion", colour: "teal" },
+  [GenerationState.SERVING]: { label: "serving, partly keyword-only", colour: "yellow" },
 };
 
 const columns: Columns<GenerationBuild & { node: string }> = {
@@ -34,23 +34,23 @@ const columns: Columns<GenerationBuild & { node: string }> = {
   State: ({ state, waitReason }) => (
     <>
       <Badge color={states[state]?.colour}>{states[state]?.label}</Badge>
-      {waitReason && <Aside>waits: {words(waitReason)}</Aside>}
+      {waitReason && <Aside>waiting: {words(waitReason)}</Aside>}
     </>
   ),
   Progress: ({ remainingCount, documentCount }) => (
     <>
       <Progress
         my={4}
-        aria-label="Built"
+        aria-label="Reindex progress"
         color="var(--mantine-color-teal-text)"
         value={Math.floor(100 - (100 * Number(remainingCount)) / Math.max(1, Number(documentCount)))}
       />
       <Aside>
-        {count(remainingCount)} of {count(documentCount, "document")} to go
+        {count(remainingCount)} of {count(documentCount, "document")} remaining
       </Aside>
     </>
   ),
-  Began: ({ beginTime }) => <When time={beginTime} otherwise="unknown" />,
+  Started: ({ beginTime }) => <When time={beginTime} otherwise="unknown" />,
 };
 
 export function Generations({ map }: { map: ClusterMap }): ReactNode {
@@ -59,17 +59,17 @@ export function Generations({ map }: { map: ClusterMap }): ReactNode {
   );
   return (
     <Section
-      title="Generations being built"
-      about="Knowledge bases that get another model or other chunks, while searches go on."
+      title="Reindexes in progress"
+      about="Knowledge bases that are building a new generation (index version) while they keep serving searches."
     >
       <Records
-        label="Generations"
+        label="Reindexing"
         rows={rows}
         keyOf={(row) => `${row.node}/${row.tenant}/${row.knowledgeBase}`}
         columns={columns}
       >
-        <Empty title="Nothing is being built">
-          A generation begins with another embedding model, or when a tenant rebuilds.
+        <Empty title="No reindex in progress">
+          A reindex starts when the embedding model changes or a tenant requests one.
         </Empty>
       </Records>
     </Section>

@@ -22,7 +22,7 @@ export function Lookup({ view }: { view?: ClusterView }): ReactNode {
   const tenant = address.get("tenant") ?? "";
   const kb = address.get("kb") ?? "";
   return (
-    <Section title="Find" about="Where a tenant's knowledge bases are.">
+    <Section title="Placement" about="Find the nodes that own a tenant's knowledge bases.">
       <AddressForm
         onSubmit={(form) => {
           void readAgain(found);
@@ -48,23 +48,23 @@ export function Lookup({ view }: { view?: ClusterView }): ReactNode {
 }
 
 const columns: Columns<Placement> = {
-  What: ({ tenant, knowledgeBase }) => <b>{idOf(knowledgeBase || tenant)}</b>,
+  Name: ({ tenant, knowledgeBase }) => <b>{idOf(knowledgeBase || tenant)}</b>,
   Owner: ({ node, overridden, tableNode }) => (
     <>
       {idOf(node)}
-      {overridden && <Aside>relocated; its home is {idOf(tableNode)}</Aside>}
+      {overridden && <Aside>relocated; default node: {idOf(tableNode)}</Aside>}
     </>
   ),
-  "Taken over": ({ sinceTime }) => <When time={sinceTime} otherwise="unknown" />,
+  Assigned: ({ sinceTime }) => <When time={sinceTime} otherwise="unknown" />,
   Partition: ({ partition }) => count(partition),
   State: ({ active, epoch }) => {
     if (active === undefined) {
-      return "its owner does not answer";
+      return "owner unreachable";
     }
     if (active) {
       return "in memory";
     }
-    return epoch ? "loaded by the next call" : "never used";
+    return epoch ? "loads on the next call" : "never used";
   },
 };
 
@@ -108,7 +108,7 @@ function Found({ tenant, kb, view }: { tenant: string; kb: string; view?: Cluste
             <Empty title={`No knowledge base of ${tenant} is in memory`} />
           </Records>
           <Aside>
-            As it was <When time={timestampFromMs(read.dataUpdatedAt || Date.now())} />.
+            Last updated <When time={timestampFromMs(read.dataUpdatedAt || Date.now())} />.
           </Aside>
         </>
       )}

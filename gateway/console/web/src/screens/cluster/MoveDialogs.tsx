@@ -12,6 +12,8 @@ import { type ClusterMap, getClusterMap, liveNodes, tenantRule } from "./map";
 
 const { drainNode, relocateTenant, rebalance } = ClusterService.method;
 
+const moveReasons: Record<string, string> = { SICK: "unhealthy", HOME: "default node has capacity" };
+
 export function MoveDialogs({ map }: { map: ClusterMap }): ReactNode {
   const { dialog, about } = useAsked();
   return (
@@ -19,7 +21,7 @@ export function MoveDialogs({ map }: { map: ClusterMap }): ReactNode {
       {dialog === "drain" && (
         <CallDialog
           title={`Drain ${about}?`}
-          says="It gives its share to the others and leaves. It passes calls on until you stop it, and is a member again after a restart."
+          says="The node hands off its partitions and leaves the cluster. It forwards calls until you stop it, and rejoins after a restart."
           action="Drain node"
           danger
           method={drainNode}
@@ -29,9 +31,9 @@ export function MoveDialogs({ map }: { map: ClusterMap }): ReactNode {
       )}
       {dialog === "home" && (
         <CallDialog
-          title={`Send ${about} home?`}
-          says="Its knowledge bases are spread over the nodes by their partitions again."
-          action="Send home"
+          title={`Unpin ${about}?`}
+          says="The tenant's knowledge bases return to the nodes that own their partitions."
+          action="Unpin"
           method={relocateTenant}
           outdates={getClusterMap}
           request={() => ({ tenant: about })}
@@ -49,7 +51,7 @@ function Relocate({ map }: { map: ClusterMap }): ReactNode {
   return (
     <CallDialog
       title="Relocate a tenant"
-      says="All its knowledge bases go to one node, and stay until you send it home."
+      says="All of the tenant's knowledge bases move to one node and stay there until you unpin the tenant."
       action="Relocate"
       method={relocateTenant}
       outdates={getClusterMap}
@@ -69,7 +71,7 @@ function Relocate({ map }: { map: ClusterMap }): ReactNode {
           <option key={tenant} value={tenant} />
         ))}
       </datalist>
-      <NativeSelect name="node" label="To node" required data={liveNodes(map)} />
+      <NativeSelect name="node" label="Target node" required data={liveNodes(map)} />
     </CallDialog>
   );
 }
@@ -79,7 +81,7 @@ function Rebalance(): ReactNode {
   return (
     <CallDialog
       title="Rebalance"
-      says="Moves tenants off nodes that are overloaded or sick, and home when there is room."
+      says="Moves tenants off overloaded or unhealthy nodes, and back when their default node has capacity."
       action="Move tenants"
       disabled={!plan.data?.moves.length}
       method={rebalance}
@@ -94,11 +96,11 @@ function Rebalance(): ReactNode {
             keyOf={({ tenant }) => tenant}
             columns={{
               Tenant: ({ tenant }) => idOf(tenant),
-              Way: ({ from, to }) => `${idOf(from)} to ${idOf(to)}`,
-              Why: ({ reason }) => words(reason),
+              Move: ({ from, to }) => `${idOf(from)} to ${idOf(to)}`,
+              Reason: ({ reason }) => moveReasons[reason] ?? words(reason),
             }}
           >
-            <Empty title="Nothing would move now" />
+            <Empty title="No moves are needed" />
           </Records>
         )}
       </Loaded>

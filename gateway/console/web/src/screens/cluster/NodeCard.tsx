@@ -22,10 +22,10 @@ interface Props {
 export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactNode {
   const { open } = useAsked();
   const name = idOf(node.name);
-  const state = node.state === NodeState.ABSENT ? "no member" : words(NodeState[node.state]);
+  const state = node.state === NodeState.ABSENT ? "not a member" : words(NodeState[node.state]);
   const answered = node.startTime !== undefined;
   const figures = {
-    Share: `${Math.round(100 * share)} %`,
+    Partitions: `${Math.round(100 * share)} %`,
     "In memory": answered ? count(node.activations) : "–",
     Queued: answered ? count(work.queueLength) : "–",
   };
@@ -44,7 +44,7 @@ export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactN
           )}
         </Group>
         <Aside>
-          {[node.apiAddress, node.zone, node.roles.join(", "), node.self && "shows this page"]
+          {[node.apiAddress, node.zone, node.roles.join(", "), node.self && "serving this page"]
             .filter(Boolean)
             .join(" · ")}
         </Aside>
@@ -62,8 +62,10 @@ export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactN
         </Text>
       ))}
       {answered && <Grains grains={work.activations} />}
-      {work.moreActivations && <Aside>These are the first {work.activations.length}. Find others below.</Aside>}
-      {node.pendingHandovers > 0 && <Aside>Handing over {count(node.pendingHandovers)}</Aside>}
+      {work.moreActivations && (
+        <Aside>Showing the first {work.activations.length}. Use Placement below to find others.</Aside>
+      )}
+      {node.pendingHandovers > 0 && <Aside>Pending handoffs: {count(node.pendingHandovers)}</Aside>}
     </Paper>
   );
 }
@@ -104,7 +106,7 @@ function Grains({ grains }: { grains: Activation[] }): ReactNode {
             data-grain={name}
             data-leaving={grain.stopping}
             aria-pressed={chosen}
-            title={`${count(grain.served, "call")} served, ${grain.queued} waiting, idle for ${took(grain.idle)}`}
+            title={`${count(grain.served, "call")} served, ${grain.queued} queued, idle for ${took(grain.idle)}`}
             onClick={() => change(chosen ? { tenant: "", kb: "" } : { tenant, kb })}
           >
             {name}

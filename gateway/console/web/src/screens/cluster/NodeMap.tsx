@@ -26,8 +26,8 @@ export function NodeMap({ map }: { map: ClusterMap }): ReactNode {
   return (
     <>
       <Section
-        title="Who owns what"
-        about="Each node with the tenants and knowledge bases that it has in memory now."
+        title="Nodes"
+        about="The tenants and knowledge bases that each node currently has in memory."
         actions={
           several && (
             <>
@@ -78,7 +78,7 @@ function Shares({ map }: { map: ClusterMap }): ReactNode {
         ))}
       </div>
       <Text size="xs" c="dimmed" mt={4} role="status">
-        {isMoving(map) ? `Changing hands${step}` : "Shares of the partitions. Nothing changes hands."}
+        {isMoving(map) ? `Moving partitions${step}` : "Partition distribution. No partitions are moving."}
       </Text>
     </div>
   );
@@ -87,21 +87,21 @@ function Shares({ map }: { map: ClusterMap }): ReactNode {
 const relocatedColumns: Columns<ViewOverride> = {
   Tenant: ({ tenant }) => <b>{idOf(tenant)}</b>,
   Node: ({ node }) => idOf(node),
-  Moved: ({ automatic }) => (automatic ? "for load, until there is room at home" : "by an operator"),
+  Moved: ({ automatic }) => (automatic ? "by load balancing, until the default node has capacity" : "by an operator"),
 };
 
 function Relocated({ view }: { view: ClusterView }): ReactNode {
   const { open } = useAsked();
   return (
     view.overrides.length > 0 && (
-      <Section title="Relocated tenants" about="They live on one node, whatever their partitions say.">
+      <Section title="Relocated tenants" about="These tenants are pinned to one node, overriding the partition table.">
         <Records
           label="Relocated tenants"
           rows={view.overrides}
           keyOf={({ tenant }) => tenant}
           columns={relocatedColumns}
           actions={({ tenant }) => (
-            <RowAction verb="Send home" of={idOf(tenant)} onClick={() => open("home", idOf(tenant))} />
+            <RowAction verb="Unpin" of={idOf(tenant)} onClick={() => open("home", idOf(tenant))} />
           )}
         />
       </Section>

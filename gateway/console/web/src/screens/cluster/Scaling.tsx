@@ -21,13 +21,13 @@ export function Scaling({ map }: { map: ClusterMap }): ReactNode {
   return (
     <Section
       title="Scaling plan"
-      about="How many instances each part should have. Load is in fully used instances. The plan changes nothing by itself."
+      about="Recommended instance counts; they are not applied automatically. Load is measured in fully used instances."
     >
       {map.view ? (
         <Plan />
       ) : (
-        <Empty title="A single server has no plan">
-          Nodes that share a PostgreSQL are a cluster, which can grow and shrink.
+        <Empty title="A standalone server has no scaling plan">
+          To scale out, run several nodes that share a PostgreSQL database.
         </Empty>
       )}
     </Section>
@@ -42,7 +42,7 @@ function Plan(): ReactNode {
         <>
           {unreachableNodes.length > 0 && (
             <Alert color="yellow">
-              No answer from {unreachableNodes.map(idOf).join(", ")}. Nothing should leave until there is one.
+              No response from {unreachableNodes.map(idOf).join(", ")}. Do not scale in until all nodes respond.
             </Alert>
           )}
           <div className="cards">
@@ -61,7 +61,7 @@ function Decision({ decision }: { decision: ScalingDecision }): ReactNode {
   const figures = {
     Serving: decision.readyInstances,
     Load: decision.load ? decision.load.toFixed(2) : "–",
-    "In 15 min": decision.forecast ? decision.expectedLoad.toFixed(2) : "–",
+    "Load in 15 min": decision.forecast ? decision.expectedLoad.toFixed(2) : "–",
     ...(group === ScalingGroup.PROCESSING
       ? { Queued: count(decision.queueLength) }
       : { Latency: decision.latency ? took(decision.latency) : "–" }),
@@ -72,10 +72,10 @@ function Decision({ decision }: { decision: ScalingDecision }): ReactNode {
         <Group justify="space-between">
           <Title order={3}>{groups[group]}</Title>
           {target === instances ? (
-            <Badge>stay at {target}</Badge>
+            <Badge>keep at {target}</Badge>
           ) : (
             <Badge color="yellow">
-              {target > instances ? "grow" : "shrink"} to {target}
+              {target > instances ? "scale out" : "scale in"} to {target}
             </Badge>
           )}
         </Group>
@@ -86,7 +86,7 @@ function Decision({ decision }: { decision: ScalingDecision }): ReactNode {
           </Text>
         ))}
         {decision.sharedWith > 0 && (
-          <Aside>The same nodes as {groups[decision.sharedWith]}: the larger target counts.</Aside>
+          <Aside>Runs on the same nodes as {groups[decision.sharedWith]}. The larger target applies.</Aside>
         )}
       </Stack>
     </Paper>

@@ -8,7 +8,7 @@ export const { getClusterMap } = ClusterService.method;
 export type ClusterMap = GetClusterMapResponse;
 
 /** Of the ids of tenants. */
-export const tenantRule = { pattern: "[a-z0-9]([a-z0-9\\-]*[a-z0-9])?", maxLength: 63, title: "The id of a tenant" };
+export const tenantRule = { pattern: "[a-z0-9]([a-z0-9\\-]*[a-z0-9])?", maxLength: 63, title: "A tenant ID" };
 
 export function nodesOf(map: ClusterMap): Node[] {
   return map.nodes.flatMap(({ node }) => node ?? []);

@@ -27,7 +27,7 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
   const cancel = useChange(cancelDocument, getDocument);
   const reprocess = useChange(reprocessDocument, getDocument);
   const remove = useChange(deleteDocument, getDocument, listDocuments);
-  const [turn, turnLabel] = pending(document.state) ? [cancel, "Stop processing"] : [reprocess, "Process again"];
+  const [turn, turnLabel] = pending(document.state) ? [cancel, "Cancel processing"] : [reprocess, "Reprocess"];
   const close = (): void => change({ dialog: undefined }, { replace: true });
   return (
     <>
@@ -57,7 +57,8 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
           onSubmit={() => remove.mutate({ name }, { onSuccess: close })}
         >
           <Text size="sm">
-            Searches stop finding it at once. Then it is erased, which a signed receipt proves. This cannot be undone.
+            The document is removed from search results immediately and then erased, with a signed erasure receipt. This
+            cannot be undone.
           </Text>
         </Dialog>
       )}

@@ -15,10 +15,10 @@ export function Content({ document, asPages }: { document: Document; asPages: bo
   const { replaced, ...view } = useView(document);
   if (!document.searchableVersion) {
     return (
-      <Empty title="There is no text to show">
+      <Empty title="No text available">
         {pending(document.state)
-          ? "It appears here as soon as the document has been read."
-          : "The document was not processed to its end."}
+          ? "The text appears once the document has been parsed."
+          : "Processing of this document did not complete."}
       </Empty>
     );
   }
@@ -68,11 +68,11 @@ function Replaced({ document, place: { version = 0, cited } }: { document: Docum
     { enabled: Boolean(cited) },
   ).data;
   const quote = Number(former?.version) === version && former?.text;
-  const fate = version < document.searchableVersion ? "has been replaced" : "searches do not see";
+  const fate = version < document.searchableVersion ? "has been replaced" : "is not searchable";
   return (
-    <Alert color="yellow" title={`This link is to version ${version}, which ${fate}`}>
+    <Alert color="yellow" title={`This link points to version ${version}, which ${fate}`}>
       <Text size="sm">
-        Below is version {document.searchableVersion}. Nothing is marked in it, since it may say something else.
+        Showing version {document.searchableVersion}. The passage is not highlighted because the text may have changed.
         {quote && " The cited text was:"}
       </Text>
       {quote && <blockquote className="former-text written">{quote}</blockquote>}

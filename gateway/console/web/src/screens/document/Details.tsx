@@ -40,9 +40,9 @@ export function Details({ document }: { document: Document }): ReactNode {
     Language: document.language,
     "SHA-256": document.sha256,
     Added: <When time={document.createTime} />,
-    Changed: <When time={document.updateTime} />,
+    Updated: <When time={document.updateTime} />,
     Expires: <When time={document.expireTime} />,
-    Site: document.site,
+    Website: document.site,
     File: document.file,
     Batch: document.batch,
   };

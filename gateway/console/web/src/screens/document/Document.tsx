@@ -27,7 +27,7 @@ export default function Document({ kb, doc }: { kb: string; doc: string }): Reac
   return (
     <Stack gap="xs">
       <Anchor component={Link} to={`/kbs/${kb}/documents`} size="sm" w="fit-content">
-        ← Documents of {kb}
+        ← Documents in {kb}
       </Anchor>
       {gone ? (
         <Page title={doc}>

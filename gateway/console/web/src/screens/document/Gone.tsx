@@ -20,8 +20,8 @@ export function Gone({ name }: { name: string }): ReactNode {
   if (!caller) return <Waiting />;
   if (!enabled)
     return (
-      <Empty title="This document is not there">
-        If it was deleted, anyone with a role in the whole tenant finds the receipt at this address.
+      <Empty title="Document not found">
+        If it was deleted, users with a tenant-wide role can view its erasure receipt on this page.
       </Empty>
     );
   return (
@@ -31,8 +31,8 @@ export function Gone({ name }: { name: string }): ReactNode {
         return receipt ? (
           <Receipt receipt={receipt} />
         ) : (
-          <Empty title="This document is not there">
-            If it has just been deleted, its receipt appears here when all of it is erased.
+          <Empty title="Document not found">
+            If it was just deleted, its erasure receipt appears here when the erasure completes.
           </Empty>
         );
       }}
@@ -49,9 +49,9 @@ function Receipt({ receipt }: { receipt: ErasureReceipt }): ReactNode {
   const facts = {
     Receipt: idOf(receipt.name),
     Document: receipt.target,
-    Why: receipt.reason === "EXPIRED" ? "Its time was over" : `${receipt.requestedBy} asked for it`,
-    Begun: requestTime && timestampDate(requestTime).toLocaleString(),
-    Finished: completeTime && timestampDate(completeTime).toLocaleString(),
+    Reason: receipt.reason === "EXPIRED" ? "Expired" : `Requested by ${receipt.requestedBy}`,
+    Started: requestTime && timestampDate(requestTime).toLocaleString(),
+    Completed: completeTime && timestampDate(completeTime).toLocaleString(),
     Erased:
       counts &&
       [count(counts.blobs, "source"), count(counts.chunks, "chunk"), count(counts.vectors, "vector")].join(", "),
@@ -60,7 +60,7 @@ function Receipt({ receipt }: { receipt: ErasureReceipt }): ReactNode {
     <>
       <Button onClick={() => save(file, receipt.envelope as BlobPart)}>Download receipt</Button>
       <Button variant="default" onClick={() => key.mutate()}>
-        Download key
+        Download public key
       </Button>
     </>
   );
@@ -68,12 +68,12 @@ function Receipt({ receipt }: { receipt: ErasureReceipt }): ReactNode {
     <Paper p="md">
       <Section
         title="This document was erased"
-        about="The server has signed a receipt, which can be checked without it."
+        about="The server signed an erasure receipt, which you can verify offline."
         actions={actions}
       >
         <Problem error={key.error} />
         <Facts of={facts} />
-        <Copyable label="Command to check it" text={`granary receipt verify ${file} --public-key receipts.pem`} />
+        <Copyable label="Verification command" text={`granary receipt verify ${file} --public-key receipts.pem`} />
       </Section>
     </Paper>
   );

@@ -21,7 +21,7 @@ export function History({ document }: { document: Document }): ReactNode {
           ))}
           {truncated && (
             <Text size="sm" c="dimmed">
-              What happened earlier is not shown. The journal of the knowledge base has all of it.
+              Older events are not shown. The knowledge base's event stream has the full history.
             </Text>
           )}
         </Stack>
@@ -34,9 +34,9 @@ function VersionCard({ version, document }: { version: Version; document: Docume
   const { number, added, last, tries, stages } = version;
   const searched = number === document.searchableVersion;
   const facts = [
-    tries && count(tries, "try", "tries"),
+    tries && count(tries, "attempt"),
     last.details.chunks && count(Number(last.details.chunks), "chunk"),
-    last.type === "document.unchanged" && "the page had not changed",
+    last.type === "document.unchanged" && "page unchanged",
   ].filter(Boolean);
   const about = (
     <>
@@ -46,7 +46,7 @@ function VersionCard({ version, document }: { version: Version; document: Docume
         </>
       ) : (
         <>
-          Changed <When time={last.time} />
+          Updated <When time={last.time} />
         </>
       )}
       {facts.map((fact) => ` · ${fact}`).join("")}
@@ -54,7 +54,7 @@ function VersionCard({ version, document }: { version: Version; document: Docume
   );
   const badges = (
     <Group gap="xs">
-      {searched && <Badge color="blue">searches see this one</Badge>}
+      {searched && <Badge color="blue">searchable</Badge>}
       {searched || number >= document.version ? (
         <StateBadge state={DocumentState[last.state]} />
       ) : (
@@ -80,10 +80,10 @@ function Stages({ stages }: { stages: Stage[] }): ReactNode {
       <Table.Thead>
         <Table.Tr>
           <Table.Th>Stage</Table.Th>
-          <Table.Th w={36}>Try</Table.Th>
-          <Table.Th w={76}>Began</Table.Th>
-          <Table.Th w={68} ta="right">
-            Took
+          <Table.Th w={68}>Attempt</Table.Th>
+          <Table.Th w={76}>Started</Table.Th>
+          <Table.Th w={72} ta="right">
+            Duration
           </Table.Th>
           <Table.Td w="35%" visibleFrom="sm" aria-hidden />
         </Table.Tr>
@@ -103,7 +103,7 @@ function Stages({ stages }: { stages: Stage[] }): ReactNode {
             <Table.Td title={new Date(msOf(begin)).toLocaleString()}>
               {new Date(msOf(begin)).toLocaleTimeString(undefined, { hourCycle: "h23" })}
             </Table.Td>
-            <Table.Td ta="right">{end ? took(ms) : "going on"}</Table.Td>
+            <Table.Td ta="right">{end ? took(ms) : "running"}</Table.Td>
             <Table.Td visibleFrom="sm" pl="xl" aria-hidden>
               <div
                 className="stage-bar"

@@ -76,12 +76,14 @@ export function PdfPage({ frame, drawn, chunks, mark, onSelect, onNext }: Props)
         ))}
       </div>
       {marked && !boxes.length && (
-        <p className="pdf-note">The place was not found on the drawn page. Choose Text to see it marked.</p>
+        <p className="pdf-note">
+          The passage could not be located on this page. Open the Text tab to see it highlighted.
+        </p>
       )}
       {marked?.goesOn && onNext && (
         <p className="pdf-note">
           <Anchor component="button" inherit onClick={onNext}>
-            The marked text continues on the next page
+            The highlight continues on the next page
           </Anchor>
         </p>
       )}

@@ -30,7 +30,7 @@ export default function PdfView({ document, place, go, select }: View): ReactNod
         <Problem error={error} />
         {broken && (
           <Alert color="yellow" m="md">
-            This page cannot be drawn here. Choose Text to see what was read of it.
+            This page cannot be rendered. Open the Text tab to see its extracted text.
           </Alert>
         )}
         {!pdf && !broken && !source.error && <Waiting />}

@@ -20,18 +20,18 @@ export function Standing({ document }: { document: Document }): ReactNode {
             {sentenceOf(error)}
           </Text>
           <Text size="sm">
-            {error.reason} · {count(document.attempts, "try", "tries")}
+            {error.reason} · {count(document.attempts, "attempt")}
             {pending(state) && error.retryTime && (
               <>
                 {" "}
-                · the next one <When time={error.retryTime} />
+                · next attempt <When time={error.retryTime} />
               </>
             )}
           </Text>
         </>
       )}
       {waitReason && !error && <Text size="sm">{whyItWaits(document)}</Text>}
-      {behind && <Text size="sm">Searches still see version {searchableVersion}, whose content is shown here.</Text>}
+      {behind && <Text size="sm">Searches still use version {searchableVersion}, which is shown here.</Text>}
       {[...new Set(warnings)].map((warning) => (
         <Text key={warning} size="sm">
           Note: {warning}

@@ -4,22 +4,22 @@ import type { Event } from "@v1/event_pb";
 import { pending } from "../documents/filter";
 
 const failures: Record<string, string> = {
-  fetch: "It could not be fetched",
-  parse: "It could not be read",
-  chunk: "It could not be cut into chunks",
-  embed: "It could not be embedded",
-  index: "It could not be indexed",
+  fetch: "Fetching failed",
+  parse: "Parsing failed",
+  chunk: "Chunking failed",
+  embed: "Embedding failed",
+  index: "Indexing failed",
 };
 
 export function sentenceOf({ stage, message, reason }: DocumentError): string {
-  return `${failures[stage] ?? "It could not be processed"}: ${(message || reason).replace(/\.$/, "")}.`;
+  return `${failures[stage] ?? "Processing failed"}: ${(message || reason).replace(/\.$/, "")}.`;
 }
 
 /** The journal has an event where work becomes durable, so that some states share a stage. */
 const stageNames: Partial<Record<DocumentState, string>> = {
   [DocumentState.FETCHING]: "Fetching",
-  [DocumentState.PARSING]: "Reading and cutting into chunks",
-  [DocumentState.CHUNKING]: "Reading and cutting into chunks",
+  [DocumentState.PARSING]: "Parsing and chunking",
+  [DocumentState.CHUNKING]: "Parsing and chunking",
   [DocumentState.EMBEDDING]: "Embedding and indexing",
   [DocumentState.INDEXING]: "Embedding and indexing",
 };
@@ -70,7 +70,7 @@ export function versionsOf(all: Event[]): Version[] {
       const end = events[i + 1];
       const work = stageNames[event.state];
       version.stages.push({
-        name: work ?? (event.error ? "Waiting for the next try" : "Waiting for its turn"),
+        name: work ?? (event.error ? "Waiting to retry" : "Queued"),
         begin: event,
         end,
         ms: end && Math.max(0, msOf(end) - msOf(event)),

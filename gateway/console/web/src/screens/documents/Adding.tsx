@@ -41,13 +41,13 @@ function Urls({ queue, onClose }: { queue: Queue; onClose(): void }): ReactNode 
     <Dialog title="Add URLs" action="Add" change={{ isPending: false, error: null }} onSubmit={add} onClose={onClose}>
       <Textarea
         name="urls"
-        label="Addresses"
-        description="One a line. The server fetches each page, and follows none of its links."
+        label="URLs"
+        description="One URL per line. The server fetches each page but does not follow its links."
         placeholder="https://example.com/handbook"
         rows={5}
         required
         data-autofocus
-        error={wrong && `${wrong} does not begin with https:// or http://`}
+        error={wrong && `${wrong} must start with https:// or http://`}
       />
     </Dialog>
   );
@@ -65,18 +65,18 @@ function Report({ queue }: { queue: Queue }): ReactNode {
     <Paper px="md" py="xs" component="section" aria-label="Uploads">
       <Group gap="xs">
         <Text size="sm" flex={1} role="status" aria-busy={busy}>
-          {busy ? `Sending ${count(Math.min(total, Math.floor(sent) + 1))} of ${count(total)}` : summary(tally)}
+          {busy ? `Uploading ${count(Math.min(total, Math.floor(sent) + 1))} of ${count(total)}` : summary(tally)}
         </Text>
         {!busy && refused.length + waiting.length > 0 && (
           <Button size="xs" variant="light" onClick={() => queue.retry()}>
-            Send the rest
+            Retry remaining
           </Button>
         )}
         <Button size="xs" variant="default" onClick={() => (busy ? queue.stop() : queue.dismiss())}>
           {busy ? "Stop" : "Dismiss"}
         </Button>
       </Group>
-      {busy && <Progress size="sm" mt={6} aria-label="Sent" value={Math.round((100 * sent) / total)} />}
+      {busy && <Progress size="sm" mt={6} aria-label="Upload progress" value={Math.round((100 * sent) / total)} />}
       <Text size="xs" c="red" className="written">
         {refused
           .slice(0, refusalsShown)
@@ -90,9 +90,9 @@ function Report({ queue }: { queue: Queue }): ReactNode {
 function summary(tally: Tally): string {
   const parts: [number, string][] = [
     ...outcomes.map((outcome): [number, string] => [tally[outcome], outcome]),
-    [tally.refused.length, "refused"],
-    [tally.waiting.length, "not sent"],
-    [tally.leftOut, "left out (hidden, or of a type that cannot be read)"],
+    [tally.refused.length, "rejected"],
+    [tally.waiting.length, "not uploaded"],
+    [tally.leftOut, "skipped (hidden or unsupported file type)"],
   ];
   return parts.flatMap(([n, what]) => (n ? `${count(n)} ${what}` : [])).join(", ");
 }

@@ -22,8 +22,9 @@ export function BulkActions({ kb, rows, selection }: { kb: string; rows: Rows; s
         <Text size="sm" mr="auto" role="status" c={selection.size || told ? undefined : "dimmed"}>
           {selection.size
             ? `${count(selection.size)} selected`
-            : told || (rows.total > 0 && "Select documents to retry, cancel, delete or label them.")}
-          {selection.marked.length >= mostMarked && ". For more, narrow the list and select all of it."}
+            : told ||
+              (rows.total > 0 && "Select documents to retry, cancel or delete them, or to edit their metadata.")}
+          {selection.marked.length >= mostMarked && ". To select more, filter the list and use Select all."}
         </Text>
         {selection.size > 0 && (
           <Group gap={6}>
@@ -39,7 +40,7 @@ export function BulkActions({ kb, rows, selection }: { kb: string; rows: Rows; s
               </Button>
             ))}
             <Button size="xs" variant="subtle" onClick={() => selection.setAll(false)}>
-              Select none
+              Clear selection
             </Button>
           </Group>
         )}

@@ -46,7 +46,7 @@ export function BulkDialog(props: Props): ReactNode {
         pageToken = page.nextPageToken;
         setReached({ changed, skipped, pageToken });
       } while (pageToken && !closed.signal.aborted);
-      return `${count(changed, "document")} ${action.done}${skipped ? `, ${count(skipped)} left unchanged` : ""}.`;
+      return `${count(changed, "document")} ${action.done}${skipped ? `, ${count(skipped)} skipped` : ""}.`;
     },
     onSettled: () => void readAgain(DocumentService.method.listDocuments),
   });
@@ -64,9 +64,9 @@ export function BulkDialog(props: Props): ReactNode {
       {edits && <MetadataFields />}
       {reached.pageToken && (
         <div>
-          <Progress aria-label="Done" value={Math.min(100, Math.round((100 * done) / size))} />
+          <Progress aria-label="Progress" value={Math.min(100, Math.round((100 * done) / size))} />
           <Text size="xs" c="dimmed" mt={4}>
-            {count(done)} done. If you close this, the rest stay as they are.
+            {count(done)} done. Closing this dialog leaves the remaining documents unchanged.
           </Text>
         </div>
       )}

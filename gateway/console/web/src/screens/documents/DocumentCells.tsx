@@ -37,7 +37,7 @@ export function DocumentCells({ document, selection }: { document: Document; sel
       <td className="state">
         <StateBadge state={DocumentState[document.state] ?? ""} />
         {pending(document.state) && document.progress > 0 && (
-          <Progress size="xs" mt={4} color="blue" aria-label="Done" value={Math.round(100 * document.progress)} />
+          <Progress size="xs" mt={4} color="blue" aria-label="Progress" value={Math.round(100 * document.progress)} />
         )}
       </td>
       <td className="figure">{document.chunkCount ? count(document.chunkCount) : "–"}</td>
@@ -50,9 +50,9 @@ export function DocumentCells({ document, selection }: { document: Document; sel
 }
 
 const waits: Record<string, string> = {
-  VECTOR_OPERATION_LIMIT: "This minute's vector operations are used up.",
-  CONCURRENCY_LIMIT: "Waits until another is done: as many as your limit allows are being processed.",
-  STORE_FULL: "Waits until there is room on the server's disk.",
+  VECTOR_OPERATION_LIMIT: "The rate limit for vector operations was reached.",
+  CONCURRENCY_LIMIT: "Waiting for a processing slot: the concurrency limit was reached.",
+  STORE_FULL: "Waiting for free disk space on the server.",
 };
 
 /** The time stands first, since a long reason is cut. */
@@ -60,14 +60,14 @@ export function whyItWaits({ state, waitReason, waitUntil, error }: Document): R
   if (!pending(state)) {
     return undefined;
   }
-  const why = waits[waitReason] ?? error?.message ?? (waitReason && `Waits for a service: ${words(waitReason)}.`);
+  const why = waits[waitReason] ?? error?.message ?? (waitReason && `Waiting for a dependency: ${words(waitReason)}.`);
   const until = waitReason ? waitUntil : error?.retryTime;
   if (!until) {
-    return why || (state === DocumentState.QUEUED ? "Waits for its turn." : undefined);
+    return why || (state === DocumentState.QUEUED ? "Waiting to be processed." : undefined);
   }
   return (
     <>
-      {waits[waitReason] ? "Goes on" : "Next try"} <When time={until} />: {why}
+      {waits[waitReason] ? "Resumes" : "Next attempt"} <When time={until} />: {why}
     </>
   );
 }

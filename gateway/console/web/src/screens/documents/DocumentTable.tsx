@@ -67,7 +67,7 @@ function Head({ selection }: Pick<Props, "selection">): ReactNode {
           <td>
             <Checkbox
               radius="sm"
-              aria-label="Select all that match"
+              aria-label="Select all matching documents"
               checked={selection.all}
               indeterminate={selection.marked.length > 0}
               onChange={() => selection.setAll(!selection.all)}
@@ -78,7 +78,7 @@ function Head({ selection }: Pick<Props, "selection">): ReactNode {
         <th className="state">State</th>
         <th className="figure">Chunks</th>
         <th className="figure">Size</th>
-        <th className="figure changed">Changed</th>
+        <th className="figure changed">Updated</th>
       </tr>
     </thead>
   );

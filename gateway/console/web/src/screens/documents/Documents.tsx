@@ -68,9 +68,9 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
             {rows.total > 0 ? (
               <DocumentTable key={rows.filter.key} rows={rows} selection={mayEdit ? selection : undefined} />
             ) : empty ? (
-              <Empty title="No documents yet">They show here as soon as they are added.</Empty>
+              <Empty title="No documents yet">Upload files or add URLs to get started.</Empty>
             ) : (
-              <Empty title="No document matches">Choose another state, or a shorter part of the name.</Empty>
+              <Empty title="No matching documents">Change the state filter or the name filter.</Empty>
             )}
           </>
         )}

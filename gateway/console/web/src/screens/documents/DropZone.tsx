@@ -29,7 +29,7 @@ export function DropZone({ onPick, slim, children }: Props): ReactNode {
         <div>
           <Text fw={600}>{over ? "Drop to add" : "Drop files or folders here"}</Text>
           <Text size="sm" c="dimmed">
-            PDF, office files, mail, web pages, Markdown or text
+            PDF, Office documents, email, HTML, Markdown or text
           </Text>
         </div>
         <Group gap="xs" justify={slim ? "start" : "center"}>

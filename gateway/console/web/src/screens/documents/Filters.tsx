@@ -43,8 +43,8 @@ export function Filters({ filter, counts }: { filter: Filter; counts?: Counts })
         <TextInput
           type="search"
           flex={1}
-          aria-label="Find by name"
-          placeholder="Find by name"
+          aria-label="Filter by name"
+          placeholder="Filter by name"
           maxLength={1024}
           value={typed}
           onChange={({ target }) => {
@@ -53,7 +53,7 @@ export function Filters({ filter, counts }: { filter: Filter; counts?: Counts })
           }}
         />
         <NativeSelect
-          aria-label="Order"
+          aria-label="Sort order"
           data={orders}
           value={filter.oldestFirst ? "oldest" : ""}
           onChange={({ target }) => show({ order: target.value })}

@@ -7,8 +7,8 @@ const kinds = [
   { value: "text", label: "Text" },
   { value: "number", label: "Number" },
   { value: "date", label: "Date" },
-  { value: "boolean", label: "True or false" },
-  { value: "remove", label: "Remove it" },
+  { value: "boolean", label: "Boolean" },
+  { value: "remove", label: "Remove key" },
 ];
 
 /** Lines of key, type and value, for a form that `metadataEdit` reads. */
@@ -20,7 +20,7 @@ export function MetadataFields(): ReactNode {
         <Line key={line} first={line === 1} />
       ))}
       <Button size="xs" variant="subtle" mr="auto" onClick={() => setLines([...lines, lines.length + 1])}>
-        Another key
+        Add key
       </Button>
     </>
   );

@@ -48,7 +48,7 @@ export async function requestFor(kb: string, source: Source, sending: Sending) {
 
 async function contentOf(file: File, { signal, onProgress }: Sending) {
   if (file.size > mostBytes) {
-    throw new InvalidArgument("A document has 512 MiB at most.", { reason: "UPLOAD_TOO_LARGE" });
+    throw new InvalidArgument("The file exceeds the maximum size of 512 MiB.", { reason: "UPLOAD_TOO_LARGE" });
   }
   const part = async (from: number) => new Uint8Array(await file.slice(from, from + partBytes).arrayBuffer());
   if (file.size < partBytes) {

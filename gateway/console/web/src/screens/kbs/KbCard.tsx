@@ -29,7 +29,7 @@ export function KbCard({ base, onDelete }: { base: KnowledgeBase; onDelete(id: s
             </Anchor>
           </Title>
           <Text size="sm" c="dimmed" lineClamp={2}>
-            {base.description || `${id} in the workspace ${base.workspace}`}
+            {base.description || `${id} in workspace ${base.workspace}`}
           </Text>
         </div>
         <Text size="sm">
@@ -44,15 +44,15 @@ export function KbCard({ base, onDelete }: { base: KnowledgeBase; onDelete(id: s
         </Group>
         <Group gap="xs" mt="auto">
           <Text size="xs" c="dimmed" mr="auto">
-            Changed <When time={base.changeTime} />
+            Updated <When time={base.changeTime} />
           </Text>
           {mayDelete && (
             <Button size="xs" variant="subtle" color="gray" aria-label={`Delete ${id}`} onClick={() => onDelete(id)}>
               Delete
             </Button>
           )}
-          <Button size="xs" variant="light" component={Link} to={`/kbs/${id}/ask`} aria-label={`Ask ${id}`}>
-            Ask
+          <Button size="xs" variant="light" component={Link} to={`/kbs/${id}/ask`} aria-label={`Search ${id}`}>
+            Search
           </Button>
         </Group>
       </Stack>

@@ -38,13 +38,13 @@ export default function KnowledgeBases(): ReactNode {
               ))}
             </div>
           ) : (
-            <Empty title="No knowledge base here">
+            <Empty title="No knowledge bases">
               {mayCreate ? (
                 <Anchor component={Link} to="/start" inherit>
-                  Drop a file and ask a first question
+                  Add a document and run your first search
                 </Anchor>
               ) : (
-                "An admin can give you access to one."
+                "Ask an admin for access to a knowledge base."
               )}
             </Empty>
           )
@@ -62,7 +62,7 @@ export default function KnowledgeBases(): ReactNode {
           </Button>
         )}
       </Group>
-      <Section title="Limits">
+      <Section title="Quotas and rate limits">
         <LimitBars />
       </Section>
       {address.has("new") && <CreateKb onClose={() => go({ new: "" })} />}

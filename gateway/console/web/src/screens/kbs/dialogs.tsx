@@ -50,8 +50,8 @@ export function CreateKb({ onClose }: { onClose(): void }): ReactNode {
         onChange={(e) => setDisplayName(e.target.value)}
       />
       <TextInput
-        label="Id"
-        description="What programs call it: small letters, digits and hyphens, a letter first"
+        label="ID"
+        description="Used in the API: lowercase letters, digits and hyphens, starting with a letter"
         required
         pattern="[a-z]([a-z0-9\-]*[a-z0-9])?"
         maxLength={63}
@@ -79,7 +79,7 @@ export function DeleteKb({ id, onClose }: { id: string; onClose(): void }): Reac
       onSubmit={() => change.mutate({ name: id }, { onSuccess: onClose })}
       onClose={onClose}
     >
-      <Text size="sm">All its documents are erased. There is no way back.</Text>
+      <Text size="sm">All its documents are erased. This cannot be undone.</Text>
       <TextInput
         label={`Type ${id} to confirm`}
         data-autofocus

@@ -3,7 +3,6 @@ import { type Feedback, FeedbackKind, SearchService } from "@v1/search_pb";
 import type { ReactNode } from "react";
 import { useRead } from "../../api/calls";
 import { documentPath, useAddress } from "../../ui/address";
-import { words } from "../../ui/format";
 import { Empty, Loaded } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
 import { When } from "../../ui/When";
@@ -12,8 +11,8 @@ import { Ratings, ratingColour } from "./Ratings";
 
 const kinds = [
   { value: "", label: "All feedback", kind: FeedbackKind.UNSPECIFIED },
-  { value: "right", label: "Right", kind: FeedbackKind.RIGHT },
-  { value: "wrong", label: "Wrong", kind: FeedbackKind.WRONG },
+  { value: "right", label: "Relevant", kind: FeedbackKind.RIGHT },
+  { value: "wrong", label: "Not relevant", kind: FeedbackKind.WRONG },
   { value: "missing", label: "Missing", kind: FeedbackKind.MISSING },
 ];
 
@@ -37,7 +36,7 @@ export function FeedbackList({ kb }: { kb: string }): ReactNode {
     />
   );
   return (
-    <Section title="Feedback" about="What people said of answers, the newest first." actions={filter}>
+    <Section title="Feedback" about="User feedback on search results, newest first." actions={filter}>
       <Ratings kb={kb} />
       <Loaded of={read}>
         {({ feedback }) =>
@@ -49,7 +48,7 @@ export function FeedbackList({ kb }: { kb: string }): ReactNode {
             </Rows>
           ) : (
             <Empty title={says ? "No feedback of this kind" : "No feedback yet"}>
-              <TextLink to={`/kbs/${kb}/ask`}>Ask a question</TextLink>, and say which hits are right or wrong.
+              <TextLink to={`/kbs/${kb}/ask`}>Run a search</TextLink> and mark the hits as relevant or not relevant.
             </Empty>
           )
         }
@@ -74,7 +73,7 @@ function Said({ kb, said }: { kb: string; said: Feedback }): ReactNode {
   const about = (
     <>
       {said.principal} · <When time={said.createTime} />
-      {said.document && " · of "}
+      {said.document && " · on "}
       {said.document && (
         <TextLink to={documentPath(said.document, { chunk: said.chunk })}>
           this {said.chunk === undefined ? "document" : "hit"}
@@ -84,13 +83,13 @@ function Said({ kb, said }: { kb: string; said: Feedback }): ReactNode {
   );
   const rating = (
     <Badge color={ratingColour(said.rating)}>
-      {said.kind ? `${words(FeedbackKind[said.kind])} · ` : ""}
+      {said.kind ? `${kinds.find(({ kind }) => kind === said.kind)?.label} · ` : ""}
       {said.rating} of 5
     </Badge>
   );
   return (
     <Row about={about} aside={rating}>
-      {said.query.trim() ? <AskLink kb={kb} query={said.query} /> : <Text size="sm">Without a question</Text>}
+      {said.query.trim() ? <AskLink kb={kb} query={said.query} /> : <Text size="sm">No query</Text>}
       {said.comment && <Text size="sm">{said.comment}</Text>}
     </Row>
   );

@@ -41,7 +41,7 @@ export function Overview({ kb }: { kb: string }): ReactNode {
     <Loaded of={read}>
       {({ days, hours, ratings, states, index }) => (
         <>
-          <Section title="Use" actions={actions}>
+          <Section title="Search activity" actions={actions}>
             <Use kb={kb} counts={daily ? days : hours} daily={daily} ratings={ratings} />
           </Section>
           <div className="quality-pair">
@@ -76,9 +76,9 @@ function Use({
   };
   const figures = {
     Searches: count(all),
-    "No good answer": all ? percent(sum(unanswered) / all) : "–",
-    "Mean time": all ? took(sum(searches.map((n, i) => n * (times[i] ?? 0))) / all) : "–",
-    "Rating, all time": meanRating(ratings),
+    Unanswered: all ? percent(sum(unanswered) / all) : "–",
+    "Mean latency": all ? took(sum(searches.map((n, i) => n * (times[i] ?? 0))) / all) : "–",
+    "Mean rating (all time)": meanRating(ratings),
   };
   return (
     <>
@@ -92,14 +92,14 @@ function Use({
             format={count}
             series={[
               { label: "All", values: searches },
-              { label: "No good answer", values: unanswered },
+              { label: "Unanswered", values: unanswered },
             ]}
           />
-          <Plot title="Time to answer" {...axis} format={took} series={[{ label: "Mean", values: times }]} />
+          <Plot title="Search latency" {...axis} format={took} series={[{ label: "Mean", values: times }]} />
         </div>
       ) : (
-        <Empty title="No searches in this time">
-          <TextLink to={`/kbs/${kb}/ask`}>Ask a question</TextLink>, and it is counted here.
+        <Empty title="No searches in this period">
+          <TextLink to={`/kbs/${kb}/ask`}>Run a search</TextLink> to see it here.
         </Empty>
       )}
     </>
@@ -114,12 +114,12 @@ function Content({ kb, states }: { kb: string; states: StateCount[] }): ReactNod
     bytes(s.sourceBytes),
   ]);
   return (
-    <Section title="Content" about="Documents, and the chunks that searches see of them.">
+    <Section title="Content" about="Documents and their searchable chunks, by state.">
       {states.length ? (
         <Numbers head={["State", "Documents", "Chunks", "Size"]} body={body} />
       ) : (
         <Empty title="No documents yet">
-          <TextLink to={`/kbs/${kb}/documents`}>Add some</TextLink>
+          <TextLink to={`/kbs/${kb}/documents`}>Add documents</TextLink>
         </Empty>
       )}
     </Section>
@@ -129,11 +129,11 @@ function Content({ kb, states }: { kb: string; states: StateCount[] }): ReactNod
 function Index({ health }: { health: IndexHealth }): ReactNode {
   const memory = `${bytes(health.memoryBytes)} in ${count(health.segments, "segment")}`;
   const body = [
-    ["Found by meaning and words", count(health.embeddedChunks, "chunk")],
-    ["Found by words only", count(health.keywordOnlyChunks, "chunk")],
-    ["Not found", count(health.unsearchableDocuments, "document")],
-    ["In memory", health.loaded ? memory : "with the next search"],
-    ["Removed, not merged away yet", count(health.deadChunks, "chunk")],
+    ["Semantic and keyword search", count(health.embeddedChunks, "chunk")],
+    ["Keyword search only", count(health.keywordOnlyChunks, "chunk")],
+    ["Not indexed", count(health.unsearchableDocuments, "document")],
+    ["In memory", health.loaded ? memory : "loads on the next search"],
+    ["Deleted, awaiting segment merge", count(health.deadChunks, "chunk")],
     [
       "Embedding model",
       <span key="model" className="written">
@@ -143,17 +143,17 @@ function Index({ health }: { health: IndexHealth }): ReactNode {
   ];
   return (
     <Section title="Index health" about={verdict(health)}>
-      <Numbers head={["Index", "Now"]} body={body} />
+      <Numbers head={["Metric", "Value"]} body={body} />
     </Section>
   );
 }
 
 function verdict({ unsearchableDocuments, keywordOnlyChunks, embeddedChunks }: IndexHealth): string {
   if (unsearchableDocuments) {
-    return `Searches find nothing of ${count(unsearchableDocuments, "document")}.`;
+    return `${count(unsearchableDocuments, "document is", "documents are")} not indexed.`;
   }
   if (keywordOnlyChunks) {
-    return "Some chunks have no vectors yet.";
+    return "Some chunks are not embedded yet.";
   }
-  return embeddedChunks ? "Every document is found, by meaning and by words." : "The index is empty.";
+  return embeddedChunks ? "All documents are fully indexed." : "The index is empty.";
 }

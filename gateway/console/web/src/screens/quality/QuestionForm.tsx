@@ -60,8 +60,8 @@ export function QuestionForm({ kb, question, query, onClose }: Props): ReactNode
       <DocumentChoice kb={kb} chosen={chosen} onChange={setChosen} />
       <TextInput
         name="phrase"
-        label="Phrase of the answer"
-        description="A hit counts only if it has these words in a row. Useful in long documents."
+        label="Expected phrase"
+        description="A hit counts only if it contains this phrase. Useful for long documents."
         maxLength={512}
         defaultValue={question?.phrase}
       />
@@ -88,12 +88,12 @@ function DocumentChoice({
   const found = (read.data?.documents ?? []).map(({ name, displayName }) => ({ id: idOf(name), displayName }));
   const has = (list: Expected[], { id }: Expected): boolean => list.some((other) => other.id === id);
   return (
-    <Fieldset legend="Documents that answer it" p="sm">
+    <Fieldset legend="Expected documents" p="sm">
       <Stack gap="xs">
         <TextInput
           size="xs"
-          aria-label="Find by name"
-          placeholder="Find by name"
+          aria-label="Filter by name"
+          placeholder="Filter by name"
           value={typed}
           onChange={(event) => setTyped(event.target.value)}
           onKeyDown={(event) => event.key === "Enter" && event.preventDefault()}
@@ -111,7 +111,7 @@ function DocumentChoice({
         ))}
         {read.data && (read.data.nextPageToken || !found.length) && (
           <Text size="xs" c="dimmed">
-            {found.length ? "There are more: type a part of the name." : "No document found."}
+            {found.length ? "Type part of a name to find more documents." : "No matching documents."}
           </Text>
         )}
         <Problem error={read.error} />

@@ -25,7 +25,7 @@ export function Questions({ kb }: { kb: string }): ReactNode {
       </Button>
       {questions.length > 0 && (
         <Button component={Link} to={`/kbs/${kb}/quality/runs?new=run`}>
-          Run them
+          Run evaluation
         </Button>
       )}
     </>
@@ -34,7 +34,7 @@ export function Questions({ kb }: { kb: string }): ReactNode {
     <>
       <Section
         title="Test questions"
-        about="Their answers are known, so they show whether a change helps."
+        about="Queries with known answers, for evaluating search relevance."
         actions={actions}
       >
         <Loaded of={read}>
@@ -52,8 +52,8 @@ export function Questions({ kb }: { kb: string }): ReactNode {
               </Rows>
             ) : (
               <Empty title="No test questions yet">
-                Write one, or <TextLink to={`/kbs/${kb}/ask`}>ask</TextLink> and mark the right hit: the question is
-                then suggested here.
+                Create one, or <TextLink to={`/kbs/${kb}/ask`}>run a search</TextLink> and mark a hit as relevant to get
+                a suggestion.
               </Empty>
             )
           }
@@ -78,8 +78,8 @@ function Suggested({ kb }: { kb: string }): ReactNode {
   }
   return (
     <Section
-      title="Suggested by feedback"
-      about="Somebody said that these hits are right."
+      title="Suggested from feedback"
+      about="Users marked these results as relevant."
       actions={
         <Button variant="light" loading={set.isPending} onClick={() => add(all)}>
           Add all
@@ -131,7 +131,7 @@ function Delete({ kb, question, onClose }: { kb: string; question: TestQuestion;
       onSubmit={() => remove.mutate({ knowledgeBase: kb, ids: [question.id] }, { onSuccess: onClose })}
     >
       <Text size="sm" className="written">
-        “{question.query}” is not asked in further runs. Earlier runs keep their figures.
+        “{question.query}” is excluded from future runs. Earlier runs keep their results.
       </Text>
     </Dialog>
   );

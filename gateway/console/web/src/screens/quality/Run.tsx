@@ -34,8 +34,8 @@ export function Run({ kb, number, runs, questions }: Asked & { number: number; r
     { enabled: Boolean(other) },
   );
   const choices = [
-    { value: "0", label: "Alone" },
-    ...others.map((run) => ({ value: String(run.number), label: `Beside ${titleOf(run)}` })),
+    { value: "0", label: "No comparison" },
+    ...others.map((run) => ({ value: String(run.number), label: `Compared with ${titleOf(run)}` })),
   ];
   const actions = (
     <>
@@ -62,9 +62,9 @@ export function Run({ kb, number, runs, questions }: Asked & { number: number; r
             <Figures
               of={{
                 "Hit rate": percent(run.hitRate),
-                "First hit is right": percent(run.firstHitRate),
+                "Hit rate at rank 1": percent(run.firstHitRate),
                 "Mean rank": meanRank(run),
-                "Mean of 1/rank": run.meanReciprocalRank.toFixed(2),
+                "Mean reciprocal rank": run.meanReciprocalRank.toFixed(2),
               }}
             />
             <Problem error={beside.error} />
@@ -79,9 +79,9 @@ export function Run({ kb, number, runs, questions }: Asked & { number: number; r
 function Cautions({ run, other }: { run: TestRun; other?: TestRun }): ReactNode {
   const cautions = [
     run.fallbackCount &&
-      `A weaker method had to answer ${count(run.fallbackCount, "question")}: the limit of vector operations was reached, or a service did not answer.`,
-    run.unsettled && "The knowledge base was changing during this run.",
-    other && other.questionsHash !== run.questionsHash && "The test questions were changed between these runs.",
+      `A fallback search method was used for ${count(run.fallbackCount, "question")}: the rate limit for vector operations was reached, or a dependency was unavailable.`,
+    run.unsettled && "The knowledge base changed during this run.",
+    other && other.questionsHash !== run.questionsHash && "The test questions changed between these runs.",
   ].filter(Boolean);
   return cautions.length > 0 && <Alert color="yellow">{cautions.join(" ")}</Alert>;
 }
@@ -98,8 +98,8 @@ function Ranks({ kb, questions, run, other }: Asked & { run: TestRun; other?: Te
       const was = other?.results.find((result) => result.questionId === questionId)?.rank;
       const gain = place(was ?? rank) - place(rank);
       return [
-        query ? <AskLink key="question" kb={kb} query={query} /> : "A question that was deleted since",
-        ...(other ? [was === undefined ? "not asked" : was || "not found"] : []),
+        query ? <AskLink key="question" kb={kb} query={query} /> : "Deleted question",
+        ...(other ? [was === undefined ? "not in run" : was || "not found"] : []),
         <div key="rank">
           {gain !== 0 && (
             <Badge miw="max-content" color={gain > 0 ? "teal" : "red"}>

@@ -10,8 +10,8 @@ const unset = { value: "", label: "Default" };
 const modes = [unset, ...[...modeNames].map(([mode, label]) => ({ value: String(mode), label }))];
 const fusions = [
   unset,
-  { value: String(Fusion.CONVEX), label: "By score" },
-  { value: String(Fusion.RECIPROCAL_RANK), label: "By rank" },
+  { value: String(Fusion.CONVEX), label: "Weighted score" },
+  { value: String(Fusion.RECIPROCAL_RANK), label: "Reciprocal rank" },
 ];
 
 export function RunForm({ kb, onClose }: { kb: string; onClose(made?: number): void }): ReactNode {
@@ -31,16 +31,16 @@ export function RunForm({ kb, onClose }: { kb: string; onClose(made?: number): v
   };
   return (
     <Dialog title="Run the test questions" action="Run" change={create} onSubmit={start} onClose={() => onClose()}>
-      <TextInput name="label" label="Note" placeholder="What are you trying?" maxLength={100} data-autofocus />
+      <TextInput name="label" label="Label" placeholder="What this run tests" maxLength={100} data-autofocus />
       <Group grow>
         <NativeSelect name="mode" label="Mode" data={modes} />
-        <TextInput name="hits" label="Hits" type="number" min={1} max={100} placeholder="Default" />
+        <TextInput name="hits" label="Max hits" type="number" min={1} max={100} placeholder="Default" />
       </Group>
       <Group grow>
         <NativeSelect name="fusion" label="Fusion" data={fusions} />
         <TextInput
           name="weight"
-          label="Weight of words"
+          label="Keyword weight"
           type="number"
           min={0}
           max={1}
@@ -49,7 +49,7 @@ export function RunForm({ kb, onClose }: { kb: string; onClose(made?: number): v
         />
       </Group>
       <Text size="xs" c="dimmed">
-        These settings are for this run only. Unless it is by words, each question takes one of your vector operations.
+        These settings apply to this run only. Each question uses one vector operation, except in keyword mode.
       </Text>
     </Dialog>
   );

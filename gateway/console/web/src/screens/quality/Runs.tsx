@@ -51,7 +51,7 @@ function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTest
   return (
     <Section
       title="Test runs"
-      about={`How often the known answer is among the hits, and at which rank. The content is at revision ${set.revision}.`}
+      about={`How often the expected result is retrieved, and at which rank. Current revision: ${set.revision}.`}
       actions={set.questions.length > 0 && <Button onClick={() => change({ new: "run" })}>New run</Button>}
     >
       {runs.length > 1 && (
@@ -59,7 +59,7 @@ function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTest
           {filters.map(({ name, values, value }) => (
             <NativeSelect
               key={name}
-              aria-label={`Only the ${name}`}
+              aria-label={`Filter by ${name}`}
               maw="100%"
               data={[{ value: "", label: `All ${name}s` }, ...values]}
               value={value}
@@ -74,7 +74,7 @@ function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTest
           <RunTable kb={kb} runs={shown} />
         </>
       ) : (
-        <Empty title={runs.length ? "No run with this revision and setting" : "No runs yet"}>
+        <Empty title={runs.length ? "No runs match these filters" : "No runs yet"}>
           Run the <TextLink to={`/kbs/${kb}/quality/questions`}>test questions</TextLink> before and after a change.
         </Empty>
       )}
@@ -121,9 +121,9 @@ function RunTable({ kb, runs }: { kb: string; runs: NamedRun[] }): ReactNode {
         {run.setting} · <When time={run.createTime} />
       </Text>
       <Group gap={4}>
-        {run.questionsHash !== runs[0]?.questionsHash && <Badge color="gray">other questions</Badge>}
-        {run.fallbackCount > 0 && <Badge color="yellow">weaker method</Badge>}
-        {run.unsettled && <Badge color="yellow">during changes</Badge>}
+        {run.questionsHash !== runs[0]?.questionsHash && <Badge color="gray">different questions</Badge>}
+        {run.fallbackCount > 0 && <Badge color="yellow">fallback used</Badge>}
+        {run.unsettled && <Badge color="yellow">content changed</Badge>}
       </Group>
     </div>,
     String(run.revision),

@@ -19,8 +19,8 @@ export function Unanswered({ kb }: { kb: string }): ReactNode {
   const dismissed = address.get("dismiss");
   return (
     <Section
-      title="Questions that found nothing good"
-      about="Of the last 30 days, the most frequent first. They show which documents are missing."
+      title="Unanswered queries"
+      about="Queries from the last 30 days without a good result, most frequent first. Use them to find content gaps."
     >
       <Loaded of={read}>
         {({ questions }) =>
@@ -31,8 +31,8 @@ export function Unanswered({ kb }: { kb: string }): ReactNode {
               ))}
             </Rows>
           ) : (
-            <Empty title="Nothing is unanswered">
-              A question comes here when its search has no convincing hit, or somebody says that the answer is missing.
+            <Empty title="No unanswered queries">
+              A query is listed when its search has no hits or low confidence, or a user reports a missing answer.
             </Empty>
           )
         }
@@ -67,7 +67,7 @@ function Question({
         component={Link}
         to={`/kbs/${kb}/quality/questions${queryOf({ edit: "new", q: query })}`}
       >
-        Make a test question
+        Add as test question
       </Button>
       <Button size="xs" variant="default" aria-label={`Dismiss ${query}`} onClick={onDismiss}>
         Dismiss
@@ -85,7 +85,7 @@ function Dismiss({ kb, query, onClose }: { kb: string; query: string; onClose():
   const dismiss = useChange(deleteUnansweredQuestions, listUnansweredQuestions);
   return (
     <Dialog
-      title="Dismiss this question?"
+      title="Dismiss this query?"
       action="Dismiss"
       danger
       change={dismiss}
@@ -93,7 +93,7 @@ function Dismiss({ kb, query, onClose }: { kb: string; query: string; onClose():
       onSubmit={() => dismiss.mutate({ knowledgeBase: kb, queries: [query] }, { onSuccess: onClose })}
     >
       <Text size="sm" className="written">
-        “{query}” leaves the list. It comes back if it finds nothing good again.
+        “{query}” is removed from the list. It reappears if it goes unanswered again.
       </Text>
     </Dialog>
   );

@@ -4,18 +4,18 @@ import { count } from "../../ui/format";
 
 export const modeNames = new Map([
   [SearchMode.HYBRID, "Hybrid"],
-  [SearchMode.VECTOR, "Meaning"],
-  [SearchMode.KEYWORD, "Words"],
+  [SearchMode.VECTOR, "Semantic"],
+  [SearchMode.KEYWORD, "Keyword"],
 ]);
 
 function details({ retrieval, model }: TestRun): string[] {
   return [
-    retrieval?.fusion === Fusion.RECIPROCAL_RANK ? "fused by rank" : "fused by score",
-    `weight of words ${retrieval?.keywordWeight ?? "by question"}`,
-    `least score ${retrieval?.minScore}`,
+    retrieval?.fusion === Fusion.RECIPROCAL_RANK ? "reciprocal rank fusion" : "weighted score fusion",
+    `keyword weight ${retrieval?.keywordWeight ?? "automatic"}`,
+    `minimum score ${retrieval?.minScore}`,
     `${retrieval?.candidates} candidates`,
     `diversity ${retrieval?.diversity}`,
-    retrieval?.rerank ? "reranking allowed" : "no reranking",
+    retrieval?.rerank ? "reranking on" : "reranking off",
     model,
   ];
 }

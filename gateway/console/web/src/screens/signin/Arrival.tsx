@@ -27,7 +27,7 @@ async function arrive(): Promise<string> {
       const login = await finish(attempt, answer);
       const kind = login.by.operator ? "operator" : "tenant";
       if (!(await accepts(kind, login.token))) {
-        const problem = `${login.by.name} knows you, but this server does not take its token. Ask an operator to check its audience, tenant and roles.`;
+        const problem = `You signed in with ${login.by.name}, but this server rejected the token. Ask an operator to check its audience, tenant and role claims.`;
         notice.set({ problem, left: [login] });
         return next;
       }

@@ -12,15 +12,15 @@ import { TokenFile } from "./TokenFile";
 import { readWays, signInWith } from "./ways";
 
 const headings = {
-  tenant: { title: "Sign in", about: "Put documents in, ask, and see where each answer comes from." },
+  tenant: { title: "Sign in", about: "Manage your knowledge bases and search your documents." },
   operator: {
     title: "Sign in as an operator",
-    about: "The cluster takes an operator's credential. You can hold it beside a tenant's.",
+    about: "The Cluster page requires an operator token. You can be signed in to a tenant at the same time.",
   },
 };
 const otherKind = {
-  tenant: "That was an operator's token, which opens Cluster. This page takes a tenant's.",
-  operator: "That was a tenant's credential, which opens Knowledge bases. This page takes an operator's token.",
+  tenant: "That is an operator token, which gives access to Cluster. This page requires a tenant token or API key.",
+  operator: "That is a tenant credential, which gives access to Knowledge bases. This page requires an operator token.",
 };
 const reported = { onMutate: () => notice.set({}), onError: ({ message }: Error) => notice.set({ problem: message }) };
 
@@ -51,7 +51,9 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
           <StillSignedIn key={login.by.issuer} login={login} />
         ))}
         {ways.data?.link && (
-          <Alert role="note">The quickest way in is the link in the terminal where you started this server.</Alert>
+          <Alert role="note">
+            To sign in quickly, open the link shown in the terminal where you started this server.
+          </Alert>
         )}
         <Paper p="lg">
           <Stack>
@@ -64,16 +66,16 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
               {ways.data?.development ? (
                 <>
                   Or drop the file <Code>{needs === "tenant" ? "dev-token" : "dev-operator-token"}</Code> here. It is in
-                  this server's data folder, usually <Code>./data</Code>.
+                  this server's data directory, usually <Code>./data</Code>.
                 </>
               ) : (
-                "Or drop a file with a token here."
+                "Or drop a token file here."
               )}
             </TokenFile>
           </Stack>
         </Paper>
         <Text size="xs" c="dimmed" ta="center">
-          This browser keeps your credential until you sign out.
+          This browser stores your credential until you sign out.
         </Text>
       </Page>
     </Box>
@@ -148,7 +150,7 @@ function StillSignedIn({ login: { by, idToken } }: { login: Login }): ReactNode 
     <Alert color="blue" role="status">
       You are signed out of Granary.{" "}
       <Anchor href={address.href} inherit underline="always">
-        Sign out of {by.name}, too
+        Also sign out of {by.name}
       </Anchor>
     </Alert>
   );

@@ -18,13 +18,13 @@ async function ask(path: string, init?: RequestInit): Promise<Response> {
     return await fetch(serverUrl + path, { ...init, signal: AbortSignal.timeout(30_000) });
   } catch {
     void whenBack();
-    throw new Error("The server cannot be reached. Try again when it is back.");
+    throw new Error("The server cannot be reached. Check that it is running and try again.");
   }
 }
 
 async function failureOf(response: Response): Promise<Error> {
   const body: { message?: string } = await response.json().catch(() => ({}));
-  return new Error(body.message ?? `The server answers with status ${response.status}.`);
+  return new Error(body.message ?? `The server returned HTTP ${response.status}.`);
 }
 
 export async function readWays(): Promise<Ways> {
@@ -51,7 +51,7 @@ export async function signInWith(source: string | File, likely: Kind): Promise<K
   const token = text.trim().replace(/^Bearer\s+/i, "");
   if (token.length > maxTokenBytes || !/^[\w.~+/=-]+$/.test(token)) {
     throw new Error(
-      `${typeof source === "string" ? "This" : source.name} is not a token or an API key: those are one long word.`,
+      `${typeof source === "string" ? "This" : source.name} is not a token or an API key. Expected a single string without spaces.`,
     );
   }
   for (const kind of new Set([likely, ...kinds])) {
@@ -60,7 +60,7 @@ export async function signInWith(source: string | File, likely: Kind): Promise<K
       return kind;
     }
   }
-  throw new Error("The server does not take this token. It may have ended, or be another server's.");
+  throw new Error("The server rejected this token. It may have expired or been issued for another server.");
 }
 
 export async function signInByLink(code: string): Promise<void> {

@@ -33,13 +33,13 @@ export function Add({ place, documents }: { place: Place; documents: Document[] 
       <DropZone slim={documents.length > 0} onPick={({ files }) => add.mutate(files)}>
         {!documents.some(isSample) && (
           <Button variant="light" disabled={add.isPending} onClick={() => add.mutate([sample])}>
-            Take the sample
+            Use sample document
           </Button>
         )}
       </DropZone>
       {add.isPending && (
         <Text size="sm" role="status" className="written">
-          {status || "Sending…"}
+          {status || "Uploading…"}
         </Text>
       )}
       {problems.length > 0 && (
@@ -58,11 +58,11 @@ async function addAll(
   onProblem: (text: string) => void,
 ): Promise<void> {
   if (files.length === 0) {
-    return onProblem("There is no file with text in what you picked.");
+    return onProblem("The selection contains no supported files.");
   }
   await make(place);
   for (const [i, picked] of files.entries()) {
-    const sending = `Sending ${picked.path} (${i + 1} of ${files.length})`;
+    const sending = `Uploading ${picked.path} (${i + 1} of ${files.length})`;
     onStatus(sending);
     try {
       await upload(place.kb, picked, { onProgress: (share) => onStatus(`${sending}: ${Math.round(100 * share)}%`) });
@@ -71,7 +71,7 @@ async function addAll(
       const left = files.length - i - 1;
       if (left > 0 && !(error instanceof InvalidArgument)) {
         // It is not this file's fault, so the others would fare no better.
-        onProblem(`Not sent: ${count(left, "more file")}.`);
+        onProblem(`Not uploaded: ${count(left, "more file")}.`);
         break;
       }
     }

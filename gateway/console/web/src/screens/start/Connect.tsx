@@ -47,7 +47,7 @@ export default function Connect({ kb, query }: { kb: string; query: string }): R
         <Copyable key={label} label={label} text={text} />
       ))}
       <Anchor href={`${serverUrl}/docs`} target="_blank" size="sm">
-        All calls of the API
+        API reference
       </Anchor>
     </>
   );
@@ -58,7 +58,7 @@ function MakeKey({ kb }: { kb: string }): ReactNode {
   if (!useMay("admin")) {
     return (
       <Text size="sm">
-        Ask an admin for a key that may view {kb}, and put it in place of {placeholder}.
+        Ask an admin for an API key with the viewer role in {kb}, and replace {placeholder} with it.
       </Text>
     );
   }
@@ -70,10 +70,10 @@ function MakeKey({ kb }: { kb: string }): ReactNode {
           loading={make.isPending}
           onClick={() => make.mutate(request, { onSuccess: ({ secret }) => madeKey.set(secret) })}
         >
-          Make a key
+          Create API key
         </Button>
         <Text size="sm" c="dimmed">
-          It can only read {kb}, and is filled in below.
+          The key has read-only access to {kb} and is inserted into the examples below.
         </Text>
       </Group>
       <Problem error={make.error} />
@@ -86,7 +86,7 @@ function MadeKey({ kb, secret }: { kb: string; secret: string }): ReactNode {
     <>
       <Copyable label="Your key" text={secret} />
       <Text size="sm" c="dimmed" role="status">
-        Copy it now: after a reload it cannot be shown again. It can read {kb} until you revoke it under{" "}
+        Copy the key now. It will not be shown again after a reload. It can read {kb} until you revoke it under{" "}
         <Anchor component={Link} to="/access" inherit underline="always">
           Access
         </Anchor>

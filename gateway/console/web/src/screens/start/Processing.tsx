@@ -10,13 +10,13 @@ import { Problem } from "../../ui/Loaded";
 import { StateBadge } from "../../ui/StateBadge";
 
 const meanings: Partial<Record<DocumentState, string>> = {
-  [DocumentState.QUEUED]: "Waiting for its turn",
-  [DocumentState.PARSING]: "Reading its text",
-  [DocumentState.CHUNKING]: "Cutting it into chunks",
-  [DocumentState.EMBEDDING]: "Found by its words already, and soon by meaning",
+  [DocumentState.QUEUED]: "Waiting to be processed",
+  [DocumentState.PARSING]: "Extracting text",
+  [DocumentState.CHUNKING]: "Splitting into chunks",
+  [DocumentState.EMBEDDING]: "Ready for keyword search; computing embeddings",
   [DocumentState.INDEXING]: "Writing the index",
-  [DocumentState.READY]: "Found by words and by meaning",
-  [DocumentState.READY_EMPTY]: "There is no text in it. Try another file",
+  [DocumentState.READY]: "Ready for keyword and semantic search",
+  [DocumentState.READY_EMPTY]: "No text found. Try another file",
 };
 
 /** The newest documents, live on their way to being found. */
@@ -38,7 +38,7 @@ export default function Processing({ kb, documents }: { kb: string; documents: D
       ))}
       {documents.length > 1 && (
         <Anchor component={Link} to={`/kbs/${kb}/documents`} size="sm">
-          All documents of {kb}
+          All documents in {kb}
         </Anchor>
       )}
     </Stack>

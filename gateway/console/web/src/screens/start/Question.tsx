@@ -33,13 +33,13 @@ export default function Question({ kb, query, documents }: Props): ReactNode {
         <Group gap="xs">
           <TextInput
             flex={1}
-            aria-label="Question"
-            placeholder="In your own words"
+            aria-label="Query"
+            placeholder="Enter a question or keywords"
             maxLength={2000}
             value={typed}
             onChange={(event) => setTyped(event.target.value)}
           />
-          <Button type="submit">Ask</Button>
+          <Button type="submit">Search</Button>
         </Group>
       </form>
       {suggestions.length > 0 && (
@@ -93,15 +93,15 @@ function Found({ kb, query, documents }: Props): ReactNode {
     <Loaded of={found}>
       {({ hits, doubtful }) => (
         <>
-          {hits.length === 0 && <Empty title="Nothing was found">Try other words.</Empty>}
+          {hits.length === 0 && <Empty title="No results">Try a different query.</Empty>}
           {hits.length > 0 && doubtful && (
             <Alert color="yellow" role="status">
-              Nothing seems to answer this. These come nearest.
+              Low confidence: no result appears to answer this query. These are the closest matches.
             </Alert>
           )}
           <HitList hits={hits} />
           <Anchor component={Link} to={`/kbs/${kb}/ask${queryOf({ q: query })}`} size="sm">
-            More hits, and how they were found
+            More results and search options
           </Anchor>
         </>
       )}

@@ -23,15 +23,15 @@ export default function Start(): ReactNode {
   const place = caller.data && placeFor(caller.data);
   return (
     <Box maw={920} mx="auto">
-      <Page title="Get started" about="From a document to an answer that cites it, in three steps.">
+      <Page title="Get started" about="Add a document, search it and connect your application.">
         <Loaded of={caller}>
           {() =>
             place ? (
               <Steps place={place} />
             ) : (
-              <Empty title="Your role cannot make a knowledge base">
+              <Empty title="You do not have permission to create a knowledge base">
                 <Anchor component={Link} to="/kbs" inherit>
-                  Open one that you have access to
+                  Open an existing knowledge base
                 </Anchor>
               </Empty>
             )
@@ -68,20 +68,20 @@ function Steps({ place }: { place: Place }): ReactNode {
   return (
     <>
       <Problem error={!unmade && newest.error} retry={newest.refetch} />
-      <Step
-        title="1. Add a document"
-        about={`It goes into the knowledge base ${kb}, which is made for trying things out.`}
-      >
+      <Step title="1. Add a document" about={`Documents are added to ${kb}, a knowledge base for experiments.`}>
         <Add place={place} documents={documents} />
         <Suspense>{documents.length > 0 && <Processing kb={kb} documents={documents} />}</Suspense>
       </Step>
       <Step
-        title="2. Ask a question"
-        about="Granary finds passages by meaning and by words. Each one links to its place in the document."
+        title="2. Run a search"
+        about="Hybrid search combines semantic and keyword search. Each hit links to its passage in the document."
       >
         {askable && <Question kb={kb} query={query} documents={searchable} />}
       </Step>
-      <Step title="3. Connect your tools" about="A key, and the lines that let a program or an assistant ask the same.">
+      <Step
+        title="3. Connect your tools"
+        about="Create an API key and run the same search from your code or an AI assistant."
+      >
         {askable && query && <Connect kb={kb} query={query} />}
       </Step>
     </>

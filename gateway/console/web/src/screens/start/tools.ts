@@ -21,7 +21,7 @@ const header = (key: string): string => shellQuoted(`Authorization: Bearer ${key
 
 export const curl: Tool = {
   name: "curl",
-  where: "In a terminal.",
+  where: "Run this in a terminal.",
   lines: ({ kb, query, key }) => ({
     Command: `curl -H ${header(key)} \\
   -d ${shellQuoted(JSON.stringify({ knowledgeBase: kb, query }))} \\
@@ -33,9 +33,9 @@ export const tools: Tool[] = [
   curl,
   {
     name: "Python",
-    where: "With the package granary-client, from clients/python in Granary's repository.",
+    where: "Install the granary-client package from clients/python in the Granary repository.",
     lines: ({ kb, query, key }) => ({
-      Program: `from granary_client import Granary
+      Code: `from granary_client import Granary
 
 kb = Granary(${quoted(serverUrl)}, ${quoted(key)}).kb(${quoted(kb)})
 for hit in kb.search(${quoted(query)}):
@@ -44,9 +44,9 @@ for hit in kb.search(${quoted(query)}):
   },
   {
     name: "TypeScript",
-    where: "With the package granary-client, which npm installs from Granary's repository.",
+    where: "Install the granary-client package with npm from the Granary repository.",
     lines: ({ kb, query, key }) => ({
-      Program: `import { Granary } from "granary-client";
+      Code: `import { Granary } from "granary-client";
 
 const granary = new Granary({ server: ${quoted(serverUrl)}, token: ${quoted(key)} });
 const { hits } = await granary.kb(${quoted(kb)}).search(${quoted(query)});
@@ -55,9 +55,9 @@ for (const hit of hits) console.log(hit.citation, hit.text);`,
   },
   {
     name: "OpenAI SDK",
-    where: "With OpenAI's package for Python. A knowledge base is a vector store.",
+    where: "Use the OpenAI Python SDK. Each knowledge base appears as a vector store.",
     lines: ({ kb, query, key }) => ({
-      Program: `from openai import OpenAI
+      Code: `from openai import OpenAI
 
 client = OpenAI(base_url=${quoted(`${serverUrl}/v1`)}, api_key=${quoted(key)})
 print(client.vector_stores.search(${quoted(`vs_${kb}`)}, query=${quoted(query)}).data)`,
@@ -65,14 +65,14 @@ print(client.vector_stores.search(${quoted(`vs_${kb}`)}, query=${quoted(query)})
   },
   {
     name: "Claude Code",
-    where: "In a terminal.",
+    where: "Run this in a terminal.",
     lines: ({ key }) => ({
       Command: `claude mcp add --transport http granary ${shellQuoted(mcpUrl)} --header ${header(key)}`,
     }),
   },
   {
     name: "Claude Desktop",
-    where: "Under Settings → Developer → Edit Config. Give the whole path of the program granary as the command.",
+    where: "Add this under Settings → Developer → Edit Config. Set the command to the full path of the granary binary.",
     lines: ({ key }) => ({
       Configuration: mcpServers({
         command: "granary",
@@ -83,17 +83,17 @@ print(client.vector_stores.search(${quoted(`vs_${kb}`)}, query=${quoted(query)})
   },
   {
     name: "Cursor",
-    where: "In ~/.cursor/mcp.json.",
+    where: "Add this to ~/.cursor/mcp.json.",
     lines: ({ key }) => ({ Configuration: mcpServers({ url: mcpUrl, headers: { Authorization: `Bearer ${key}` } }) }),
   },
   {
     name: "Open WebUI",
-    where: "Under Admin Settings → External Tools, add a server of the type MCP (Streamable HTTP).",
+    where: "Under Admin Settings → External Tools, add a server of type MCP (Streamable HTTP).",
     lines: ({ key }) => ({ URL: mcpUrl, Bearer: key }),
   },
   {
     name: "LibreChat",
-    where: "In librechat.yaml. For this the server needs a language model that writes answers.",
+    where: "Add this to librechat.yaml. The Granary server must have an LLM configured.",
     lines: ({ kb, key }) => ({
       Configuration: `endpoints:
   custom:

@@ -5,9 +5,9 @@ import { useRead } from "../../../api/calls";
 import { type Changes, useAddress } from "../../../ui/address";
 
 const fields = [
-  { name: "targetWords", label: "Words a chunk aims at", min: 20, max: 1000 },
-  { name: "maxWords", label: "Words at most", min: 20, max: 2000 },
-  { name: "overlapSentences", label: "Sentences repeated", min: 0, max: 5 },
+  { name: "targetWords", label: "Target size (words)", min: 20, max: 1000 },
+  { name: "maxWords", label: "Maximum size (words)", min: 20, max: 2000 },
+  { name: "overlapSentences", label: "Overlap (sentences)", min: 0, max: 5 },
 ] as const;
 
 /** The sizes that the address names; nothing if all are the knowledge base's. */
@@ -41,7 +41,7 @@ export function ChunkSizes({ kb }: { kb: string }): ReactNode {
           />
         ))}
         <Button type="submit" variant="light">
-          Use these sizes
+          Apply
         </Button>
       </Group>
     </form>

@@ -32,7 +32,7 @@ function AllDrafts({ kb }: { kb: string }): ReactNode {
   return (
     <Section
       title="Drafts"
-      about="See how files and pages would be cut into chunks before any of them is added."
+      about="Preview how files and web pages will be chunked before you add them."
       actions={read.data && <Button onClick={() => change({ do: "new" }, { replace: true })}>New draft</Button>}
     >
       <Loaded of={read}>
@@ -45,14 +45,14 @@ function AllDrafts({ kb }: { kb: string }): ReactNode {
                     {draft.displayName || idOf(draft.name)}
                   </Anchor>
                   <Text size="sm" c="dimmed">
-                    {count(draft.sourceCount, "source")} · {bytes(draft.sizeBytes)} · ends{" "}
+                    {count(draft.sourceCount, "source")} · {bytes(draft.sizeBytes)} · expires{" "}
                     <When time={draft.expireTime} />
                   </Text>
                 </Paper>
               ))}
             </div>
           ) : (
-            <Empty title="No drafts">Searches find nothing of a draft until you add it.</Empty>
+            <Empty title="No drafts">A draft is not searchable until you add it to the knowledge base.</Empty>
           )
         }
       </Loaded>

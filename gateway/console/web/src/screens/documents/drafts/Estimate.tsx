@@ -9,19 +9,19 @@ export function Estimate({ of }: { of: EstimateDraftResponse }): ReactNode {
     count(of.newCount, "new document"),
     of.changedCount && `${count(of.changedCount)} changed`,
     of.unchangedCount && `${count(of.unchangedCount)} unchanged`,
-    of.failedCount && `${count(of.failedCount)} unreadable`,
+    of.failedCount && `${count(of.failedCount)} failed to parse`,
     count(of.chunkCount, "chunk"),
-    of.storageBytes < 0 ? `${bytes(-of.storageBytes)} less` : bytes(of.storageBytes),
+    of.storageBytes < 0 ? `${bytes(-of.storageBytes)} freed` : bytes(of.storageBytes),
     count(of.vectorOperations, "vector operation"),
     of.processingTime && `ready in about ${took(of.processingTime)}`,
-    of.pendingCount && `${count(of.pendingCount)} more being read`,
+    of.pendingCount && `${count(of.pendingCount)} still being parsed`,
   ];
   return (
     <>
       <Text size="sm" role="status">
-        <b>It comes to</b> {parts.filter(Boolean).join(" · ")}
+        <b>Estimate:</b> {parts.filter(Boolean).join(" · ")}
       </Text>
-      {of.refused && <Alert color="red">It cannot be added: {of.refusalMessage}</Alert>}
+      {of.refused && <Alert color="red">This draft cannot be added: {of.refusalMessage}</Alert>}
     </>
   );
 }

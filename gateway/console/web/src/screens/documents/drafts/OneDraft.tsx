@@ -64,7 +64,7 @@ function Desk({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
   );
   const about = (
     <>
-      Searches find nothing of it yet. It ends <When time={draft.expireTime} />.
+      This draft is not searchable yet. It expires <When time={draft.expireTime} />.
     </>
   );
   return (
@@ -81,7 +81,7 @@ function Desk({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
           onSubmit={() => discard.mutate({ name }, thenLeave)}
           onClose={() => change({ do: "" }, { replace: true })}
         >
-          <Text size="sm">Its sources are deleted. The knowledge base stays as it is.</Text>
+          <Text size="sm">The draft's sources are deleted. The knowledge base is not affected.</Text>
         </Dialog>
       )}
     </Section>

@@ -31,7 +31,7 @@ export function Preview({ source }: { source: DraftSource }): ReactNode {
       <Loaded of={read}>{({ pages }) => pages.map((page) => <Chunks key={page.nextPageToken} page={page} />)}</Loaded>
       {read.hasNextPage && (
         <Button variant="default" loading={read.isFetchingNextPage} onClick={() => read.fetchNextPage()}>
-          More chunks
+          Load more chunks
         </Button>
       )}
     </Stack>
@@ -40,7 +40,7 @@ export function Preview({ source }: { source: DraftSource }): ReactNode {
 
 function Chunks({ page }: { page: PreviewDraftResponse }): ReactNode {
   if (!page.chunkCount) {
-    return <Empty title="There is no text in it" />;
+    return <Empty title="This source contains no text" />;
   }
   return page.chunks.map((chunk, index) => (
     <Paper key={chunk.ordinal} component="article" p="sm" className="written">

@@ -41,7 +41,9 @@ export function Sources({ sources, shown }: { sources: DraftSource[]; shown?: Dr
 
 function about({ error, effect, chunkCount, sizeBytes }: DraftSource): string {
   if (error) {
-    return "cannot be read";
+    return "failed to parse";
   }
-  return effect ? `${words(DraftEffect[effect])} · ${count(chunkCount, "chunk")} · ${bytes(sizeBytes)}` : "not cut yet";
+  return effect
+    ? `${words(DraftEffect[effect])} · ${count(chunkCount, "chunk")} · ${bytes(sizeBytes)}`
+    : "not chunked yet";
 }
