@@ -103,7 +103,7 @@ func (s *source) imports(f *protogen.File) {
 // enum writes its values without the prefix that protos need.
 func (s *source) enum(e *protogen.Enum) {
 	s.line("\n\nclass %s(Enum):", e.Desc.Name())
-	s.doc("    ", e.Comments.Leading, "See where it is used.")
+	s.doc("    ", e.Comments.Leading, "An enum of the API.")
 	s.line("")
 	for _, v := range e.Values {
 		s.words("    ", v.Comments.Leading)
@@ -137,7 +137,7 @@ func (s *source) message(m *protogen.Message) error {
 		bases = mixin + ", " + bases
 	}
 	s.line("\n\nclass %s(%s):", m.Desc.Name(), bases)
-	s.doc("    ", m.Comments.Leading, "What the method of this name "+takes(m)+".")
+	s.doc("    ", m.Comments.Leading, "The "+direction(m)+" of the method with this name.")
 	if len(m.Fields) > 0 {
 		s.line("")
 	}
@@ -156,11 +156,11 @@ func (s *source) message(m *protogen.Message) error {
 	return nil
 }
 
-func takes(m *protogen.Message) string {
+func direction(m *protogen.Message) string {
 	if strings.HasSuffix(string(m.Desc.Name()), "Request") {
-		return "takes"
+		return "request"
 	}
-	return "answers"
+	return "response"
 }
 
 // typeOf is the type of an attribute, and the value that it has when nobody sets it.

@@ -8,7 +8,7 @@ import (
 
 // services writes a class for each service, and one that has them all.
 func (s *source) services(all []*protogen.Service) {
-	s.line(mark + `"""Every method of the API, as it is in the protos."""
+	s.line(mark + `"""All API methods, generated from the protos."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from .connection import Connection
 		s.line("")
 	}
 	s.line("\nclass Services:")
-	s.line(`    """All services. Each method takes its request, and makes calls that are safe to repeat again."""`)
+	s.line(`    """All API services. Each method takes a request message; unary calls are retried on transient errors."""`)
 	s.line("\n    def __init__(self, connection: Connection) -> None:")
 	for _, service := range all {
 		s.line("        self.%s = %s(connection)", snake(strings.TrimSuffix(string(service.Desc.Name()), "Service")), service.Desc.Name())

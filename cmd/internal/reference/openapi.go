@@ -74,9 +74,9 @@ type components struct {
 	Security  map[string]map[string]any `json:"securitySchemes"`
 }
 
-const about = `Each method is called by POST, with a JSON object as the body. Methods that only read can be called by GET, too: ` +
-	"`?encoding=json&message=` with the object. Fields with a default value are left out of answers.\n\n" +
-	`Streams are JSON objects, one a line. Where an answer is one, an error that comes later is its last line: ` + "`{\"error\": …}`."
+const about = `Call each method with POST and a JSON body. Read-only methods also accept GET: append ` +
+	"`?encoding=json&message=` and the URL-encoded request. Responses omit fields that have their default value.\n\n" +
+	`Streams use newline-delimited JSON. If a response stream fails after it has started, its last line is the error: ` + "`{\"error\": …}`."
 
 const (
 	asJSON  = "application/json"
@@ -120,7 +120,7 @@ func (a *api) operation(s service, m method) operation {
 	if errors != "" {
 		errors = "Errors: " + errors
 	}
-	o.Description = paragraphs(m.Comment, errors, "Needs the role "+m.Role+".")
+	o.Description = paragraphs(m.Comment, errors, "Required role: "+m.Role+".")
 	if s.Operator {
 		o.Security = []security{{"operator": {}}}
 	}
@@ -135,7 +135,7 @@ func (a *api) operation(s service, m method) operation {
 		o.Body.Content = append(o.Body.Content, member[media]{"multipart/form-data", &media{Schema: a.form()}})
 	}
 	o.Responses = ordered[response]{
-		{"200", &response{Description: "The answer.", Content: ordered[media]{{kindOf(m.Answers), &media{Schema: a.refer(m.Output)}}}}},
+		{"200", &response{Description: "Success.", Content: ordered[media]{{kindOf(m.Answers), &media{Schema: a.refer(m.Output)}}}}},
 		{"default", &response{Ref: "#/components/responses/Error"}},
 	}
 	return o
@@ -153,8 +153,8 @@ func takesForms(m method) bool { return m.Name == "CreateDocument" }
 
 // form is what a form with files has.
 func (a *api) form() *schema {
-	f := schema{Type: "object", Description: "Fields of the spec stand beside the files. What is inside of one is named with dots, such as `metadata.team`. " +
-		"With several files the answer is `{\"results\": […]}`.", Required: []string{"knowledgeBase", "file"}}
+	f := schema{Type: "object", Description: "Send the fields of the spec as form fields, with the files. Name nested fields with dots, such as `metadata.team`. " +
+		"With several files, the response is `{\"results\": […]}`.", Required: []string{"knowledgeBase", "file"}}
 	f.Properties = append(f.Properties, a.schemas["granary.v1.DocumentSpec"].Properties...)
 	f.Properties = append(f.Properties, member[schema]{"file", &schema{Type: "array", Description: "The files.",
 		Items: &schema{Type: "string", ContentMediaType: "application/octet-stream"}}})
@@ -166,8 +166,8 @@ func (a *api) components() components {
 		Responses: map[string]response{"Error": {Description: "The call failed.",
 			Content: ordered[media]{{asJSON, &media{Schema: &schema{Ref: "#/components/schemas/Error"}}}}}},
 		Security: map[string]map[string]any{
-			"token":    {"type": "http", "scheme": "bearer", "description": "A token of the tenant, or an API key."},
-			"operator": {"type": "http", "scheme": "bearer", "description": "A token of an operator."},
+			"token":    {"type": "http", "scheme": "bearer", "description": "A tenant access token or an API key."},
+			"operator": {"type": "http", "scheme": "bearer", "description": "An operator token."},
 		},
 	}
 	for name, s := range a.schemas {
@@ -181,23 +181,23 @@ func (a *api) components() components {
 // problem is what a failed call is answered with.
 func (a *api) problem() *schema {
 	text := func(d string) *schema { return &schema{Type: "string", Description: d} }
-	reasons := text("Stable, for programs.")
+	reasons := text("A stable, machine-readable reason.")
 	for _, r := range a.reasons {
 		reasons.Examples = append(reasons.Examples, r.Name)
 	}
-	debug := &schema{Type: "object", Description: "The value as JSON. An ErrorInfo has these.", Properties: ordered[schema]{
+	debug := &schema{Type: "object", Description: "The value decoded as JSON. The properties shown are those of ErrorInfo.", Properties: ordered[schema]{
 		{"reason", reasons}, {"domain", text("")},
 		{"metadata", &schema{Type: "object", Additional: text("")}},
 	}}
 	detail := &schema{Type: "object", Properties: ordered[schema]{
-		{"type", text("`google.rpc.ErrorInfo` is always there; `BadRequest` names a wrong field, `RetryInfo` how long to wait, `QuotaFailure` a limit.")},
+		{"type", text("`google.rpc.ErrorInfo` is always present. `BadRequest` names an invalid field, `RetryInfo` gives the retry delay, and `QuotaFailure` names the exceeded limit.")},
 		{"value", &schema{Type: "string", ContentEncoding: "base64"}}, {"debug", debug},
 	}}
 	return &schema{Type: "object", Required: []string{"code"}, Properties: ordered[schema]{
 		{"code", &schema{Type: "string", Enum: []string{"canceled", "unknown", "invalid_argument", "deadline_exceeded", "not_found", "already_exists",
 			"permission_denied", "resource_exhausted", "failed_precondition", "aborted", "out_of_range", "unimplemented", "internal", "unavailable",
 			"data_loss", "unauthenticated"}}},
-		{"message", text("For people.")}, {"details", &schema{Type: "array", Items: detail}},
+		{"message", text("A human-readable description.")}, {"details", &schema{Type: "array", Items: detail}},
 	}}
 }
 

@@ -149,7 +149,7 @@ func TestRulesThatHaveNoNameAreToldInWords(t *testing.T) {
 	s, list := schema{}, (&validate.Int32Rules{In: []int32{3, 5}}).ProtoReflect()
 	s.rule("string", "email", protoreflect.ValueOfBool(true))
 	s.rule("int32", "in", list.Get(list.Descriptor().Fields().ByName("in")))
-	if want := []string{"Its rule email is true.", "Its rule in is 3, 5."}; !slices.Equal(s.words, want) {
+	if want := []string{"Constraint email: true.", "Constraint in: 3, 5."}; !slices.Equal(s.words, want) {
 		t.Errorf("told %q", s.words)
 	}
 }

@@ -115,11 +115,11 @@ func (s *schema) compare(name string, v protoreflect.Value) {
 	case bound != nil:
 		*bound = &number
 	case name == "gte" && fmt.Sprint(v.Interface()) == "0":
-		s.say("Not below 0.")
+		s.say("At least 0.")
 	case text != "":
 		s.say(text, plain(v))
 	default:
-		s.say("Its rule %s is %s.", name, plain(v))
+		s.say("Constraint %s: %s.", name, plain(v))
 	}
 }
 

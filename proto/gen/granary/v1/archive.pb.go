@@ -22,11 +22,11 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How an archive is packed.
+// The compression of an archive.
 type Compression int32
 
 const (
-	// ZSTD.
+	// Defaults to ZSTD.
 	Compression_COMPRESSION_UNSPECIFIED Compression = 0
 	Compression_COMPRESSION_NONE        Compression = 1
 	Compression_COMPRESSION_ZSTD        Compression = 2
@@ -75,7 +75,7 @@ func (Compression) EnumDescriptor() ([]byte, []int) {
 
 type ExportKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Name          string      `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Compression   Compression `protobuf:"varint,2,opt,name=compression,proto3,enum=granary.v1.Compression" json:"compression,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -128,7 +128,7 @@ func (x *ExportKnowledgeBaseRequest) GetCompression() Compression {
 
 type ExportKnowledgeBaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The next bytes of the archive.
+	// The next part of the archive.
 	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -173,12 +173,13 @@ func (x *ExportKnowledgeBaseResponse) GetData() []byte {
 
 type ImportSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The id of the new knowledge base: lower-case letters, digits and hyphens.
+	// Id of the new knowledge base: lowercase letters, digits and hyphens.
 	KnowledgeBaseId string `protobuf:"bytes,1,opt,name=knowledge_base_id,json=knowledgeBaseId,proto3" json:"knowledge_base_id,omitempty"`
-	// Reads and checks the whole archive and changes nothing.
-	ValidateOnly bool   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	RequestId    string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Id of the workspace it is put into; empty: the default one.
+	// Dry run: validates the whole archive without importing it.
+	ValidateOnly bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Id of the target workspace. Default: "default".
 	Workspace     string `protobuf:"bytes,4,opt,name=workspace,proto3" json:"workspace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -313,12 +314,12 @@ type isImportKnowledgeBaseRequest_Part interface {
 }
 
 type ImportKnowledgeBaseRequest_Spec struct {
-	// First message.
+	// Sent in the first message.
 	Spec *ImportSpec `protobuf:"bytes,1,opt,name=spec,proto3,oneof"`
 }
 
 type ImportKnowledgeBaseRequest_Data struct {
-	// Every other message.
+	// The data, sent in all other messages.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3,oneof"`
 }
 
@@ -328,13 +329,13 @@ func (*ImportKnowledgeBaseRequest_Data) isImportKnowledgeBaseRequest_Part() {}
 
 type ImportKnowledgeBaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unset when validate_only.
+	// The new knowledge base. Unset with validate_only.
 	KnowledgeBase *KnowledgeBase `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// Documents of the archive that were added.
+	// Number of documents imported.
 	Documents int64 `protobuf:"varint,2,opt,name=documents,proto3" json:"documents,omitempty"`
-	// Documents of the archive whose time is over, and which were not.
+	// Number of documents skipped because they have expired.
 	ExpiredDocuments int64 `protobuf:"varint,3,opt,name=expired_documents,json=expiredDocuments,proto3" json:"expired_documents,omitempty"`
-	// Bytes of their sources.
+	// Total size of the sources, in bytes.
 	SourceBytes   int64 `protobuf:"varint,4,opt,name=source_bytes,json=sourceBytes,proto3" json:"source_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -444,7 +445,7 @@ func (x *ExportTenantRequest) GetCompression() Compression {
 
 type ExportTenantResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The next bytes of the archive.
+	// The next part of the archive.
 	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -489,8 +490,9 @@ func (x *ExportTenantResponse) GetData() []byte {
 
 type ImportTenantSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Reads and checks the whole archive and changes nothing.
-	ValidateOnly  bool   `protobuf:"varint,1,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Dry run: validates the whole archive without importing it.
+	ValidateOnly bool `protobuf:"varint,1,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -611,12 +613,12 @@ type isImportTenantRequest_Part interface {
 }
 
 type ImportTenantRequest_Spec struct {
-	// First message.
+	// Sent in the first message.
 	Spec *ImportTenantSpec `protobuf:"bytes,1,opt,name=spec,proto3,oneof"`
 }
 
 type ImportTenantRequest_Data struct {
-	// Every other message.
+	// The data, sent in all other messages.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3,oneof"`
 }
 
@@ -629,9 +631,9 @@ type ImportTenantResponse struct {
 	KnowledgeBases []*ImportedKnowledgeBase `protobuf:"bytes,1,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
 	Workspaces     int64                    `protobuf:"varint,2,opt,name=workspaces,proto3" json:"workspaces,omitempty"`
 	RoleBindings   int64                    `protobuf:"varint,3,opt,name=role_bindings,json=roleBindings,proto3" json:"role_bindings,omitempty"`
-	// API keys that the archive tells of, and that were not made.
+	// Number of API keys listed in the archive. They are not imported.
 	ApiKeys int64 `protobuf:"varint,4,opt,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`
-	// The default configuration was set.
+	// Whether the default configuration was set.
 	DefaultConfig bool `protobuf:"varint,5,opt,name=default_config,json=defaultConfig,proto3" json:"default_config,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -702,10 +704,10 @@ func (x *ImportTenantResponse) GetDefaultConfig() bool {
 	return false
 }
 
-// What an archive of a tenant had of one knowledge base.
+// The result of importing one knowledge base from a tenant archive.
 type ImportedKnowledgeBase struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id}
+	// Format: knowledgeBases/{id}.
 	Name             string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Documents        int64  `protobuf:"varint,2,opt,name=documents,proto3" json:"documents,omitempty"`
 	ExpiredDocuments int64  `protobuf:"varint,3,opt,name=expired_documents,json=expiredDocuments,proto3" json:"expired_documents,omitempty"`

@@ -22,16 +22,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What became of a question.
+// The outcome of a question.
 type AnswerOutcome int32
 
 const (
 	AnswerOutcome_ANSWER_OUTCOME_UNSPECIFIED AnswerOutcome = 0
 	// At least one statement has a citation.
 	AnswerOutcome_ANSWER_OUTCOME_ANSWERED AnswerOutcome = 1
-	// The hits hold no answer, as the search or the model says; they are what comes nearest.
+	// The search or the LLM found no answer. The hits are the closest matches.
 	AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND AnswerOutcome = 2
-	// The model wrote something, and named no hit for any of it.
+	// The LLM generated text but cited no hit.
 	AnswerOutcome_ANSWER_OUTCOME_UNCITED AnswerOutcome = 3
 )
 
@@ -80,23 +80,27 @@ func (AnswerOutcome) EnumDescriptor() ([]byte, []int) {
 
 type AskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	Question      string `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
-	// As in SearchRequest.
-	Retrieval   *RetrievalConfig `protobuf:"bytes,3,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
-	Filter      string           `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
-	MinRevision int64            `protobuf:"varint,5,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
-	// What was said before, in its order. The last question is searched for, too, so that "and on
-	// Sundays?" finds something. The model reads as much of the end as has room.
+	// The question to answer.
+	Question string `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
+	// Overrides the retrieval settings, as in SearchRequest.
+	Retrieval *RetrievalConfig `protobuf:"bytes,3,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
+	// A filter expression, as in SearchRequest.
+	Filter      string `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
+	MinRevision int64  `protobuf:"varint,5,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
+	// Previous turns of the conversation, oldest first. The previous question is also searched for,
+	// so that a follow-up such as "and on Sundays?" finds results. The LLM receives as many of the
+	// latest turns as fit.
 	History []*Turn `protobuf:"bytes,6,rep,name=history,proto3" json:"history,omitempty"`
-	// Wishes for the form of the answer, such as its length or its tone.
+	// Instructions for the style of the answer, such as its length or tone.
 	Style string `protobuf:"bytes,7,opt,name=style,proto3" json:"style,omitempty"`
-	// Most tokens of the answer; 0: as many as the server allows, which it never exceeds.
+	// Maximum length of the answer, in tokens. It is capped at the server's limit, which is also the
+	// default.
 	MaxTokens int32 `protobuf:"varint,8,opt,name=max_tokens,json=maxTokens,proto3" json:"max_tokens,omitempty"`
-	// Ask the model also when the search says that nothing seems to answer the question.
+	// Calls the LLM even if the search has low confidence (SearchResponse.doubtful).
 	AllowDoubtful bool `protobuf:"varint,9,opt,name=allow_doubtful,json=allowDoubtful,proto3" json:"allow_doubtful,omitempty"`
-	// As in SearchRequest.
+	// Point-in-time search, as in SearchRequest.
 	AsOfRevision  int64 `protobuf:"varint,10,opt,name=as_of_revision,json=asOfRevision,proto3" json:"as_of_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -202,7 +206,7 @@ func (x *AskRequest) GetAsOfRevision() int64 {
 	return 0
 }
 
-// A question and its answer.
+// One turn of a conversation: a question and its answer.
 type Turn struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Question      string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
@@ -336,7 +340,7 @@ type isAskResponse_Item interface {
 }
 
 type AskResponse_Found struct {
-	// What the model answers from. With a history, hits of two searches.
+	// The hits given to the LLM as context. With a history, they come from two searches.
 	Found *SearchResponse `protobuf:"bytes,1,opt,name=found,proto3,oneof"`
 }
 
@@ -354,15 +358,15 @@ func (*AskResponse_Statement) isAskResponse_Item() {}
 
 func (*AskResponse_End) isAskResponse_Item() {}
 
-// A sentence, table or block of code of an answer.
+// One sentence, table or code block of an answer.
 type AnswerStatement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Markdown without HTML and pictures, and without links that are in no hit. The texts of all
-	// statements in a row are the answer.
+	// The statement in Markdown. HTML, images and links that occur in no hit are removed. Concatenate
+	// the text of all statements to get the answer.
 	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
-	// What it rests on, as the model says.
+	// The sources that the LLM cited for this statement.
 	Citations []*Citation `protobuf:"bytes,2,rep,name=citations,proto3" json:"citations,omitempty"`
-	// The model named no hit for it: it may be made up.
+	// The LLM cited no hit for this statement, so it may be a hallucination.
 	Uncited       bool `protobuf:"varint,3,opt,name=uncited,proto3" json:"uncited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -419,18 +423,18 @@ func (x *AnswerStatement) GetUncited() bool {
 	return false
 }
 
-// A place in a document.
+// A reference to a passage of a document.
 type Citation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which of found.hits it is, from 1.
+	// Position of the hit in found.hits, starting at 1.
 	Hit int32 `protobuf:"varint,1,opt,name=hit,proto3" json:"hit,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Document string `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
 	Version  int64  `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	// Byte offsets in the document's extracted text.
+	// Start and end of the passage, as byte offsets into the document's extracted text.
 	Start int64 `protobuf:"varint,4,opt,name=start,proto3" json:"start,omitempty"`
 	End   int64 `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
-	// 1-based page, slide or sheet; 0 when the format has none.
+	// Page, slide or sheet number, starting at 1. 0 if the format has no pages.
 	Page          int32 `protobuf:"varint,6,opt,name=page,proto3" json:"page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -511,13 +515,13 @@ func (x *Citation) GetPage() int32 {
 type AnswerEnd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Outcome AnswerOutcome          `protobuf:"varint,1,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
-	// Unless it was answered: why, for people.
+	// Human-readable explanation, if the question was not answered.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// The answer goes on, but is longer than it may be.
+	// The answer was truncated at the length limit.
 	CutShort bool `protobuf:"varint,3,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"`
-	// The model, as it calls itself; empty if it was not asked.
+	// The model name that the LLM reported. Empty if the LLM was not called.
 	Model string `protobuf:"bytes,4,opt,name=model,proto3" json:"model,omitempty"`
-	// What the model read and wrote; 0 if it does not tell.
+	// Token usage (input_tokens and output_tokens). 0 if the LLM does not report it.
 	InputTokens   int64 `protobuf:"varint,5,opt,name=input_tokens,json=inputTokens,proto3" json:"input_tokens,omitempty"`
 	OutputTokens  int64 `protobuf:"varint,6,opt,name=output_tokens,json=outputTokens,proto3" json:"output_tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -24,14 +24,14 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Which records are wanted.
+// Selects audit records.
 type AuditFilter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first moment; empty: from the start.
+	// Start of the time range, inclusive. Default: the first record.
 	From *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	// The moment after the last; empty: until now.
+	// End of the time range, exclusive. Default: now.
 	To *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	// Subject of the credential.
+	// The subject of the caller's credential.
 	Principal string `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
 	// Service and method, for example granary.v1.SearchService/Search.
 	Method        string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
@@ -100,8 +100,9 @@ func (x *AuditFilter) GetMethod() string {
 type ListAuditEventsRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Filter *AuditFilter           `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
-	// 1..1000, default 50.
-	PageSize      int32  `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -160,15 +161,17 @@ func (x *ListAuditEventsRequest) GetPageToken() string {
 
 type ListTenantAuditEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-	// no tenant.
+	// The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+	// operator calls that concern no tenant.
 	Tenant string       `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Filter *AuditFilter `protobuf:"bytes,2,opt,name=filter,proto3" json:"filter,omitempty"`
-	// 1..1000, default 50.
-	PageSize  int32  `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Which tenant, when several have had the name one after the other: when the one before
-	// it was erased (later_lives). Empty: the first, and with its journals those of all.
+	// Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+	// the time when the previous tenant was erased, as listed in later_lives. Default: the first
+	// incarnation, with the journals of all incarnations.
 	Life          *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=life,proto3" json:"life,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -242,9 +245,9 @@ func (x *ListTenantAuditEventsRequest) GetLife() *timestamppb.Timestamp {
 type ListAuditEventsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Events []*AuditEvent          `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
-	// Empty at the end.
+	// Token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// To operators: lives of later tenants of the name, of which calls are recorded.
+	// Later incarnations of the tenant name that have recorded calls. Returned to operators only.
 	LaterLives    []*timestamppb.Timestamp `protobuf:"bytes,3,rep,name=later_lives,json=laterLives,proto3" json:"later_lives,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -301,35 +304,35 @@ func (x *ListAuditEventsResponse) GetLaterLives() []*timestamppb.Timestamp {
 	return nil
 }
 
-// One call, or the opening or end of a stream. It holds ids only: no bodies, queries,
-// display names, tokens or keys.
+// The record of one call, or of the start or end of a stream. It contains only ids: no request
+// bodies, queries, display names, tokens or keys.
 type AuditEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When the call came.
+	// When the call was received.
 	Time *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
-	// Empty: the whole call. open, end: of a stream. summary: count calls of nobody known
-	// that were not recorded one by one.
+	// Empty for a complete call; open or end for a stream; summary for a record that aggregates
+	// `count` unauthenticated calls.
 	Phase string `protobuf:"bytes,2,opt,name=phase,proto3" json:"phase,omitempty"`
-	// Subject of the credential; empty when none was good.
+	// The subject of the caller's credential. Empty if authentication failed.
 	Principal string `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
-	// token, api_key or operator.
+	// The credential type: token, api_key or operator.
 	Credential string `protobuf:"bytes,4,opt,name=credential,proto3" json:"credential,omitempty"`
 	// Id of the API key.
 	KeyId  string `protobuf:"bytes,5,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	Method string `protobuf:"bytes,6,opt,name=method,proto3" json:"method,omitempty"`
-	// For example knowledgeBases/handbook.
+	// The resource accessed, for example knowledgeBases/handbook.
 	Resource string `protobuf:"bytes,7,opt,name=resource,proto3" json:"resource,omitempty"`
-	// Address of the client.
+	// The client's network address.
 	RemoteAddress string `protobuf:"bytes,8,opt,name=remote_address,json=remoteAddress,proto3" json:"remote_address,omitempty"`
 	RequestId     string `protobuf:"bytes,9,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// ok, not_modified or the code of the error.
+	// The result: ok, not_modified or an error code.
 	Code string `protobuf:"bytes,10,opt,name=code,proto3" json:"code,omitempty"`
-	// Reason of the error.
+	// The error reason.
 	Reason string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
-	// In the server, until the record was written.
+	// Time spent in the server until the record was written.
 	Duration *durationpb.Duration `protobuf:"bytes,12,opt,name=duration,proto3" json:"duration,omitempty"`
 	Count    int64                `protobuf:"varint,13,opt,name=count,proto3" json:"count,omitempty"`
-	// Its place: the life of the node that wrote it, and the number in it.
+	// The node incarnation that wrote the record. With sequence, it identifies the record.
 	Stream        string `protobuf:"bytes,14,opt,name=stream,proto3" json:"stream,omitempty"`
 	Sequence      int64  `protobuf:"varint,15,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -509,11 +512,12 @@ func (*ExportAuditRequest) Descriptor() ([]byte, []int) {
 
 type ExportTenantAuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-	// no tenant.
+	// The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+	// operator calls that concern no tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Which tenant, when several have had the name one after the other: when the one before
-	// it was erased (later_lives). Empty: the first, and with its journals those of all.
+	// Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+	// the time when the previous tenant was erased, as listed in later_lives. Default: the first
+	// incarnation, with the journals of all incarnations.
 	Life          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=life,proto3" json:"life,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -565,7 +569,7 @@ func (x *ExportTenantAuditRequest) GetLife() *timestamppb.Timestamp {
 
 type ExportAuditResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whole lines.
+	// One or more complete lines of the export.
 	Lines         []byte `protobuf:"bytes,1,opt,name=lines,proto3" json:"lines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -610,7 +614,7 @@ func (x *ExportAuditResponse) GetLines() []byte {
 
 type GetCheckpointRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Make one first, if anything changed since the last.
+	// Creates a new checkpoint first, if anything has changed since the latest one.
 	Refresh       bool `protobuf:"varint,1,opt,name=refresh,proto3" json:"refresh,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -655,13 +659,14 @@ func (x *GetCheckpointRequest) GetRefresh() bool {
 
 type GetTenantCheckpointRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-	// no tenant.
+	// The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+	// operator calls that concern no tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Make one first, if anything changed since the last.
+	// Creates a new checkpoint first, if anything has changed since the latest one.
 	Refresh bool `protobuf:"varint,2,opt,name=refresh,proto3" json:"refresh,omitempty"`
-	// Which tenant, when several have had the name one after the other: when the one before
-	// it was erased (later_lives). Empty: the first, and with its journals those of all.
+	// Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+	// the time when the previous tenant was erased, as listed in later_lives. Default: the first
+	// incarnation, with the journals of all incarnations.
 	Life          *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=life,proto3" json:"life,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -721,15 +726,16 @@ func (x *GetTenantCheckpointRequest) GetLife() *timestamppb.Timestamp {
 type GetCheckpointResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Number int64                  `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// JSON, as it is signed behind "granary audit checkpoint 1" and a zero byte.
+	// The checkpoint as JSON. The signature covers "granary audit checkpoint 1", a zero byte and this
+	// body.
 	Body  []byte `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
 	KeyId string `protobuf:"bytes,3,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
-	// Ed25519.
+	// The Ed25519 signature.
 	Signature []byte `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`
-	// By which the next checkpoint names this one. Kept elsewhere, number and hash show
-	// later that the store was not set back.
+	// The hash by which the next checkpoint refers to this one. Store number and hash elsewhere to
+	// detect a later rollback of the store.
 	Hash []byte `protobuf:"bytes,5,opt,name=hash,proto3" json:"hash,omitempty"`
-	// PEM, of all keys whose signatures this server knows.
+	// All public signing keys that this server knows, in PEM format.
 	PublicKeys    string `protobuf:"bytes,6,opt,name=public_keys,json=publicKeys,proto3" json:"public_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -845,11 +851,12 @@ func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
 
 type VerifyTenantAuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-	// no tenant.
+	// The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+	// operator calls that concern no tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Which tenant, when several have had the name one after the other: when the one before
-	// it was erased (later_lives). Empty: the first, and with its journals those of all.
+	// Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+	// the time when the previous tenant was erased, as listed in later_lives. Default: the first
+	// incarnation, with the journals of all incarnations.
 	Life          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=life,proto3" json:"life,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -901,9 +908,9 @@ func (x *VerifyTenantAuditRequest) GetLife() *timestamppb.Timestamp {
 
 type VerifyAuditResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Rows looked at so far.
+	// Number of rows verified so far.
 	Items int64 `protobuf:"varint,1,opt,name=items,proto3" json:"items,omitempty"`
-	// Set in the last message.
+	// The result. Set in the last message only.
 	Report        *AuditReport `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -953,34 +960,35 @@ func (x *VerifyAuditResponse) GetReport() *AuditReport {
 	return nil
 }
 
-// What a verification found.
+// The result of verifying an audit log.
 type AuditReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order they were found, at most 100. None: the audit is whole.
+	// The first 100 problems found. Empty if the audit log is intact.
 	Problems []*AuditProblem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
-	// Problems that are not listed.
+	// Number of further problems that are not listed.
 	MoreProblems int64 `protobuf:"varint,2,opt,name=more_problems,json=moreProblems,proto3" json:"more_problems,omitempty"`
-	// Journals that were erased: no break, but something to compare with the calls.
+	// Erased journals. An erasure does not break the chain, but check that it matches a recorded
+	// call.
 	Erasures []*AuditErasure `protobuf:"bytes,3,rep,name=erasures,proto3" json:"erasures,omitempty"`
 	Journals int64           `protobuf:"varint,4,opt,name=journals,proto3" json:"journals,omitempty"`
 	Events   int64           `protobuf:"varint,5,opt,name=events,proto3" json:"events,omitempty"`
-	// Always 0: each event is a link of its journal's chain.
+	// Always 0: every event is part of its journal's hash chain.
 	UnchainedEvents int64 `protobuf:"varint,6,opt,name=unchained_events,json=unchainedEvents,proto3" json:"unchained_events,omitempty"`
 	Streams         int64 `protobuf:"varint,7,opt,name=streams,proto3" json:"streams,omitempty"`
 	Accesses        int64 `protobuf:"varint,8,opt,name=accesses,proto3" json:"accesses,omitempty"`
 	Checkpoints     int64 `protobuf:"varint,9,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`
-	// What came after the last checkpoint: only the chains vouch for it yet.
+	// Number of entries after the latest checkpoint. Only the hash chains protect them so far.
 	Uncovered          int64                  `protobuf:"varint,10,opt,name=uncovered,proto3" json:"uncovered,omitempty"`
 	LastCheckpoint     int64                  `protobuf:"varint,11,opt,name=last_checkpoint,json=lastCheckpoint,proto3" json:"last_checkpoint,omitempty"`
 	LastCheckpointHash []byte                 `protobuf:"bytes,12,opt,name=last_checkpoint_hash,json=lastCheckpointHash,proto3" json:"last_checkpoint_hash,omitempty"`
 	LastCheckpointTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=last_checkpoint_time,json=lastCheckpointTime,proto3" json:"last_checkpoint_time,omitempty"`
-	// Calls that were retired; signed checkpoints say how many, and what goes on behind them.
+	// Number of call records removed by retention. Signed checkpoints record their count and where
+	// the chains continue.
 	Retired int64 `protobuf:"varint,14,opt,name=retired,proto3" json:"retired,omitempty"`
-	// The first checkpoint that is kept, from which on the rest is proved: 1 when none was
-	// retired.
+	// The oldest retained checkpoint, where verification starts. 1 if retention has removed nothing.
 	FirstCheckpoint     int64                  `protobuf:"varint,15,opt,name=first_checkpoint,json=firstCheckpoint,proto3" json:"first_checkpoint,omitempty"`
 	FirstCheckpointTime *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=first_checkpoint_time,json=firstCheckpointTime,proto3" json:"first_checkpoint_time,omitempty"`
-	// To operators: lives of later tenants of the name, of which calls are recorded.
+	// Later incarnations of the tenant name that have recorded calls. Returned to operators only.
 	LaterLives    []*timestamppb.Timestamp `protobuf:"bytes,17,rep,name=later_lives,json=laterLives,proto3" json:"later_lives,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1135,12 +1143,12 @@ func (x *AuditReport) GetLaterLives() []*timestamppb.Timestamp {
 	return nil
 }
 
-// One thing that is wrong.
+// An integrity problem in an audit log.
 type AuditProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The chain, for example journal/kb/handbook or accesses/node#boot, or "checkpoints".
+	// The affected hash chain, for example journal/kb/handbook, accesses/node#boot or "checkpoints".
 	Chain string `protobuf:"bytes,1,opt,name=chain,proto3" json:"chain,omitempty"`
-	// Number of the event, record or checkpoint.
+	// Sequence number of the event, record or checkpoint.
 	Sequence      int64  `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	What          string `protobuf:"bytes,3,opt,name=what,proto3" json:"what,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1198,7 +1206,7 @@ func (x *AuditProblem) GetWhat() string {
 	return ""
 }
 
-// A journal that was erased up to a place.
+// A journal that was erased up to a sequence number.
 type AuditErasure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Chain         string                 `protobuf:"bytes,1,opt,name=chain,proto3" json:"chain,omitempty"`

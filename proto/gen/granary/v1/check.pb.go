@@ -24,10 +24,10 @@ const (
 
 type CheckKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id}, or the id alone.
+	// Format: knowledgeBases/{id} or {id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Write what is missing, and remove what is left over. What there was no time for is in
-	// the answer, and a further call goes on.
+	// Writes missing vectors and removes orphaned ones. If time runs out, the response reports what
+	// remains; call again to continue.
 	Repair        bool `protobuf:"varint,2,opt,name=repair,proto3" json:"repair,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -79,19 +79,21 @@ func (x *CheckKnowledgeBaseRequest) GetRepair() bool {
 
 type CheckKnowledgeBaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where the vectors are: embedded or qdrant. There is nothing to check of embedded ones.
+	// The vector store: embedded or qdrant. The embedded store needs no check.
 	Vectors string `protobuf:"bytes,1,opt,name=vectors,proto3" json:"vectors,omitempty"`
-	// Documents and chunks whose vectors must be there.
+	// Number of documents, and of chunks, that must have vectors.
 	Documents int64 `protobuf:"varint,2,opt,name=documents,proto3" json:"documents,omitempty"`
 	Chunks    int64 `protobuf:"varint,3,opt,name=chunks,proto3" json:"chunks,omitempty"`
-	// Chunks whose vectors are not there; their documents, some of them by name.
+	// Number of chunks with missing vectors. missing_documents counts their documents, and missing
+	// names some of them.
 	MissingChunks    int64    `protobuf:"varint,4,opt,name=missing_chunks,json=missingChunks,proto3" json:"missing_chunks,omitempty"`
 	MissingDocuments int64    `protobuf:"varint,5,opt,name=missing_documents,json=missingDocuments,proto3" json:"missing_documents,omitempty"`
 	Missing          []string `protobuf:"bytes,6,rep,name=missing,proto3" json:"missing,omitempty"`
-	// Chunks whose vectors nobody needs. Those of former versions go by themselves within 15
-	// minutes.
+	// Number of chunks with orphaned vectors. Vectors of previous versions are removed automatically
+	// within 15 minutes.
 	LeftOverChunks int64 `protobuf:"varint,7,opt,name=left_over_chunks,json=leftOverChunks,proto3" json:"left_over_chunks,omitempty"`
-	// What a repair wrote and removed. It is not counted above.
+	// Number of chunks that the repair wrote; removed_chunks counts those it removed. Neither is
+	// included in the counts above.
 	WrittenChunks int64 `protobuf:"varint,8,opt,name=written_chunks,json=writtenChunks,proto3" json:"written_chunks,omitempty"`
 	RemovedChunks int64 `protobuf:"varint,9,opt,name=removed_chunks,json=removedChunks,proto3" json:"removed_chunks,omitempty"`
 	unknownFields protoimpl.UnknownFields

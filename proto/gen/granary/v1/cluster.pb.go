@@ -24,22 +24,23 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Where a node stands in the view.
+// The membership state of a node in the cluster view.
 type NodeState int32
 
 const (
 	NodeState_NODE_STATE_UNSPECIFIED NodeState = 0
-	// Takes its partitions over, step by step.
+	// The node is taking over its partitions in steps.
 	NodeState_NODE_STATE_JOINING NodeState = 1
-	// Owns its share.
+	// The node owns its share of the partitions.
 	NodeState_NODE_STATE_LIVE NodeState = 2
-	// Gives its partitions away, step by step.
+	// The node is handing off its partitions in steps.
 	NodeState_NODE_STATE_DRAINING NodeState = 3
-	// Said itself that it serves nothing any more. Final for its boot.
+	// The node left the cluster gracefully. Final until the process restarts.
 	NodeState_NODE_STATE_LEFT NodeState = 4
-	// Its lease expired. Final for its boot.
+	// The node's lease expired. Final until the process restarts.
 	NodeState_NODE_STATE_DEAD NodeState = 5
-	// Gossip knows it, the view does not: it has not joined yet, or hosts no grains.
+	// The node is known through gossip but is not in the view: it has not joined yet, or it hosts no
+	// grains.
 	NodeState_NODE_STATE_ABSENT NodeState = 6
 )
 
@@ -92,16 +93,16 @@ func (NodeState) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
-// What gossip says of a node. It is a hint and decides nothing.
+// The state of a node according to gossip. It is only a hint and does not affect placement.
 type GossipState int32
 
 const (
-	// Gossip does not know the node.
+	// The node is unknown to gossip.
 	GossipState_GOSSIP_STATE_UNSPECIFIED GossipState = 0
 	GossipState_GOSSIP_STATE_ALIVE       GossipState = 1
-	// It did not answer and has not been given up yet.
+	// The node did not respond but has not been declared failed yet.
 	GossipState_GOSSIP_STATE_SUSPECT GossipState = 2
-	// It left or was given up.
+	// The node left or was declared failed.
 	GossipState_GOSSIP_STATE_GONE GossipState = 3
 )
 
@@ -148,16 +149,16 @@ func (GossipState) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{1}
 }
 
-// How well the cluster is.
+// The overall health of a cluster.
 type HealthState int32
 
 const (
 	HealthState_HEALTH_STATE_UNSPECIFIED HealthState = 0
-	// Nothing is wrong.
+	// There are no problems.
 	HealthState_HEALTH_STATE_OK HealthState = 1
-	// Everything is served, with less than there should be or slower.
+	// All requests are served, but with reduced capacity or higher latency.
 	HealthState_HEALTH_STATE_DEGRADED HealthState = 2
-	// Something is not served.
+	// Some requests cannot be served.
 	HealthState_HEALTH_STATE_UNAVAILABLE HealthState = 3
 )
 
@@ -204,14 +205,14 @@ func (HealthState) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{2}
 }
 
-// What a breaker that is not closed does with calls.
+// The state of a circuit breaker that is not closed.
 type BreakerState int32
 
 const (
 	BreakerState_BREAKER_STATE_UNSPECIFIED BreakerState = 0
-	// It refuses them.
+	// Calls are rejected.
 	BreakerState_BREAKER_STATE_OPEN BreakerState = 1
-	// It lets a few through, to see whether the service is back.
+	// A few trial calls are allowed, to test whether the dependency has recovered.
 	BreakerState_BREAKER_STATE_HALF_OPEN BreakerState = 2
 )
 
@@ -256,15 +257,16 @@ func (BreakerState) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{3}
 }
 
-// What became of the cache that nodes share.
+// The result of invalidating the shared cache (Redis).
 type SharedCacheState int32
 
 const (
-	// Nodes share none.
+	// No shared cache is configured.
 	SharedCacheState_SHARED_CACHE_STATE_UNSPECIFIED SharedCacheState = 0
-	// It has dropped everything that was named.
+	// All matching entries were removed.
 	SharedCacheState_SHARED_CACHE_STATE_DROPPED SharedCacheState = 1
-	// It did not answer, and may still have it when it is back. Call again then.
+	// The shared cache did not respond and may still hold the entries. Retry when it is available
+	// again.
 	SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE SharedCacheState = 2
 )
 
@@ -309,44 +311,44 @@ func (SharedCacheState) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
-// A node.
+// A cluster node.
 type Node struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// nodes/{node}
+	// Format: nodes/{node}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Names this life of the process: {node}#{boot}.
+	// Identifies this incarnation of the process: {node}#{boot}.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	// host:port of the API; empty when unknown.
+	// The API address, as host:port. Empty if unknown.
 	ApiAddress string `protobuf:"bytes,3,opt,name=api_address,json=apiAddress,proto3" json:"api_address,omitempty"`
-	// host:port for calls between nodes; empty when unknown.
+	// The address for node-to-node calls, as host:port. Empty if unknown.
 	ActorsAddress string `protobuf:"bytes,4,opt,name=actors_address,json=actorsAddress,proto3" json:"actors_address,omitempty"`
-	// host:port of gossip; empty when unknown.
+	// The gossip address, as host:port. Empty if unknown.
 	GossipAddress string `protobuf:"bytes,5,opt,name=gossip_address,json=gossipAddress,proto3" json:"gossip_address,omitempty"`
 	// Failure domain, for example an availability zone.
 	Zone string `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
-	// What it does: gateway (serves the API), host (owns grains).
+	// The node's roles: gateway (serves the API) and host (owns grains).
 	Roles  []string    `protobuf:"bytes,7,rep,name=roles,proto3" json:"roles,omitempty"`
 	State  NodeState   `protobuf:"varint,8,opt,name=state,proto3,enum=granary.v1.NodeState" json:"state,omitempty"`
 	Gossip GossipState `protobuf:"varint,9,opt,name=gossip,proto3,enum=granary.v1.GossipState" json:"gossip,omitempty"`
-	// Version of the software.
+	// The Granary version that the node runs.
 	Version string `protobuf:"bytes,10,opt,name=version,proto3" json:"version,omitempty"`
-	// How busy it is: 0 idle, 1 fully used, more when work queues up.
+	// Utilization: 0 is idle and 1 is fully used. Above 1, work is queuing.
 	Load float64 `protobuf:"fixed64,11,opt,name=load,proto3" json:"load,omitempty"`
-	// False when problems has entries.
+	// True if problems is empty.
 	Healthy bool `protobuf:"varint,12,opt,name=healthy,proto3" json:"healthy,omitempty"`
-	// What is wrong with it, in words.
+	// Human-readable descriptions of the node's problems.
 	Problems []string `protobuf:"bytes,13,rep,name=problems,proto3" json:"problems,omitempty"`
-	// Partitions it owns under the view.
+	// Number of partitions that the view assigns to the node.
 	Partitions int32 `protobuf:"varint,14,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// Grains active on it, as of its last word.
+	// Number of active grains, as last reported by the node.
 	Activations int64 `protobuf:"varint,15,opt,name=activations,proto3" json:"activations,omitempty"`
-	// Grains it still holds though the view places them elsewhere.
+	// Number of grains that the node still has to hand off to their new owner.
 	PendingHandovers int64 `protobuf:"varint,16,opt,name=pending_handovers,json=pendingHandovers,proto3" json:"pending_handovers,omitempty"`
-	// Time since its lease was last renewed; unset when unknown.
+	// Time since the node last renewed its lease. Unset if unknown.
 	LeaseAge *durationpb.Duration `protobuf:"bytes,17,opt,name=lease_age,json=leaseAge,proto3" json:"lease_age,omitempty"`
-	// When its process started; unset when unknown.
+	// When the process started. Unset if unknown.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	// It is the node that answers this request.
+	// Whether this node served the request.
 	Self          bool `protobuf:"varint,19,opt,name=self,proto3" json:"self,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -517,9 +519,9 @@ func (x *Node) GetSelf() bool {
 
 type ListNodesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most entries of a page; 0 means 50.
+	// Maximum number of results per page. Default: 50.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// next_page_token of the page before.
+	// The next_page_token of the previous page.
 	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -572,7 +574,7 @@ func (x *ListNodesRequest) GetPageToken() string {
 type ListNodesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Nodes []*Node                `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// Empty at the end.
+	// Token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -622,14 +624,14 @@ func (x *ListNodesResponse) GetNextPageToken() string {
 	return ""
 }
 
-// A node of the view.
+// A member of the cluster view.
 type ViewMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// nodes/{node}
+	// Format: nodes/{node}.
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Names this life of the process: {node}#{boot}.
+	// Identifies this incarnation of the process: {node}#{boot}.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	// host:port for calls between nodes.
+	// The address for node-to-node calls, as host:port.
 	Address       string    `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	Zone          string    `protobuf:"bytes,4,opt,name=zone,proto3" json:"zone,omitempty"`
 	State         NodeState `protobuf:"varint,5,opt,name=state,proto3,enum=granary.v1.NodeState" json:"state,omitempty"`
@@ -702,15 +704,15 @@ func (x *ViewMember) GetState() NodeState {
 	return NodeState_NODE_STATE_UNSPECIFIED
 }
 
-// A tenant that lives on one node, whatever the partition table says.
+// Pins a tenant to one node, overriding the partition table.
 type ViewOverride struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant}
+	// Format: tenants/{tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// nodes/{node}
+	// Format: nodes/{node}.
 	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	// For the load of the nodes: it ends when there is room where the table has the
-	// tenant. Else an operator relocated it, and it stays.
+	// True if load balancing created the override, which ends when the tenant's original node has
+	// capacity again. False if an operator created it; it then stays.
 	Automatic     bool `protobuf:"varint,3,opt,name=automatic,proto3" json:"automatic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -767,21 +769,22 @@ func (x *ViewOverride) GetAutomatic() bool {
 	return false
 }
 
-// The view: the one row in the store that decides placement.
+// The cluster view: the single row in the store that determines placement.
 type ClusterView struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Rises by one with each change.
+	// Incremented on every change.
 	Version int64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// By name. Some that left or died are among them.
+	// The members, ordered by name. Can include nodes that left or died.
 	Members []*ViewMember `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
-	// By tenant.
+	// The overrides, ordered by tenant.
 	Overrides []*ViewOverride `protobuf:"bytes,3,rep,name=overrides,proto3" json:"overrides,omitempty"`
-	// How many steps of round_count have moved their share of the partitions; 0 when nothing moves.
+	// Number of completed steps, out of round_count, of the current partition move. 0 if no
+	// partitions are moving.
 	Round      int32 `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"`
 	RoundCount int32 `protobuf:"varint,5,opt,name=round_count,json=roundCount,proto3" json:"round_count,omitempty"`
-	// Identifies the partition table's algorithm; nodes that compute another are not let in.
+	// Identifies the partitioning algorithm. Nodes with a different fingerprint cannot join.
 	Fingerprint string `protobuf:"bytes,6,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
-	// By the store's clock.
+	// When the view was committed, by the store's clock.
 	CommitTime    *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=commit_time,json=commitTime,proto3" json:"commit_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -946,34 +949,35 @@ func (x *GetViewResponse) GetView() *ClusterView {
 	return nil
 }
 
-// Where a grain belongs and where it is.
+// The assigned node and the current owner of a grain.
 type Placement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant}
+	// Format: tenants/{tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// knowledgeBases/{id}; empty for the tenant itself.
+	// Format: knowledgeBases/{id}. Empty for the tenant's own grain.
 	KnowledgeBase string `protobuf:"bytes,2,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// 0 to partition_count - 1.
+	// The partition, from 0 to partition_count - 1.
 	Partition      int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	PartitionCount int32 `protobuf:"varint,4,opt,name=partition_count,json=partitionCount,proto3" json:"partition_count,omitempty"`
-	// The node it belongs on under the view: nodes/{node}.
+	// The node that the view assigns the grain to: nodes/{node}.
 	Node string `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
-	// The tenant was relocated: an override decided, not the partition table.
+	// The tenant was relocated, so an override determines the node instead of the partition table.
 	Overridden bool `protobuf:"varint,6,opt,name=overridden,proto3" json:"overridden,omitempty"`
-	// Where the partition table has it: nodes/{node}. Differs from node only when overridden.
+	// The node according to the partition table: nodes/{node}. Differs from node only if overridden.
 	TableNode string `protobuf:"bytes,7,opt,name=table_node,json=tableNode,proto3" json:"table_node,omitempty"`
-	// It is active on the node it belongs on. Unset when that node does not answer.
+	// Whether the grain is active on its assigned node. Unset if that node does not respond.
 	Active *bool `protobuf:"varint,8,opt,name=active,proto3,oneof" json:"active,omitempty"`
-	// Version of the view this was read from.
+	// The view version that this placement was read from.
 	ViewVersion int64 `protobuf:"varint,9,opt,name=view_version,json=viewVersion,proto3" json:"view_version,omitempty"`
-	// All views from this version on place it on node, as the answering node has seen them.
+	// The view version since which the grain has been assigned to node, as seen by the responding
+	// node.
 	SinceVersion int64 `protobuf:"varint,10,opt,name=since_version,json=sinceVersion,proto3" json:"since_version,omitempty"`
-	// When that version was committed, by the store's clock.
+	// When since_version was committed, by the store's clock.
 	SinceTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=since_time,json=sinceTime,proto3" json:"since_time,omitempty"`
-	// The node whose writes the store takes: {node}#{boot}. Empty when it was
-	// never active or has been released.
+	// The current owner, whose writes the store accepts: {node}#{boot}. Empty if the grain was never
+	// active or has been released.
 	Holder string `protobuf:"bytes,12,opt,name=holder,proto3" json:"holder,omitempty"`
-	// Rises with each activation; 0 when there was none.
+	// The ownership epoch, incremented on every activation. 0 if the grain was never active.
 	Epoch         int64 `protobuf:"varint,13,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1102,9 +1106,9 @@ func (x *Placement) GetEpoch() int64 {
 
 type GetPlacementRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}
+	// Format: tenants/{tenant} or {tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// knowledgeBases/{id} or {id}; empty for the tenant itself.
+	// Format: knowledgeBases/{id} or {id}. Leave empty for the tenant's own grain.
 	KnowledgeBase string `protobuf:"bytes,2,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1198,28 +1202,28 @@ func (x *GetPlacementResponse) GetPlacement() *Placement {
 	return nil
 }
 
-// A grain that is in memory on a node.
+// A grain (virtual actor) that is loaded on a node.
 type Activation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// nodes/{node}
+	// Format: nodes/{node}.
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// kb or tenant.
+	// The grain type: kb or tenant.
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	// tenants/{tenant}
+	// Format: tenants/{tenant}.
 	Tenant string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// The knowledge base's or tenant's id.
+	// Id of the knowledge base or tenant.
 	Id string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
-	// When it was activated.
+	// When the grain was activated.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	// Time since it last had something to do.
+	// How long the grain has been idle.
 	Idle *durationpb.Duration `protobuf:"bytes,6,opt,name=idle,proto3" json:"idle,omitempty"`
-	// Calls that wait in front of it.
+	// Number of calls waiting in the grain's queue.
 	Queued int32 `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
-	// Calls it took and has not answered.
+	// Number of calls in progress.
 	Pending int32 `protobuf:"varint,8,opt,name=pending,proto3" json:"pending,omitempty"`
-	// Calls it took since it was activated.
+	// Number of calls accepted since activation.
 	Served int64 `protobuf:"varint,9,opt,name=served,proto3" json:"served,omitempty"`
-	// It takes no more calls: it is being passivated or handed over.
+	// The grain accepts no more calls because it is being passivated or handed off.
 	Stopping      bool `protobuf:"varint,10,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1327,13 +1331,13 @@ func (x *Activation) GetStopping() bool {
 
 type ListActivationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// nodes/{node} or {node}; empty for all.
+	// Filters by node: nodes/{node} or {node}. Default: all nodes.
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// tenants/{tenant} or {tenant}; empty for all.
+	// Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
 	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Most entries of a page; 0 means 50.
+	// Maximum number of results per page. Default: 50.
 	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// next_page_token of the page before, for the same node and tenant.
+	// The next_page_token of the previous page, requested with the same node and tenant.
 	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1399,11 +1403,12 @@ func (x *ListActivationsRequest) GetPageToken() string {
 
 type ListActivationsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A page may have fewer entries than asked for, or none, before the end.
+	// The active grains. A page can be short or empty even if more pages follow.
 	Activations []*Activation `protobuf:"bytes,1,rep,name=activations,proto3" json:"activations,omitempty"`
-	// Empty at the end.
+	// Token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Nodes that did not answer for this page: nodes/{node}. What is active there is missing.
+	// Nodes that did not respond for this page, as nodes/{node}. Their grains are missing from the
+	// list.
 	UnreachableNodes []string `protobuf:"bytes,3,rep,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1460,19 +1465,20 @@ func (x *ListActivationsResponse) GetUnreachableNodes() []string {
 	return nil
 }
 
-// One thing that is wrong.
+// A problem with the cluster.
 type HealthProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE,
-	// NODE_SICK, HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY. Newer servers may know more.
+	// A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
+	// (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY (dependency unavailable).
+	// Later versions may add values.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// In words.
+	// Human-readable description.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// How much it counts: DEGRADED or UNAVAILABLE.
+	// The severity: DEGRADED or UNAVAILABLE.
 	State HealthState `protobuf:"varint,3,opt,name=state,proto3,enum=granary.v1.HealthState" json:"state,omitempty"`
-	// The node it is about: nodes/{node}; empty when it is about none.
+	// The affected node, if any: nodes/{node}.
 	Node string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
-	// How many grains, partitions or documents it is about; 0 when it is not counted.
+	// Number of affected grains, partitions or documents. 0 if not counted.
 	Count         int64 `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1543,21 +1549,21 @@ func (x *HealthProblem) GetCount() int64 {
 	return 0
 }
 
-// A service that failed, and that a node leaves alone for a while.
+// A circuit breaker that a node opened because a dependency failed.
 type Breaker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// nodes/{node}
+	// Format: nodes/{node}.
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// What failed: cache, database, external_api or vector_store. Newer servers may know more.
+	// The dependency: cache, database, external_api or vector_store. Later versions may add values.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// What the node uses it for, such as embedding.
+	// What the node uses the dependency for, such as embedding.
 	Operation string       `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
 	State     BreakerState `protobuf:"varint,4,opt,name=state,proto3,enum=granary.v1.BreakerState" json:"state,omitempty"`
-	// When it opened.
+	// When the breaker opened.
 	SinceTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since_time,json=sinceTime,proto3" json:"since_time,omitempty"`
-	// When the service is asked again; it may be over when nobody needs it.
+	// When the next trial call is allowed. Can be in the past if there is no traffic.
 	NextTryTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=next_try_time,json=nextTryTime,proto3" json:"next_try_time,omitempty"`
-	// What sort of failure the last one was, such as EMBEDDER_TIMEOUT or "connection refused".
+	// The type of the last failure, such as EMBEDDER_TIMEOUT or "connection refused".
 	LastFailure     string                 `protobuf:"bytes,7,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
 	LastFailureTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=last_failure_time,json=lastFailureTime,proto3" json:"last_failure_time,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -1653,14 +1659,14 @@ func (x *Breaker) GetLastFailureTime() *timestamppb.Timestamp {
 // The cluster's health.
 type ClusterHealth struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The worst of the problems' states, OK without any.
+	// The highest severity among the problems, or OK if there are none.
 	State    HealthState      `protobuf:"varint,1,opt,name=state,proto3,enum=granary.v1.HealthState" json:"state,omitempty"`
 	Problems []*HealthProblem `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"`
-	// Version of the view this was read from.
+	// The view version that the health was read from.
 	ViewVersion int64 `protobuf:"varint,3,opt,name=view_version,json=viewVersion,proto3" json:"view_version,omitempty"`
-	// Members that join, are live or drain.
+	// Number of members that are joining, live or draining.
 	ActiveMembers int32 `protobuf:"varint,4,opt,name=active_members,json=activeMembers,proto3" json:"active_members,omitempty"`
-	// Breakers that are not closed, by node. There is a problem for each.
+	// Open and half-open circuit breakers, ordered by node. Each is also listed in problems.
 	Breakers      []*Breaker `protobuf:"bytes,5,rep,name=breakers,proto3" json:"breakers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1813,7 +1819,7 @@ func (x *GetClusterHealthResponse) GetHealth() *ClusterHealth {
 
 type GetClusterMapRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Lists the grains of this tenant only: tenants/{tenant} or {tenant}; empty for all.
+	// Filters the grains by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
 	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1858,9 +1864,9 @@ func (x *GetClusterMapRequest) GetTenant() string {
 
 type GetClusterMapResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// The nodes, ordered by name.
 	Nodes []*MappedNode `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// Unset on a server that is no member of a cluster.
+	// The cluster view. Unset on a standalone server.
 	View          *ClusterView   `protobuf:"bytes,2,opt,name=view,proto3" json:"view,omitempty"`
 	Health        *ClusterHealth `protobuf:"bytes,3,opt,name=health,proto3" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1918,17 +1924,18 @@ func (x *GetClusterMapResponse) GetHealth() *ClusterHealth {
 	return nil
 }
 
-// A node with what it works on.
+// A node and its current work.
 type MappedNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// The first 50, by kind, tenant and id.
+	// The first 50 active grains, ordered by kind, tenant and id.
 	Activations []*Activation `protobuf:"bytes,2,rep,name=activations,proto3" json:"activations,omitempty"`
-	// It has more than those.
+	// The node has more active grains than are listed.
 	MoreActivations bool `protobuf:"varint,3,opt,name=more_activations,json=moreActivations,proto3" json:"more_activations,omitempty"`
-	// The 100 that began first. One that is paused or ready is listed until its knowledge base is idle.
+	// The 100 oldest reindexes. A paused or ready one is listed until its knowledge base becomes
+	// idle.
 	Builds []*GenerationBuild `protobuf:"bytes,4,rep,name=builds,proto3" json:"builds,omitempty"`
-	// Documents that wait to be processed.
+	// Number of documents waiting to be processed.
 	QueueLength   int64 `protobuf:"varint,5,opt,name=queue_length,json=queueLength,proto3" json:"queue_length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1999,25 +2006,26 @@ func (x *MappedNode) GetQueueLength() int64 {
 	return 0
 }
 
-// A generation of a knowledge base that lacks documents, or does not serve yet.
+// A reindex in progress: a generation (index version) that is incomplete or not yet serving.
 type GenerationBuild struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant}
+	// Format: tenants/{tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// knowledgeBases/{id}
+	// Format: knowledgeBases/{id}.
 	KnowledgeBase string `protobuf:"bytes,2,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// Of the generation.
+	// The generation number.
 	Number int64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
-	// SERVING: the model before it is gone, and what remains is found by its words only.
+	// The generation's state. SERVING means that the previous model is no longer available, so the
+	// remaining documents are found by keyword search only.
 	State GenerationState `protobuf:"varint,4,opt,name=state,proto3,enum=granary.v1.GenerationState" json:"state,omitempty"`
-	// Embedding model.
+	// The embedding model.
 	Model string `protobuf:"bytes,5,opt,name=model,proto3" json:"model,omitempty"`
-	// All documents of the knowledge base.
+	// Total number of documents in the knowledge base.
 	DocumentCount int64 `protobuf:"varint,6,opt,name=document_count,json=documentCount,proto3" json:"document_count,omitempty"`
-	// Those that are still to be built.
+	// Number of documents still to be reindexed.
 	RemainingCount int64                  `protobuf:"varint,7,opt,name=remaining_count,json=remainingCount,proto3" json:"remaining_count,omitempty"`
 	BeginTime      *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=begin_time,json=beginTime,proto3" json:"begin_time,omitempty"`
-	// Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+	// Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
 	WaitReason    string `protobuf:"bytes,9,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2116,20 +2124,20 @@ func (x *GenerationBuild) GetWaitReason() string {
 	return ""
 }
 
-// Something that an operator can do.
+// A recommendation for the operator.
 type Advice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS, CONNECTIONS_SHORT
-	// or RERANKING_IDLE. Newer servers may know more.
+	// A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
+	// CONNECTIONS_SHORT or RERANKING_IDLE. Later versions may add values.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// What it is about: an index or a table of the database, nodes/{node}, or
-	// tenants/{tenant}/knowledgeBases/{id}; empty when it is the whole cluster.
+	// The affected database index or table, nodes/{node}, or tenants/{tenant}/knowledgeBases/{id}.
+	// Empty for the whole cluster.
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
-	// What was counted.
+	// The measurement that the recommendation is based on.
 	Figure string `protobuf:"bytes,3,opt,name=figure,proto3" json:"figure,omitempty"`
-	// What that means, and what to do.
+	// Explanation and recommended action.
 	Message string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
-	// The statement, setting or command that does it; empty when there is none.
+	// The SQL statement, setting or command that applies the recommendation, if there is one.
 	Command       string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2238,9 +2246,9 @@ func (*GetAdviceRequest) Descriptor() ([]byte, []int) {
 
 type GetAdviceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty when nothing is worth a change.
+	// The recommendations. Empty if there are none.
 	Advice []*Advice `protobuf:"bytes,1,rep,name=advice,proto3" json:"advice,omitempty"`
-	// Nodes that could not be asked: nodes/{node}.
+	// Nodes that did not respond, as nodes/{node}.
 	UnreachableNodes []string `protobuf:"bytes,2,rep,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -2292,9 +2300,9 @@ func (x *GetAdviceResponse) GetUnreachableNodes() []string {
 
 type GetUsageReportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The last one is today; 0 is 30.
+	// Number of days to report, ending today. Default: 30.
 	Days int32 `protobuf:"varint,1,opt,name=days,proto3" json:"days,omitempty"`
-	// tenants/{tenant} or {tenant}; empty for all, former ones too.
+	// Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants, including deleted ones.
 	Tenant        string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2346,9 +2354,9 @@ func (x *GetUsageReportRequest) GetTenant() string {
 
 type GetUsageReportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first day first; each is there.
+	// One entry for every day, oldest first.
 	Days []*UsageFigures `protobuf:"bytes,1,rep,name=days,proto3" json:"days,omitempty"`
-	// All days together.
+	// Totals for the whole period.
 	Total         *UsageFigures `protobuf:"bytes,2,opt,name=total,proto3" json:"total,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2398,38 +2406,39 @@ func (x *GetUsageReportResponse) GetTotal() *UsageFigures {
 	return nil
 }
 
-// What the service was used for. An average is unset when there is nothing to average.
+// Usage figures for a day or a period. An average is unset if there is no data for it.
 type UsageFigures struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// First day, such as 2026-12-24.
+	// The first day, such as 2026-12-24.
 	Date string `protobuf:"bytes,1,opt,name=date,proto3" json:"date,omitempty"`
-	// Different users whose calls were answered: subjects of tokens, and API keys. 0 in a total.
+	// Daily active users: distinct token subjects and API keys whose calls were answered. 0 in a
+	// total.
 	ActiveUsers int64 `protobuf:"varint,2,opt,name=active_users,json=activeUsers,proto3" json:"active_users,omitempty"`
-	// The same, in the 30 days that end with the last one.
+	// Monthly active users, over the 30 days that end with the last day.
 	ActiveUsersMonth int64 `protobuf:"varint,3,opt,name=active_users_month,json=activeUsersMonth,proto3" json:"active_users_month,omitempty"`
-	// Calls of tenants.
+	// Number of API calls by tenants.
 	Calls int64 `protobuf:"varint,4,opt,name=calls,proto3" json:"calls,omitempty"`
-	// Of those, the ones that failed by the server's fault.
+	// Number of those calls that failed with a server error.
 	FailedCalls int64 `protobuf:"varint,5,opt,name=failed_calls,json=failedCalls,proto3" json:"failed_calls,omitempty"`
 	Searches    int64 `protobuf:"varint,6,opt,name=searches,proto3" json:"searches,omitempty"`
-	// Average score of the best hit, 0 to 1; unset for one tenant.
+	// Average score of the top hit, from 0 to 1. Unset in a report for one tenant.
 	SearchRelevance       *float64 `protobuf:"fixed64,7,opt,name=search_relevance,json=searchRelevance,proto3,oneof" json:"search_relevance,omitempty"`
 	KnowledgeBasesCreated int64    `protobuf:"varint,8,opt,name=knowledge_bases_created,json=knowledgeBasesCreated,proto3" json:"knowledge_bases_created,omitempty"`
-	// Of the knowledge bases that got their first document, the share of which by now something was
-	// ready while nothing was left to process; 0 to 1.
+	// Completion rate, from 0 to 1, of the knowledge bases that received their first document. A
+	// knowledge base is complete once it has had a ready document and nothing left to process.
 	KnowledgeBaseCompletion *float64 `protobuf:"fixed64,9,opt,name=knowledge_base_completion,json=knowledgeBaseCompletion,proto3,oneof" json:"knowledge_base_completion,omitempty"`
-	// What those took for it, on average.
+	// Average time that those knowledge bases took to complete, in minutes.
 	KnowledgeBaseCreationMinutes *float64 `protobuf:"fixed64,10,opt,name=knowledge_base_creation_minutes,json=knowledgeBaseCreationMinutes,proto3,oneof" json:"knowledge_base_creation_minutes,omitempty"`
-	// Versions that became ready.
+	// Number of document versions that became ready.
 	DocumentsProcessed int64 `protobuf:"varint,11,opt,name=documents_processed,json=documentsProcessed,proto3" json:"documents_processed,omitempty"`
-	// From when one was accepted, on average.
+	// Average time from accepting a version until it was ready, in seconds.
 	DocumentProcessingSeconds *float64 `protobuf:"fixed64,12,opt,name=document_processing_seconds,json=documentProcessingSeconds,proto3,oneof" json:"document_processing_seconds,omitempty"`
-	// Ratings of answers.
+	// Number of feedback ratings.
 	Ratings int64 `protobuf:"varint,13,opt,name=ratings,proto3" json:"ratings,omitempty"`
-	// Their average, 1 to 5.
+	// Average rating, from 1 to 5.
 	Satisfaction *float64 `protobuf:"fixed64,14,opt,name=satisfaction,proto3,oneof" json:"satisfaction,omitempty"`
-	// Share of minutes in which a node served, times the share of calls that did not fail by the
-	// server's fault.
+	// Availability in percent: the share of minutes in which a node was serving, multiplied by the
+	// share of calls without a server error.
 	AvailabilityPercent *float64 `protobuf:"fixed64,15,opt,name=availability_percent,json=availabilityPercent,proto3,oneof" json:"availability_percent,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -2572,7 +2581,7 @@ func (x *UsageFigures) GetAvailabilityPercent() float64 {
 
 type DrainNodeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// nodes/{node} or {node}
+	// Format: nodes/{node} or {node}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2653,9 +2662,10 @@ func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
 
 type RelocateTenantRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}
+	// Format: tenants/{tenant} or {tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// nodes/{node} or {node}; empty gives the tenant back to the partition table.
+	// The target node: nodes/{node} or {node}. Leave empty to return the tenant to the partition
+	// table.
 	Node          string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2741,16 +2751,16 @@ func (*RelocateTenantResponse) Descriptor() ([]byte, []int) {
 	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
-// How good a node is for a tenant. All are between 0 (worst) and 1.
+// How well a node suits a tenant. Each value ranges from 0 (worst) to 1 (best).
 type PlacementScore struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 0.4 locality + 0.4 headroom + 0.2 nearness.
+	// The weighted score: 0.4 locality + 0.4 headroom + 0.2 nearness.
 	Total float64 `protobuf:"fixed64,1,opt,name=total,proto3" json:"total,omitempty"`
-	// Share of the tenant's data and caches that is there.
+	// Share of the tenant's data and caches that is already on the node.
 	Locality float64 `protobuf:"fixed64,2,opt,name=locality,proto3" json:"locality,omitempty"`
-	// What its load leaves: 1 when idle, 0 when fully used.
+	// Spare capacity: 1 if the node is idle, 0 if it is fully used.
 	Headroom float64 `protobuf:"fixed64,3,opt,name=headroom,proto3" json:"headroom,omitempty"`
-	// 1 without network delay, 0 for the slowest node.
+	// Network proximity: 1 for no latency, 0 for the slowest node.
 	Nearness      float64 `protobuf:"fixed64,4,opt,name=nearness,proto3" json:"nearness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2814,21 +2824,21 @@ func (x *PlacementScore) GetNearness() float64 {
 	return 0
 }
 
-// A tenant that moves.
+// A move of a tenant between nodes.
 type TenantMove struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant}
+	// Format: tenants/{tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// nodes/{node}
+	// The source node: nodes/{node}.
 	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	// nodes/{node}
+	// The target node: nodes/{node}.
 	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
-	// Stable: OVERLOADED (from is), SICK (from is), HOME (the partition table's
-	// node has room again). Newer servers may know more.
+	// A stable code: OVERLOADED (the source is overloaded), SICK (the source is unhealthy) or HOME
+	// (the tenant's node in the partition table has capacity again). Later versions may add values.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Score of from; unset when it could not be measured.
+	// Score of the source node. Unset if it could not be measured.
 	FromScore *PlacementScore `protobuf:"bytes,5,opt,name=from_score,json=fromScore,proto3" json:"from_score,omitempty"`
-	// Score of to; unset when it could not be measured.
+	// Score of the target node. Unset if it could not be measured.
 	ToScore       *PlacementScore `protobuf:"bytes,6,opt,name=to_score,json=toScore,proto3" json:"to_score,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2908,7 +2918,7 @@ func (x *TenantMove) GetToScore() *PlacementScore {
 
 type RebalanceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Tells what would move and moves nothing.
+	// Returns the planned moves without making them.
 	DryRun        bool `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2953,7 +2963,7 @@ func (x *RebalanceRequest) GetDryRun() bool {
 
 type RebalanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order they are made.
+	// The moves, in order of execution.
 	Moves         []*TenantMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2996,17 +3006,17 @@ func (x *RebalanceResponse) GetMoves() []*TenantMove {
 	return nil
 }
 
-// A document whose processing was given up.
+// A document whose processing was abandoned.
 type DeadLetter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant}
+	// Format: tenants/{tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Document    string `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
 	DisplayName string `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// Stable, for example QUARANTINED.
+	// A stable code, for example QUARANTINED.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	// When it was given up.
+	// When processing was abandoned.
 	Time          *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3079,9 +3089,9 @@ func (x *DeadLetter) GetTime() *timestamppb.Timestamp {
 
 type ListDeadLettersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most entries of a page; 0 means 50.
+	// Maximum number of results per page. Default: 50.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// next_page_token of the page before.
+	// The next_page_token of the previous page.
 	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3134,7 +3144,7 @@ func (x *ListDeadLettersRequest) GetPageToken() string {
 type ListDeadLettersResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	DeadLetters []*DeadLetter          `protobuf:"bytes,1,rep,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
-	// Empty at the end.
+	// Token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3186,9 +3196,9 @@ func (x *ListDeadLettersResponse) GetNextPageToken() string {
 
 type RetryDeadLetterRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}
+	// Format: tenants/{tenant} or {tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Document      string `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3276,11 +3286,11 @@ func (*RetryDeadLetterResponse) Descriptor() ([]byte, []int) {
 
 type InvalidateCacheRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What to drop: "questions" (their vectors), "answers" (of searches),
-	// "answers/{kb}" (those of knowledge bases of that id, in which each * stands for
-	// any characters). "*" or empty: everything.
+	// The entries to invalidate: "questions" (query embeddings), "answers" (search results) or
+	// "answers/{kb}" (search results of the knowledge bases with that id, where `*` is a wildcard).
+	// Empty or `*` invalidates everything.
 	Pattern string `protobuf:"bytes,1,opt,name=pattern,proto3" json:"pattern,omitempty"`
-	// tenants/{tenant} or {tenant}; empty for all.
+	// Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
 	Tenant        string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3332,11 +3342,11 @@ func (x *InvalidateCacheRequest) GetTenant() string {
 
 type InvalidateCacheResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Nodes that have dropped it: nodes/{node}.
+	// Nodes that removed the entries, as nodes/{node}.
 	Nodes []string `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// Nodes that did not answer, and may still use what they have: nodes/{node}.
+	// Nodes that did not respond and may still serve cached entries, as nodes/{node}.
 	UnreachableNodes []string `protobuf:"bytes,2,rep,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
-	// How many values were in the memory of the nodes.
+	// Number of entries removed from the nodes' memory.
 	ValueCount    int64            `protobuf:"varint,3,opt,name=value_count,json=valueCount,proto3" json:"value_count,omitempty"`
 	SharedCache   SharedCacheState `protobuf:"varint,4,opt,name=shared_cache,json=sharedCache,proto3,enum=granary.v1.SharedCacheState" json:"shared_cache,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3403,7 +3413,7 @@ func (x *InvalidateCacheResponse) GetSharedCache() SharedCacheState {
 
 type FinishUpgradeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only tell how far it is.
+	// Returns the upgrade status without finalizing it.
 	DryRun        bool `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3448,11 +3458,11 @@ func (x *FinishUpgradeRequest) GetDryRun() bool {
 
 type FinishUpgradeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// No upgrade is under way: nodes of the release before cannot start.
+	// No upgrade is in progress, and nodes of the previous release cannot start.
 	Finished bool `protobuf:"varint,1,opt,name=finished,proto3" json:"finished,omitempty"`
-	// Nodes of the release before that still run: nodes/{node}.
+	// Nodes that still run the previous release, as nodes/{node}.
 	OlderNodes []string `protobuf:"bytes,2,rep,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"`
-	// When it is finished by itself; unset while older nodes run.
+	// When the upgrade will be finalized automatically. Unset while nodes run the previous release.
 	FinishTime    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=finish_time,json=finishTime,proto3" json:"finish_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -22,16 +22,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How search combines keyword and vector results.
+// The retrieval method of a search.
 type SearchMode int32
 
 const (
 	SearchMode_SEARCH_MODE_UNSPECIFIED SearchMode = 0
-	// Keywords and vectors, fused.
+	// Hybrid search: fuses the results of keyword search and semantic search.
 	SearchMode_SEARCH_MODE_HYBRID SearchMode = 1
-	// Meaning only.
+	// Semantic (vector) search only.
 	SearchMode_SEARCH_MODE_VECTOR SearchMode = 2
-	// Words only (BM25).
+	// Keyword (BM25) search only.
 	SearchMode_SEARCH_MODE_KEYWORD SearchMode = 3
 )
 
@@ -78,14 +78,15 @@ func (SearchMode) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_config_proto_rawDescGZIP(), []int{0}
 }
 
-// How two ranked lists become one.
+// How hybrid search merges the keyword and semantic rankings.
 type Fusion int32
 
 const (
 	Fusion_FUSION_UNSPECIFIED Fusion = 0
-	// weight * bm25 / its upper bound + (1 - weight) * cosine.
+	// Weighted sum: weight * normalized BM25 + (1 - weight) * cosine similarity. BM25 is normalized
+	// by its upper bound.
 	Fusion_FUSION_CONVEX Fusion = 1
-	// Reciprocal rank fusion.
+	// Reciprocal rank fusion (RRF).
 	Fusion_FUSION_RECIPROCAL_RANK Fusion = 2
 )
 
@@ -130,7 +131,7 @@ func (Fusion) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_config_proto_rawDescGZIP(), []int{1}
 }
 
-// The layer a setting came from, weakest first.
+// The configuration layer that a setting comes from, in order of increasing precedence.
 type ConfigLayer int32
 
 const (
@@ -186,15 +187,15 @@ func (ConfigLayer) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_config_proto_rawDescGZIP(), []int{2}
 }
 
-// Settings of a knowledge base. An unset field falls through to the tenant's
-// default and then to the built-in value.
+// Settings of a knowledge base. An unset field inherits the tenant's default, and then the built-in
+// default.
 type Config struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How documents are cut into chunks. Applies to documents processed from then on.
+	// How documents are split into chunks. A change applies to documents processed afterwards.
 	Chunking *ChunkingConfig `protobuf:"bytes,1,opt,name=chunking,proto3" json:"chunking,omitempty"`
-	// How chunks become vectors.
+	// How chunks are embedded.
 	Embedding *EmbeddingConfig `protobuf:"bytes,2,opt,name=embedding,proto3" json:"embedding,omitempty"`
-	// How searches are answered.
+	// How searches retrieve and rank chunks.
 	Retrieval     *RetrievalConfig `protobuf:"bytes,3,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -254,16 +255,17 @@ func (x *Config) GetRetrieval() *RetrievalConfig {
 // Chunking settings. Sizes are in words; two CJK characters count as one word.
 type ChunkingConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Words a chunk aims at. Built-in: 120.
+	// Target chunk size, in words. Default: 120.
 	TargetWords *int32 `protobuf:"varint,1,opt,name=target_words,json=targetWords,proto3,oneof" json:"target_words,omitempty"`
-	// Words a chunk never exceeds, but for one unbreakable table row or line. Built-in: 150.
+	// Maximum chunk size, in words. Only a single table row or line that cannot be split may exceed
+	// it. Default: 150.
 	MaxWords *int32 `protobuf:"varint,2,opt,name=max_words,json=maxWords,proto3,oneof" json:"max_words,omitempty"`
-	// Sentences of a chunk repeated at the start of the next. Built-in: 1.
+	// Number of sentences that consecutive chunks overlap by. Default: 1.
 	OverlapSentences *int32 `protobuf:"varint,3,opt,name=overlap_sentences,json=overlapSentences,proto3,oneof" json:"overlap_sentences,omitempty"`
-	// Sizes in tokens, for those who count so: what is not set above is made of them, four
-	// tokens being three words. Documents tell them as they were asked for.
+	// Maximum chunk size, in tokens. Any size above that is unset is derived from the token sizes, at
+	// three words per four tokens. Documents report the sizes as they were requested.
 	MaxTokens *int32 `protobuf:"varint,4,opt,name=max_tokens,json=maxTokens,proto3,oneof" json:"max_tokens,omitempty"`
-	// At most half of max_tokens.
+	// Overlap between consecutive chunks, in tokens. At most half of max_tokens.
 	OverlapTokens *int32 `protobuf:"varint,5,opt,name=overlap_tokens,json=overlapTokens,proto3,oneof" json:"overlap_tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -337,7 +339,8 @@ func (x *ChunkingConfig) GetOverlapTokens() int32 {
 // Embedding settings.
 type EmbeddingConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Model id; the models a server offers are in its configuration. Built-in: the starter model.
+	// Id of the embedding model. The server's configuration defines the available models. Default:
+	// the built-in starter model.
 	Model         *string `protobuf:"bytes,1,opt,name=model,proto3,oneof" json:"model,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -383,20 +386,23 @@ func (x *EmbeddingConfig) GetModel() string {
 // Retrieval settings.
 type RetrievalConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Mode  *SearchMode            `protobuf:"varint,1,opt,name=mode,proto3,enum=granary.v1.SearchMode,oneof" json:"mode,omitempty"`
-	// Hits returned. Built-in: 10.
+	// Hybrid, semantic or keyword search.
+	Mode *SearchMode `protobuf:"varint,1,opt,name=mode,proto3,enum=granary.v1.SearchMode,oneof" json:"mode,omitempty"`
+	// Number of hits to return (top-k). Default: 10.
 	TopN *int32 `protobuf:"varint,2,opt,name=top_n,json=topN,proto3,oneof" json:"top_n,omitempty"`
-	// Weight of the keyword score in convex fusion, 0..1. Until it is set, each question decides.
+	// Weight of the keyword score in convex fusion, from 0 to 1. By default the weight is chosen per
+	// query.
 	KeywordWeight *float64 `protobuf:"fixed64,3,opt,name=keyword_weight,json=keywordWeight,proto3,oneof" json:"keyword_weight,omitempty"`
-	Fusion        *Fusion  `protobuf:"varint,4,opt,name=fusion,proto3,enum=granary.v1.Fusion,oneof" json:"fusion,omitempty"`
-	// Hits below this fused score are left out, 0..1. Built-in: 0.
+	// How hybrid search merges its two rankings.
+	Fusion *Fusion `protobuf:"varint,4,opt,name=fusion,proto3,enum=granary.v1.Fusion,oneof" json:"fusion,omitempty"`
+	// Score threshold, from 0 to 1: hits with a lower fused score are omitted. Default: 0.
 	MinScore *float64 `protobuf:"fixed64,5,opt,name=min_score,json=minScore,proto3,oneof" json:"min_score,omitempty"`
-	// Candidates each side brings to the fusion. Built-in: 100.
+	// Number of candidates that keyword search and semantic search each pass to fusion. Default: 100.
 	Candidates *int32 `protobuf:"varint,6,opt,name=candidates,proto3,oneof" json:"candidates,omitempty"`
-	// Whether the server's reranking service, if it has one, decides the order. Built-in: true.
+	// Whether to order the hits with the server's reranker, if one is configured. Default: true.
 	Rerank *bool `protobuf:"varint,7,opt,name=rerank,proto3,oneof" json:"rerank,omitempty"`
-	// By how much a chunk that is like a better one of the same document counts less for the
-	// order of the hits, 0..1. Built-in: 0.5.
+	// Result diversity, from 0 to 1: how strongly a chunk is demoted if it resembles a better hit
+	// from the same document. Default: 0.5.
 	Diversity     *float64 `protobuf:"fixed64,8,opt,name=diversity,proto3,oneof" json:"diversity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -488,15 +494,15 @@ func (x *RetrievalConfig) GetDiversity() float64 {
 	return 0
 }
 
-// A configuration after resolution: every field is set, and where it came from.
+// A resolved configuration: the value of every setting and the layer it comes from.
 type EffectiveConfig struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Config *Config                `protobuf:"bytes,1,opt,name=config,proto3" json:"config,omitempty"`
-	// Field path (for example "retrieval.top_n") to the layer that decided it.
+	// Maps each field path, such as "retrieval.top_n", to the layer that set it.
 	Sources map[string]ConfigLayer `protobuf:"bytes,2,rep,name=sources,proto3" json:"sources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=granary.v1.ConfigLayer"`
-	// Version of the knowledge base's own configuration, 1 at creation.
+	// Version of the knowledge base's own configuration. Starts at 1.
 	ConfigVersion int64 `protobuf:"varint,3,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"`
-	// Version of the tenant's defaults that were used, 0 when none were ever set.
+	// Version of the tenant defaults that were applied. 0 if the tenant has never set any.
 	TenantVersion int64 `protobuf:"varint,4,opt,name=tenant_version,json=tenantVersion,proto3" json:"tenant_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

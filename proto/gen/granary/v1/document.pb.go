@@ -26,7 +26,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Where a document version stands.
+// The processing state of a document version.
 type DocumentState int32
 
 const (
@@ -35,11 +35,12 @@ const (
 	DocumentState_DOCUMENT_STATE_FETCHING    DocumentState = 2
 	DocumentState_DOCUMENT_STATE_PARSING     DocumentState = 3
 	DocumentState_DOCUMENT_STATE_CHUNKING    DocumentState = 4
-	// Already found by keywords; see keyword_searchable.
+	// Embeddings are being computed. Keyword search already finds the document; see
+	// keyword_searchable.
 	DocumentState_DOCUMENT_STATE_EMBEDDING DocumentState = 5
 	DocumentState_DOCUMENT_STATE_INDEXING  DocumentState = 6
 	DocumentState_DOCUMENT_STATE_READY     DocumentState = 7
-	// Processed, and there is no text in it.
+	// The document was processed but contains no text.
 	DocumentState_DOCUMENT_STATE_READY_EMPTY DocumentState = 8
 	DocumentState_DOCUMENT_STATE_FAILED      DocumentState = 9
 	DocumentState_DOCUMENT_STATE_CANCELLED   DocumentState = 10
@@ -105,18 +106,18 @@ func (DocumentState) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_document_proto_rawDescGZIP(), []int{0}
 }
 
-// What to do when the document is there already with the same bytes. CreateDocument says
-// which document that is.
+// What to do if the document already exists with identical content. See CreateDocument for how
+// documents are matched.
 type OnDuplicate int32
 
 const (
-	// RETURN.
+	// Defaults to RETURN.
 	OnDuplicate_ON_DUPLICATE_UNSPECIFIED OnDuplicate = 0
-	// Answer with the document that is there; nothing is processed again.
+	// Return the existing document without processing it again.
 	OnDuplicate_ON_DUPLICATE_RETURN OnDuplicate = 1
-	// Process it again as the next version of the document that is there.
+	// Process the content again as a new version of the existing document.
 	OnDuplicate_ON_DUPLICATE_NEW_VERSION OnDuplicate = 2
-	// ALREADY_EXISTS, also when any other document has the same bytes.
+	// Fail with ALREADY_EXISTS, also if any other document has identical content.
 	OnDuplicate_ON_DUPLICATE_FAIL OnDuplicate = 3
 )
 
@@ -163,19 +164,19 @@ func (OnDuplicate) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_document_proto_rawDescGZIP(), []int{1}
 }
 
-// What BatchChangeDocuments does.
+// The action that BatchChangeDocuments applies.
 type DocumentAction int32
 
 const (
 	DocumentAction_DOCUMENT_ACTION_UNSPECIFIED DocumentAction = 0
-	// ReprocessDocument, for those that failed or were cancelled.
+	// Reprocesses failed and cancelled documents.
 	DocumentAction_DOCUMENT_ACTION_RETRY DocumentAction = 1
-	// ReprocessDocument, for those that are not being processed.
+	// Reprocesses all documents that are not being processed.
 	DocumentAction_DOCUMENT_ACTION_REPROCESS DocumentAction = 2
-	// CancelDocument, for those that are not done.
+	// Cancels unfinished documents.
 	DocumentAction_DOCUMENT_ACTION_CANCEL DocumentAction = 3
 	DocumentAction_DOCUMENT_ACTION_DELETE DocumentAction = 4
-	// Sets and removes metadata values; the others stay.
+	// Sets and removes metadata keys. Other keys are unchanged.
 	DocumentAction_DOCUMENT_ACTION_EDIT_METADATA DocumentAction = 5
 )
 
@@ -226,8 +227,8 @@ func (DocumentAction) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
 }
 
-// A metadata value with its type, which filters go by: numbers compare as numbers, times
-// as times whatever their offset.
+// A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
+// regardless of their UTC offset.
 type MetadataValue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Value:
@@ -342,16 +343,16 @@ func (*MetadataValue_Boolean) isMetadataValue_Value() {}
 
 func (*MetadataValue_Time) isMetadataValue_Value() {}
 
-// Why a document version failed, or waits for its next try.
+// The error that made a document version fail or wait for a retry.
 type DocumentError struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable, for example MALFORMED, ENCRYPTED, OUT_OF_MEMORY, ADDRESS_NOT_ALLOWED.
+	// A stable code, for example MALFORMED, ENCRYPTED, OUT_OF_MEMORY or ADDRESS_NOT_ALLOWED.
 	Reason  string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// fetch, parse, chunk, embed or index.
+	// The stage that failed: fetch, parse, chunk, embed or index.
 	Stage     string `protobuf:"bytes,3,opt,name=stage,proto3" json:"stage,omitempty"`
 	Retryable bool   `protobuf:"varint,4,opt,name=retryable,proto3" json:"retryable,omitempty"`
-	// When the next try starts, if one is planned.
+	// When the next attempt starts, if one is scheduled.
 	RetryTime     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=retry_time,json=retryTime,proto3" json:"retry_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -422,66 +423,70 @@ func (x *DocumentError) GetRetryTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// A document.
+// A document in a knowledge base.
 type Document struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Name        string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// 1 at creation; NEW_VERSION, a changed source and reprocessing raise it.
+	// The latest version. Starts at 1 and is incremented by changed content, reprocessing and
+	// NEW_VERSION.
 	Version int64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	// State of the newest version.
+	// Processing state of the latest version.
 	State DocumentState `protobuf:"varint,4,opt,name=state,proto3,enum=granary.v1.DocumentState" json:"state,omitempty"`
-	// Version that searches see, 0 when none.
+	// The version that searches return. 0 if no version is indexed.
 	SearchableVersion int64 `protobuf:"varint,5,opt,name=searchable_version,json=searchableVersion,proto3" json:"searchable_version,omitempty"`
-	// The newest version is found by keywords although its vectors are not complete.
+	// Keyword search already finds the latest version, although its embeddings are incomplete.
 	KeywordSearchable bool   `protobuf:"varint,6,opt,name=keyword_searchable,json=keywordSearchable,proto3" json:"keyword_searchable,omitempty"`
 	MediaType         string `protobuf:"bytes,7,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
-	// ISO 639-1, when known.
+	// The language as an ISO 639-1 code, if known.
 	Language  string `protobuf:"bytes,8,opt,name=language,proto3" json:"language,omitempty"`
 	Title     string `protobuf:"bytes,9,opt,name=title,proto3" json:"title,omitempty"`
 	SizeBytes int64  `protobuf:"varint,10,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// SHA-256 of the source in hex.
+	// SHA-256 hash of the source, in hex.
 	Sha256 string `protobuf:"bytes,11,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// Set for URL sources.
+	// The URL of the source. Set for URL sources only.
 	SourceUrl          string `protobuf:"bytes,12,opt,name=source_url,json=sourceUrl,proto3" json:"source_url,omitempty"`
 	Pages              int32  `protobuf:"varint,13,opt,name=pages,proto3" json:"pages,omitempty"`
 	ChunkCount         int32  `protobuf:"varint,14,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`
 	EmbeddedChunkCount int32  `protobuf:"varint,15,opt,name=embedded_chunk_count,json=embeddedChunkCount,proto3" json:"embedded_chunk_count,omitempty"`
-	// Processing runs of this version so far. One that made way, or was stopped in order, goes on and counts once.
+	// Number of processing attempts for this version. An attempt that is preempted or stopped
+	// gracefully resumes and counts once.
 	Attempts int32          `protobuf:"varint,16,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	Error    *DocumentError `protobuf:"bytes,17,opt,name=error,proto3" json:"error,omitempty"`
-	// All as text, numbers and times too.
+	// All metadata as strings, including numbers and timestamps.
 	Metadata   map[string]string      `protobuf:"bytes,18,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Warnings   []string               `protobuf:"bytes,19,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// Revision of the knowledge base at the document's last change.
+	// The knowledge base revision at which the document last changed.
 	Revision int64 `protobuf:"varint,22,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Share of the current stage that is done, 0..1. Not durable.
+	// Progress of the current stage, from 0 to 1. Not persisted.
 	Progress float64 `protobuf:"fixed64,23,opt,name=progress,proto3" json:"progress,omitempty"`
-	// When its time is over: found no more from then on, and erased. The earlier of
-	// its own end and the one the knowledge base's retention sets; unset: never.
+	// When the document expires: it is then removed from search results and erased. This is the
+	// earlier of its own expiry and the one set by the retention policy. Unset if it never expires.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,30,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	// Why the document waits in its state although nothing is wrong with it, such as
-	// VECTOR_OPERATION_LIMIT or CONCURRENCY_LIMIT; empty when it does not. Not durable.
+	// Why processing is waiting although there is no error, such as VECTOR_OPERATION_LIMIT or
+	// CONCURRENCY_LIMIT. Empty if it is not waiting. Not persisted.
 	WaitReason string `protobuf:"bytes,24,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
-	// When it goes on at the latest, if that is known.
+	// The latest time at which processing resumes, if known.
 	WaitUntil *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=wait_until,json=waitUntil,proto3" json:"wait_until,omitempty"`
-	// Path or address the document comes from, as given when it was added; the URL of
-	// URL sources.
+	// The path or URL that the document came from, as given when it was added. For URL sources, the
+	// URL.
 	Origin string `protobuf:"bytes,31,opt,name=origin,proto3" json:"origin,omitempty"`
-	// All of metadata with its types; empty when all values are text.
+	// All metadata with its types. Empty if all values are strings.
 	TypedMetadata map[string]*MetadataValue `protobuf:"bytes,32,rep,name=typed_metadata,json=typedMetadata,proto3" json:"typed_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The URL delivered what was there already, so nothing of this version was processed.
+	// The URL returned unchanged content, so this version was not processed.
 	Unchanged bool `protobuf:"varint,33,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
-	// knowledgeBases/{kb}/sites/{site}, of the site that brought the document.
+	// The website that the document was synced from: knowledgeBases/{kb}/sites/{site}.
 	Site string `protobuf:"bytes,34,opt,name=site,proto3" json:"site,omitempty"`
-	// Id of the batch that it was added with last.
+	// Id of the batch that the document was last added in.
 	Batch string `protobuf:"bytes,35,opt,name=batch,proto3" json:"batch,omitempty"`
-	// files/{id}, of the tenant's file that it was made of. It goes when the file is deleted.
+	// The file that the document was created from: files/{id}. Deleting the file deletes the
+	// document.
 	File string `protobuf:"bytes,36,opt,name=file,proto3" json:"file,omitempty"`
-	// As it was asked for when it was added; unset: the knowledge base's.
+	// The chunking settings requested when the document was added. Unset if it uses those of the
+	// knowledge base.
 	Chunking      *ChunkingConfig `protobuf:"bytes,37,opt,name=chunking,proto3" json:"chunking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -748,40 +753,42 @@ func (x *Document) GetChunking() *ChunkingConfig {
 	return nil
 }
 
-// What CreateDocument and UploadDocument need beside the bytes.
+// The properties of a document to add, apart from its content.
 type DocumentSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// Id chosen by the caller; assigned when empty.
+	// Id of the document. Generated if empty.
 	DocumentId string `protobuf:"bytes,2,opt,name=document_id,json=documentId,proto3" json:"document_id,omitempty"`
-	// Usually the file name; also tells the type when nothing else does.
+	// Usually the file name. Also used as a fallback to detect the media type.
 	DisplayName string `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// IANA media type; told from name and content when empty.
+	// IANA media type. Detected from the name and content if empty.
 	MediaType string `protobuf:"bytes,4,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
-	// For filters, such as metadata.team = "search" or metadata."due date" < 2027-01-01.
-	// A next version without any metadata keeps what the document has.
-	Metadata    map[string]string `protobuf:"bytes,5,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	OnDuplicate OnDuplicate       `protobuf:"varint,6,opt,name=on_duplicate,json=onDuplicate,proto3,enum=granary.v1.OnDuplicate" json:"on_duplicate,omitempty"`
+	// String metadata for filters, such as metadata.team = "search" or metadata."due date" <
+	// 2027-01-01. A new version without any metadata keeps the existing metadata.
+	Metadata map[string]string `protobuf:"bytes,5,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// What to do if the document already exists with identical content.
+	OnDuplicate OnDuplicate `protobuf:"varint,6,opt,name=on_duplicate,json=onDuplicate,proto3,enum=granary.v1.OnDuplicate" json:"on_duplicate,omitempty"`
 	// Overrides the knowledge base's chunking for this document.
-	Chunking  *ChunkingConfig `protobuf:"bytes,7,opt,name=chunking,proto3" json:"chunking,omitempty"`
-	RequestId string          `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// When this document's time is over, whatever the knowledge base's retention allows
-	// beyond it. Other bytes set it again, and so does NEW_VERSION: without one, the new
-	// version has no end of its own. Else the same bytes, and a URL that is added again, keep
-	// it when there is none here.
+	Chunking *ChunkingConfig `protobuf:"bytes,7,opt,name=chunking,proto3" json:"chunking,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// When the document expires, even if the retention policy would keep it longer. Changed content
+	// and NEW_VERSION reset the expiry: if none is given, the new version has none of its own.
+	// Identical content and a URL that is added again keep the existing expiry if none is given.
 	//
 	// Types that are valid to be assigned to Expiration:
 	//
 	//	*DocumentSpec_ExpireTime
 	//	*DocumentSpec_Ttl
 	Expiration isDocumentSpec_Expiration `protobuf_oneof:"expiration"`
-	// Path or address the document comes from, such as file:///home/ann/notes.md. In a
-	// knowledge base an origin belongs to one document.
+	// The path or URL that the document comes from, such as file:///home/ann/notes.md. Unique within
+	// a knowledge base.
 	Origin string `protobuf:"bytes,11,opt,name=origin,proto3" json:"origin,omitempty"`
-	// Metadata with types. Together with metadata at most 64; where both have a key, this counts.
+	// Typed metadata. Together with metadata, at most 64 keys. If a key is in both, this value takes
+	// precedence.
 	TypedMetadata map[string]*MetadataValue `protobuf:"bytes,12,rep,name=typed_metadata,json=typedMetadata,proto3" json:"typed_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Id of a batch, chosen by the caller: documents that are added together have the same.
+	// A batch id of your choice. Use the same id for documents that are added together.
 	Batch         string `protobuf:"bytes,13,opt,name=batch,proto3" json:"batch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -924,12 +931,12 @@ type isDocumentSpec_Expiration interface {
 }
 
 type DocumentSpec_ExpireTime struct {
-	// A time to come.
+	// The expiry time. Must be in the future.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=expire_time,json=expireTime,proto3,oneof"`
 }
 
 type DocumentSpec_Ttl struct {
-	// From now: one second to a hundred years.
+	// Time to live, from now: 1 second to 100 years.
 	Ttl *durationpb.Duration `protobuf:"bytes,10,opt,name=ttl,proto3,oneof"`
 }
 
@@ -948,7 +955,7 @@ type CreateDocumentRequest struct {
 	//	*CreateDocumentRequest_UploadToken
 	//	*CreateDocumentRequest_File
 	Source isCreateDocumentRequest_Source `protobuf_oneof:"source"`
-	// Checks everything and changes nothing.
+	// Dry run: validates the request without changing anything.
 	ValidateOnly  bool `protobuf:"varint,6,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1055,7 +1062,7 @@ type isCreateDocumentRequest_Source interface {
 }
 
 type CreateDocumentRequest_Text struct {
-	// Inline text, treated as text/plain unless media_type says otherwise.
+	// Inline text. Treated as text/plain unless media_type is set.
 	Text string `protobuf:"bytes,2,opt,name=text,proto3,oneof"`
 }
 
@@ -1065,19 +1072,19 @@ type CreateDocumentRequest_Data struct {
 }
 
 type CreateDocumentRequest_Url struct {
-	// http or https; fetched by the owner of the knowledge base.
+	// An http or https URL. The node that owns the knowledge base fetches it.
 	Url string `protobuf:"bytes,4,opt,name=url,proto3,oneof"`
 }
 
 type CreateDocumentRequest_UploadToken struct {
-	// Token of the last AppendUpload.
+	// The token returned by the last AppendUpload call.
 	UploadToken string `protobuf:"bytes,5,opt,name=upload_token,json=uploadToken,proto3,oneof"`
 }
 
 type CreateDocumentRequest_File struct {
-	// A file of the tenant: files/{id} or {id}. The document has the file's id, which
-	// document_id may repeat, and its name, type and end unless the spec has others. It is
-	// deleted with the file; the file stays when it is deleted.
+	// A file of the tenant: files/{id} or {id}. The document takes the file's id, which document_id
+	// may repeat. It also takes the file's name, media type and expiry unless the spec sets them.
+	// Deleting the file deletes the document; deleting the document keeps the file.
 	File string `protobuf:"bytes,7,opt,name=file,proto3,oneof"`
 }
 
@@ -1094,9 +1101,9 @@ func (*CreateDocumentRequest_File) isCreateDocumentRequest_Source() {}
 type CreateDocumentResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Document *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
-	// The document was there already with the same bytes: nothing is processed.
+	// The document already existed with identical content and is not processed again.
 	Duplicate bool `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
-	// With duplicate: its display name, metadata or expiry are new.
+	// With duplicate: the display name, metadata or expiry was updated.
 	Updated       bool `protobuf:"varint,3,opt,name=updated,proto3" json:"updated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1155,12 +1162,13 @@ func (x *CreateDocumentResponse) GetUpdated() bool {
 
 type BatchCreateDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// A file counts once; of several entries the last one.
+	// The files to add. If a file is listed more than once, the last entry is used.
 	Documents []*FileDocument `protobuf:"bytes,2,rep,name=documents,proto3" json:"documents,omitempty"`
-	// Id of the batch; assigned when empty.
-	Batch         string `protobuf:"bytes,3,opt,name=batch,proto3" json:"batch,omitempty"`
+	// Id of the batch. Generated if empty.
+	Batch string `protobuf:"bytes,3,opt,name=batch,proto3" json:"batch,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1224,12 +1232,12 @@ func (x *BatchCreateDocumentsRequest) GetRequestId() string {
 	return ""
 }
 
-// A document that is made of a file of the tenant.
+// A document to create from a file of the tenant.
 type FileDocument struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// files/{id} or {id}
+	// Format: files/{id} or {id}.
 	File string `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
-	// Both as in DocumentSpec.
+	// String metadata. This field and typed_metadata work as in DocumentSpec.
 	Metadata      map[string]string         `protobuf:"bytes,2,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	TypedMetadata map[string]*MetadataValue `protobuf:"bytes,3,rep,name=typed_metadata,json=typedMetadata,proto3" json:"typed_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Overrides the knowledge base's chunking for this document.
@@ -1299,7 +1307,7 @@ func (x *FileDocument) GetChunking() *ChunkingConfig {
 type BatchCreateDocumentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Batch string                 `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
-	// Documents of the batch by state, for example {"QUEUED": 12}.
+	// Number of documents in the batch by state, for example {"QUEUED": 12}.
 	StateCounts   map[string]int64 `protobuf:"bytes,2,rep,name=state_counts,json=stateCounts,proto3" json:"state_counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1351,9 +1359,10 @@ func (x *BatchCreateDocumentsResponse) GetStateCounts() map[string]int64 {
 
 type BatchCancelDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
-	Parent        string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	Batch         string `protobuf:"bytes,2,opt,name=batch,proto3" json:"batch,omitempty"`
+	// Format: knowledgeBases/{id} or {id}.
+	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	Batch  string `protobuf:"bytes,2,opt,name=batch,proto3" json:"batch,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1412,7 +1421,7 @@ func (x *BatchCancelDocumentsRequest) GetRequestId() string {
 
 type BatchCancelDocumentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Documents of the batch by state; empty when there are none.
+	// Number of documents in the batch by state. Empty if the batch has none.
 	StateCounts   map[string]int64 `protobuf:"bytes,1,rep,name=state_counts,json=stateCounts,proto3" json:"state_counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1526,12 +1535,12 @@ type isUploadDocumentRequest_Part interface {
 }
 
 type UploadDocumentRequest_Spec struct {
-	// First message.
+	// Sent in the first message.
 	Spec *DocumentSpec `protobuf:"bytes,1,opt,name=spec,proto3,oneof"`
 }
 
 type UploadDocumentRequest_Data struct {
-	// Every other message.
+	// The data, sent in all other messages.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3,oneof"`
 }
 
@@ -1542,7 +1551,7 @@ func (*UploadDocumentRequest_Data) isUploadDocumentRequest_Part() {}
 type UploadDocumentResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Document *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
-	// As in CreateDocumentResponse.
+	// This field and updated are the same as in CreateDocumentResponse.
 	Duplicate     bool `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
 	Updated       bool `protobuf:"varint,3,opt,name=updated,proto3" json:"updated,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1602,9 +1611,9 @@ func (x *UploadDocumentResponse) GetUpdated() bool {
 
 type AppendUploadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Token of the previous answer, empty at first.
+	// The token from the previous response. Empty in the first call.
 	UploadToken string `protobuf:"bytes,1,opt,name=upload_token,json=uploadToken,proto3" json:"upload_token,omitempty"`
-	// 64 KiB..4 MiB a part but the last.
+	// The next part: 64 KiB to 4 MiB. The last part may be smaller.
 	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1657,7 +1666,7 @@ func (x *AppendUploadRequest) GetData() []byte {
 type AppendUploadResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	UploadToken string                 `protobuf:"bytes,1,opt,name=upload_token,json=uploadToken,proto3" json:"upload_token,omitempty"`
-	// Bytes received so far.
+	// Number of bytes received so far.
 	SizeBytes     int64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1709,7 +1718,7 @@ func (x *AppendUploadResponse) GetSizeBytes() int64 {
 
 type GetDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1798,35 +1807,36 @@ func (x *GetDocumentResponse) GetDocument() *Document {
 
 type ListDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// Most entries of a page; 0 means 50.
-	PageSize  int32  `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only documents in one of these states; all when empty.
+	// Returns only documents in one of these states. Default: all states.
 	States []DocumentState `protobuf:"varint,4,rep,packed,name=states,proto3,enum=granary.v1.DocumentState" json:"states,omitempty"`
-	// Only documents whose origin begins so.
+	// Returns only documents whose origin starts with this prefix.
 	OriginPrefix string `protobuf:"bytes,5,opt,name=origin_prefix,json=originPrefix,proto3" json:"origin_prefix,omitempty"`
-	// Only documents without an origin.
+	// Returns only documents without an origin.
 	WithoutOrigin bool `protobuf:"varint,6,opt,name=without_origin,json=withoutOrigin,proto3" json:"without_origin,omitempty"`
-	// Only documents with one of these source hashes, in lower-case hex.
+	// Returns only documents with one of these source hashes, in lowercase hex.
 	Sha256 []string `protobuf:"bytes,7,rep,name=sha256,proto3" json:"sha256,omitempty"`
-	// Only documents with exactly this display name.
+	// Returns only documents with exactly this display name.
 	DisplayName string `protobuf:"bytes,8,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// Only documents of this batch.
+	// Returns only documents of this batch.
 	Batch string `protobuf:"bytes,9,opt,name=batch,proto3" json:"batch,omitempty"`
-	// OLDEST_FIRST unless it is set.
+	// The sort order. Default: OLDEST_FIRST.
 	Order ListOrder `protobuf:"varint,10,opt,name=order,proto3,enum=granary.v1.ListOrder" json:"order,omitempty"`
-	// Only documents that come after this one in the list, by its id. It may have been deleted
-	// some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is not known.
+	// A cursor: returns only documents after the one with this id. That document may have been
+	// deleted in the last few minutes. An unknown id fails with INVALID_ARGUMENT
+	// (PAGE_TOKEN_INVALID).
 	After string `protobuf:"bytes,11,opt,name=after,proto3" json:"after,omitempty"`
-	// So many documents of the list are left out before the page, counted from page_token or
-	// after if there is one.
+	// An offset: the number of documents to skip, counted from page_token or after if either is set.
 	Skip int32 `protobuf:"varint,12,opt,name=skip,proto3" json:"skip,omitempty"`
-	// Only documents whose display name has this in it, in upper or lower case; the id of one
-	// that has none.
+	// Returns only documents whose display name contains this text, ignoring case. Documents without
+	// a display name are matched by id.
 	NameContains string `protobuf:"bytes,13,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
-	// The answer has state_counts.
+	// Includes state_counts in the response.
 	Count         bool `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1961,13 +1971,14 @@ func (x *ListDocumentsRequest) GetCount() bool {
 }
 
 type ListDocumentsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Documents     []*Document            `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Revision of the knowledge base the page was read at.
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Documents []*Document            `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	// Token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The knowledge base revision that the page was read at.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// With a batch: all of its documents by state, for example {"READY": 12}.
-	// With count: those that match the request but for its states, on all pages.
+	// Number of documents by state, for example {"READY": 12}. With batch, it covers the whole batch.
+	// With count, it covers the matching documents on all pages, ignoring the states filter.
 	StateCounts   map[string]int64 `protobuf:"bytes,4,rep,name=state_counts,json=stateCounts,proto3" json:"state_counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2033,14 +2044,15 @@ func (x *ListDocumentsResponse) GetStateCounts() map[string]int64 {
 
 type UpdateDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// name says which; of the rest, only what update_mask names counts.
+	// The document to update, identified by name. Only the fields in update_mask are applied.
 	Document *Document `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
-	// Paths among display_name, metadata, typed_metadata, expire_time and origin. Either
-	// path of metadata replaces all of it; with both, typed_metadata counts where both have
-	// a key. A path whose field is unset clears it.
+	// The fields to update: display_name, metadata, typed_metadata, expire_time and origin. Either
+	// metadata path replaces all metadata; if both are given, typed_metadata takes precedence for
+	// shared keys. A listed field that is unset is cleared.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
-	RequestId  string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// If set, the document's revision must still be this one.
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Optimistic concurrency control: if set, it must equal the document's current revision.
 	Revision      int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2149,9 +2161,10 @@ func (x *UpdateDocumentResponse) GetDocument() *Document {
 }
 
 type DeleteDocumentRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2202,11 +2215,12 @@ func (x *DeleteDocumentRequest) GetRequestId() string {
 
 type BatchDeleteDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc}, all of the parent.
-	Names         []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
-	RequestId     string   `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The documents, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent.
+	Names []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2264,7 +2278,7 @@ func (x *BatchDeleteDocumentsRequest) GetRequestId() string {
 
 type BatchDeleteDocumentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Names of documents that were not there; the others are deleted.
+	// Names of the documents that did not exist. All others were deleted.
 	Missing       []string `protobuf:"bytes,1,rep,name=missing,proto3" json:"missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2307,16 +2321,16 @@ func (x *BatchDeleteDocumentsResponse) GetMissing() []string {
 	return nil
 }
 
-// Documents that match all of this. An empty filter matches every document.
+// Selects the documents that match all conditions. An empty filter matches every document.
 type DocumentFilter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Both as in ListDocumentsRequest.
+	// This field and name_contains work as in ListDocumentsRequest.
 	States       []DocumentState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=granary.v1.DocumentState" json:"states,omitempty"`
 	NameContains string          `protobuf:"bytes,2,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
-	// If set, only those that were there at this revision, such as that of a list which
-	// somebody has looked at.
+	// If set, matches only documents that existed at this revision, such as the revision of a list
+	// that a user reviewed.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Not these: knowledgeBases/{kb}/documents/{doc}, all of the parent.
+	// Documents to exclude, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent.
 	ExceptNames   []string `protobuf:"bytes,4,rep,name=except_names,json=exceptNames,proto3" json:"except_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2382,19 +2396,22 @@ func (x *DocumentFilter) GetExceptNames() []string {
 
 type BatchChangeDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc}, all of the parent. One that is not there is no error.
+	// The documents, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent. Documents
+	// that do not exist are ignored.
 	Names []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
-	// In the place of names.
+	// Selects the documents by filter instead of by names.
 	Filter *DocumentFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	Action DocumentAction  `protobuf:"varint,4,opt,name=action,proto3,enum=granary.v1.DocumentAction" json:"action,omitempty"`
-	// With EDIT_METADATA: values that each document gets.
+	// With EDIT_METADATA: the values to set on each document.
 	SetMetadata map[string]*MetadataValue `protobuf:"bytes,5,rep,name=set_metadata,json=setMetadata,proto3" json:"set_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// With EDIT_METADATA: keys that each document loses, unless they are set.
+	// With EDIT_METADATA: the keys to remove from each document, unless they are also in
+	// set_metadata.
 	RemoveMetadata []string `protobuf:"bytes,6,rep,name=remove_metadata,json=removeMetadata,proto3" json:"remove_metadata,omitempty"`
-	PageToken      string   `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Another for each page.
+	// The next_page_token of the previous page.
+	PageToken string `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Idempotency key. Use a different one for each page.
 	RequestId     string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2489,9 +2506,9 @@ func (x *BatchChangeDocumentsRequest) GetRequestId() string {
 type BatchChangeDocumentsResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	ChangedCount int32                  `protobuf:"varint,1,opt,name=changed_count,json=changedCount,proto3" json:"changed_count,omitempty"`
-	// Documents that the action is not for, or that were so already.
+	// Number of documents that the action does not apply to or would not change.
 	SkippedCount int32 `protobuf:"varint,2,opt,name=skipped_count,json=skippedCount,proto3" json:"skipped_count,omitempty"`
-	// Empty when all are done.
+	// Token for the next call. Empty when all documents are done.
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2549,9 +2566,10 @@ func (x *BatchChangeDocumentsResponse) GetNextPageToken() string {
 }
 
 type CancelDocumentRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2648,8 +2666,9 @@ type ReprocessDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Overrides the knowledge base's chunking for this document.
-	Chunking      *ChunkingConfig `protobuf:"bytes,2,opt,name=chunking,proto3" json:"chunking,omitempty"`
-	RequestId     string          `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Chunking *ChunkingConfig `protobuf:"bytes,2,opt,name=chunking,proto3" json:"chunking,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2753,17 +2772,17 @@ func (x *ReprocessDocumentResponse) GetDocument() *Document {
 type Chunk struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Ordinal int32                  `protobuf:"varint,1,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
-	// Ends with the extracted text from start to end. Before that, a later part of
-	// a long table repeats the table's header.
+	// The chunk's text, which ends with the extracted text from start to end. A chunk that continues
+	// a long table begins with the repeated table header.
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
-	// Byte offsets into the document's extracted text.
+	// Start and end of the chunk, as byte offsets into the document's extracted text.
 	Start int64 `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
 	End   int64 `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
-	// 1-based page, slide or sheet; 0 when the format has none.
+	// Page, slide or sheet number, starting at 1. 0 if the format has no pages.
 	Page     int32    `protobuf:"varint,5,opt,name=page,proto3" json:"page,omitempty"`
 	Headings []string `protobuf:"bytes,6,rep,name=headings,proto3" json:"headings,omitempty"`
 	Language string   `protobuf:"bytes,7,opt,name=language,proto3" json:"language,omitempty"`
-	// Its vectors are there.
+	// Whether the chunk has been embedded.
 	Embedded      bool `protobuf:"varint,8,opt,name=embedded,proto3" json:"embedded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2857,12 +2876,13 @@ func (x *Chunk) GetEmbedded() bool {
 
 type ListChunksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// Most entries of a page; 0 means 50.
-	PageSize  int32  `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Where the list begins when there is no page_token; unset: with the first chunk.
+	// Where the list starts if page_token is empty. Default: the first chunk.
 	//
 	// Types that are valid to be assigned to From:
 	//
@@ -2964,17 +2984,17 @@ type isListChunksRequest_From interface {
 }
 
 type ListChunksRequest_FromOrdinal struct {
-	// With this chunk.
+	// Starts at the chunk with this ordinal.
 	FromOrdinal int32 `protobuf:"varint,4,opt,name=from_ordinal,json=fromOrdinal,proto3,oneof"`
 }
 
 type ListChunksRequest_FromOffset struct {
-	// With the first chunk that ends after this byte offset of the extracted text.
+	// Starts at the first chunk that ends after this byte offset in the extracted text.
 	FromOffset int64 `protobuf:"varint,5,opt,name=from_offset,json=fromOffset,proto3,oneof"`
 }
 
 type ListChunksRequest_FromPage struct {
-	// With the first chunk of this page, slide or sheet, or of a later one.
+	// Starts at the first chunk on or after this page, slide or sheet.
 	FromPage int32 `protobuf:"varint,6,opt,name=from_page,json=fromPage,proto3,oneof"`
 }
 
@@ -2985,12 +3005,13 @@ func (*ListChunksRequest_FromOffset) isListChunksRequest_From() {}
 func (*ListChunksRequest_FromPage) isListChunksRequest_From() {}
 
 type ListChunksResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Chunks        []*Chunk               `protobuf:"bytes,1,rep,name=chunks,proto3" json:"chunks,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Version of the document the chunks belong to.
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Chunks []*Chunk               `protobuf:"bytes,1,rep,name=chunks,proto3" json:"chunks,omitempty"`
+	// Token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The document version that the chunks belong to.
 	Version int64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	// How many chunks that version has.
+	// Total number of chunks in that version.
 	TotalSize     int32 `protobuf:"varint,4,opt,name=total_size,json=totalSize,proto3" json:"total_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3059,10 +3080,10 @@ type GetDocumentTextRequest struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Byte offset to start from.
 	Offset int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Most bytes returned; 0 means 64 KiB.
+	// Maximum number of bytes to return. Default: 64 KiB.
 	MaxBytes int32 `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	// The version that is wanted. One that was replaced can be had for some minutes more; after
-	// that the text is that of the newest version, as the answer says. 0: the newest.
+	// The version to read. Default: the latest. A replaced version stays available for a few minutes;
+	// after that the latest is returned, as the response's version shows.
 	Version       int64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3128,7 +3149,8 @@ func (x *GetDocumentTextRequest) GetVersion() int64 {
 
 type GetDocumentTextResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// White space between chunks is not kept to the letter; offsets are.
+	// The extracted text. Whitespace between chunks may differ from the original, but offsets are
+	// exact.
 	Text   string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	Offset int64  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Length of the whole text in bytes.
@@ -3198,9 +3220,9 @@ func (x *GetDocumentTextResponse) GetVersion() int64 {
 
 type DownloadDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The newest version, or the one that searches see. 0: the newest.
+	// The version to download: the latest or the searchable one. Default: the latest.
 	Version       int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3252,12 +3274,12 @@ func (x *DownloadDocumentRequest) GetVersion() int64 {
 
 type DownloadDocumentResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The next bytes.
+	// The next part of the content.
 	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	// The rest is in the first message only.
+	// The version. This field, size_bytes and media_type are set in the first message only.
 	Version   int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	SizeBytes int64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// Empty when it is not known.
+	// The media type. Empty if unknown.
 	MediaType     string `protobuf:"bytes,4,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

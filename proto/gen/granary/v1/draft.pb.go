@@ -25,16 +25,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What committing a source would do.
+// The effect that committing a source would have.
 type DraftEffect int32
 
 const (
 	DraftEffect_DRAFT_EFFECT_UNSPECIFIED DraftEffect = 0
-	// Make a new document.
+	// Creates a new document.
 	DraftEffect_DRAFT_EFFECT_NEW DraftEffect = 1
-	// Make the next version of a document.
+	// Creates a new version of an existing document.
 	DraftEffect_DRAFT_EFFECT_CHANGED DraftEffect = 2
-	// Process nothing: the document is there with the same bytes.
+	// Processes nothing: the document exists with identical content.
 	DraftEffect_DRAFT_EFFECT_UNCHANGED DraftEffect = 3
 )
 
@@ -81,19 +81,19 @@ func (DraftEffect) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_draft_proto_rawDescGZIP(), []int{0}
 }
 
-// Sources that are put together for a knowledge base.
+// A set of sources staged for a knowledge base.
 type Draft struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}
+	// Format: knowledgeBases/{kb}/drafts/{draft}.
 	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	DisplayName string                 `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	CreateTime  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// When its time is over.
+	// When the draft expires.
 	ExpireTime  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	SourceCount int32                  `protobuf:"varint,5,opt,name=source_count,json=sourceCount,proto3" json:"source_count,omitempty"`
-	// Bytes of all sources, as far as they are known: those of a URL are once it was fetched.
+	// Total size of the sources, in bytes. A URL counts only after it has been fetched.
 	SizeBytes int64 `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// In the order they were added. Not in lists of drafts.
+	// The sources, in the order they were added. Omitted by ListDrafts.
 	Sources       []*DraftSource `protobuf:"bytes,7,rep,name=sources,proto3" json:"sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -178,34 +178,35 @@ func (x *Draft) GetSources() []*DraftSource {
 	return nil
 }
 
-// A source of a draft.
+// A source in a draft.
 type DraftSource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+	// Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
 	Name        string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// As it was given; that of a URL is its address.
+	// The origin, as given in the request. For URL sources, the URL.
 	Origin string `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`
-	// As it was given.
+	// The document id, as given in the request.
 	DocumentId string `protobuf:"bytes,4,opt,name=document_id,json=documentId,proto3" json:"document_id,omitempty"`
 	SizeBytes  int64  `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// SHA-256 of the source in hex.
+	// SHA-256 hash of the source, in hex.
 	Sha256 string `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// Set for URL sources.
+	// The URL of the source. Set for URL sources only.
 	SourceUrl string `protobuf:"bytes,7,opt,name=source_url,json=sourceUrl,proto3" json:"source_url,omitempty"`
-	// It was read: what follows is known.
+	// Whether the source has been parsed. The following fields are set only then.
 	Read      bool   `protobuf:"varint,8,opt,name=read,proto3" json:"read,omitempty"`
 	MediaType string `protobuf:"bytes,9,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
-	// ISO 639-1, when known.
+	// The language as an ISO 639-1 code, if known.
 	Language string   `protobuf:"bytes,10,opt,name=language,proto3" json:"language,omitempty"`
 	Title    string   `protobuf:"bytes,11,opt,name=title,proto3" json:"title,omitempty"`
 	Pages    int32    `protobuf:"varint,12,opt,name=pages,proto3" json:"pages,omitempty"`
 	Warnings []string `protobuf:"bytes,13,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// Length of the extracted text in bytes.
 	TextBytes int64 `protobuf:"varint,14,opt,name=text_bytes,json=textBytes,proto3" json:"text_bytes,omitempty"`
-	// Why it cannot be read. Committed, its document would fail with this.
+	// Why the source cannot be parsed. If committed, its document would fail with this error.
 	Error *DocumentError `protobuf:"bytes,15,opt,name=error,proto3" json:"error,omitempty"`
-	// In answers of EstimateDraft: chunks that it would be cut into, and what would become of it.
+	// Number of chunks that the source would produce. This field and effect are set by EstimateDraft
+	// only.
 	ChunkCount    int32       `protobuf:"varint,16,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`
 	Effect        DraftEffect `protobuf:"varint,17,opt,name=effect,proto3,enum=granary.v1.DraftEffect" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -363,14 +364,15 @@ func (x *DraftSource) GetEffect() DraftEffect {
 
 type CreateDraftRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// Assigned when empty.
+	// Id of the draft. Generated if empty.
 	DraftId     string `protobuf:"bytes,2,opt,name=draft_id,json=draftId,proto3" json:"draft_id,omitempty"`
 	DisplayName string `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// How long it is kept: a minute to 23 hours. Unset: 20 hours.
-	Ttl           *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	RequestId     string               `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Time to live: 1 minute to 23 hours. Default: 20 hours.
+	Ttl *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -486,7 +488,7 @@ func (x *CreateDraftResponse) GetDraft() *Draft {
 
 type GetDraftRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}
+	// Format: knowledgeBases/{kb}/drafts/{draft}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -575,7 +577,7 @@ func (x *GetDraftResponse) GetDraft() *Draft {
 
 type ListDraftsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent        string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -620,7 +622,7 @@ func (x *ListDraftsRequest) GetParent() string {
 
 type ListDraftsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// All of them: there are 100 at most.
+	// All drafts, at most 100. The list is not paginated.
 	Drafts        []*Draft `protobuf:"bytes,1,rep,name=drafts,proto3" json:"drafts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -665,9 +667,9 @@ func (x *ListDraftsResponse) GetDrafts() []*Draft {
 
 type AddDraftSourceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}
+	// Format: knowledgeBases/{kb}/drafts/{draft}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// As for CreateDocument; the knowledge base is the draft's. A ttl counts from the commit.
+	// As in CreateDocument; the knowledge base is that of the draft. A ttl starts at the commit.
 	Spec *DocumentSpec `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
 	// Types that are valid to be assigned to Source:
 	//
@@ -772,7 +774,7 @@ type isAddDraftSourceRequest_Source interface {
 }
 
 type AddDraftSourceRequest_Text struct {
-	// Inline text, treated as text/plain unless media_type says otherwise.
+	// Inline text. Treated as text/plain unless media_type is set.
 	Text string `protobuf:"bytes,3,opt,name=text,proto3,oneof"`
 }
 
@@ -782,12 +784,13 @@ type AddDraftSourceRequest_Data struct {
 }
 
 type AddDraftSourceRequest_Url struct {
-	// http or https; fetched when the draft is previewed or estimated, else after the commit.
+	// An http or https URL. It is fetched when the draft is previewed or estimated, otherwise after
+	// the commit.
 	Url string `protobuf:"bytes,5,opt,name=url,proto3,oneof"`
 }
 
 type AddDraftSourceRequest_UploadToken struct {
-	// Token of the last DocumentService.AppendUpload.
+	// The token returned by the last DocumentService.AppendUpload call.
 	UploadToken string `protobuf:"bytes,6,opt,name=upload_token,json=uploadToken,proto3,oneof"`
 }
 
@@ -802,7 +805,7 @@ func (*AddDraftSourceRequest_UploadToken) isAddDraftSourceRequest_Source() {}
 type AddDraftSourceResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Source *DraftSource           `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	// It took the place of a source that would be the same document.
+	// The source replaced an existing source for the same document.
 	Replaced      bool `protobuf:"varint,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -854,7 +857,7 @@ func (x *AddDraftSourceResponse) GetReplaced() bool {
 
 type RemoveDraftSourceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+	// Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -899,17 +902,18 @@ func (x *RemoveDraftSourceRequest) GetName() string {
 
 type PreviewDraftRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+	// Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Settings to try. An unset one is that of the source, else of the knowledge base.
+	// Chunking settings to try. An unset field falls back to the source's setting, then to the
+	// knowledge base's.
 	Chunking *ChunkingConfig `protobuf:"bytes,2,opt,name=chunking,proto3" json:"chunking,omitempty"`
-	// Most chunks of a page; 0 means 50.
+	// Maximum number of chunks per page. Default: 50.
 	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// To be sent with the same settings as before.
+	// The next_page_token of the previous page. Send it with the same chunking settings.
 	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Most bytes of the extracted text to return; 0: none.
+	// Maximum number of bytes of extracted text to return. Default: no text.
 	TextBytes int32 `protobuf:"varint,5,opt,name=text_bytes,json=textBytes,proto3" json:"text_bytes,omitempty"`
-	// Byte offset of the text to start from.
+	// Byte offset at which the returned text starts.
 	TextOffset    int64 `protobuf:"varint,6,opt,name=text_offset,json=textOffset,proto3" json:"text_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -990,16 +994,17 @@ func (x *PreviewDraftRequest) GetTextOffset() int64 {
 type PreviewDraftResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Source *DraftSource           `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	// As the document would have them, but for vectors.
-	Chunks        []*Chunk `protobuf:"bytes,2,rep,name=chunks,proto3" json:"chunks,omitempty"`
-	NextPageToken string   `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// All of the source.
+	// The chunks that the document would have, without embeddings.
+	Chunks []*Chunk `protobuf:"bytes,2,rep,name=chunks,proto3" json:"chunks,omitempty"`
+	// Token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Total number of chunks in the source.
 	ChunkCount int32 `protobuf:"varint,4,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`
-	// Settings that the chunks were made with.
+	// The chunking settings that were applied.
 	Chunking *ChunkingConfig `protobuf:"bytes,5,opt,name=chunking,proto3" json:"chunking,omitempty"`
-	// The extracted text from text_offset on.
+	// The extracted text, starting at text_offset.
 	Text string `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
-	// Size of each of these chunks, in words as ChunkingConfig counts them.
+	// Size of each returned chunk, in words as defined by ChunkingConfig.
 	WordCounts    []int32 `protobuf:"varint,7,rep,packed,name=word_counts,json=wordCounts,proto3" json:"word_counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1086,9 +1091,9 @@ func (x *PreviewDraftResponse) GetWordCounts() []int32 {
 
 type EstimateDraftRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}
+	// Format: knowledgeBases/{kb}/drafts/{draft}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Settings to try, as in PreviewDraftRequest.
+	// Chunking settings to try, as in PreviewDraftRequest.
 	Chunking      *ChunkingConfig `protobuf:"bytes,2,opt,name=chunking,proto3" json:"chunking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1140,34 +1145,35 @@ func (x *EstimateDraftRequest) GetChunking() *ChunkingConfig {
 
 type EstimateDraftResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Sources that are still being read. The numbers below are without them: ask again.
+	// Number of sources still being parsed. They are excluded from the other figures; call again for
+	// a complete estimate.
 	PendingCount   int32 `protobuf:"varint,1,opt,name=pending_count,json=pendingCount,proto3" json:"pending_count,omitempty"`
 	NewCount       int32 `protobuf:"varint,2,opt,name=new_count,json=newCount,proto3" json:"new_count,omitempty"`
 	ChangedCount   int32 `protobuf:"varint,3,opt,name=changed_count,json=changedCount,proto3" json:"changed_count,omitempty"`
 	UnchangedCount int32 `protobuf:"varint,4,opt,name=unchanged_count,json=unchangedCount,proto3" json:"unchanged_count,omitempty"`
-	// Sources that cannot be read. Their documents would fail.
+	// Number of sources that cannot be parsed. Their documents would fail.
 	FailedCount int32 `protobuf:"varint,5,opt,name=failed_count,json=failedCount,proto3" json:"failed_count,omitempty"`
-	// Chunks of new documents and new versions.
+	// Number of chunks in new documents and new versions.
 	ChunkCount int64 `protobuf:"varint,6,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`
-	// Words that would be embedded: those of the chunks with the titles and headings before
-	// them, without texts that are embedded already.
+	// Number of words that would be embedded: the chunks with their title and heading prefixes,
+	// excluding text that is already embedded.
 	WordCount int64 `protobuf:"varint,7,opt,name=word_count,json=wordCount,proto3" json:"word_count,omitempty"`
-	// Bytes by which the stored sources grow; below 0 when they shrink.
+	// Change in source storage, in bytes. Negative if storage would shrink.
 	StorageBytes int64 `protobuf:"varint,8,opt,name=storage_bytes,json=storageBytes,proto3" json:"storage_bytes,omitempty"`
-	// Out of the tenant's limit of vector operations.
+	// Number of vector operations that would count against the tenant's rate limit.
 	VectorOperations int64 `protobuf:"varint,9,opt,name=vector_operations,json=vectorOperations,proto3" json:"vector_operations,omitempty"`
-	// Time until all documents are ready, if nobody else has work for this server: from the time
-	// that reading the sources took, and the pace at which it has embedded texts lately. Unset
-	// while that is not known.
+	// Estimated time until all documents are ready on an otherwise idle server. Based on the measured
+	// parsing time and recent embedding throughput. Unset if unknown.
 	ProcessingTime *durationpb.Duration `protobuf:"bytes,10,opt,name=processing_time,json=processingTime,proto3" json:"processing_time,omitempty"`
-	// The pace was measured with a few chunks only.
+	// The estimate is rough because throughput was measured on only a few chunks.
 	ProcessingTimeGuessed bool `protobuf:"varint,11,opt,name=processing_time_guessed,json=processingTimeGuessed,proto3" json:"processing_time_guessed,omitempty"`
-	// CommitDraft would be refused, by the limits of the tenant or for another reason.
+	// CommitDraft would be rejected, for example because of a tenant limit.
 	Refused bool `protobuf:"varint,12,opt,name=refused,proto3" json:"refused,omitempty"`
-	// With refused: the reason, such as DOCUMENT_LIMIT or STORAGE_LIMIT, and what it means.
+	// With refused: the error reason, such as DOCUMENT_LIMIT or STORAGE_LIMIT. refusal_message
+	// explains it.
 	RefusalReason  string `protobuf:"bytes,13,opt,name=refusal_reason,json=refusalReason,proto3" json:"refusal_reason,omitempty"`
 	RefusalMessage string `protobuf:"bytes,14,opt,name=refusal_message,json=refusalMessage,proto3" json:"refusal_message,omitempty"`
-	// Sources of the draft, with chunk_count and effect.
+	// The draft's sources, with chunk_count and effect set.
 	Sources       []*DraftSource `protobuf:"bytes,15,rep,name=sources,proto3" json:"sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1310,11 +1316,12 @@ func (x *EstimateDraftResponse) GetSources() []*DraftSource {
 
 type CommitDraftRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}
+	// Format: knowledgeBases/{kb}/drafts/{draft}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// As in PreviewDraftRequest: the documents are cut as they were shown with it.
+	// Chunking settings, as in PreviewDraftRequest. The same settings produce the chunks that the
+	// preview showed.
 	Chunking *ChunkingConfig `protobuf:"bytes,2,opt,name=chunking,proto3" json:"chunking,omitempty"`
-	// Makes a retry safe for 72 hours; the Idempotency-Key header does the same.
+	// Idempotency key: makes retries safe for 72 hours. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1373,7 +1380,7 @@ func (x *CommitDraftRequest) GetRequestId() string {
 
 type CommitDraftResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each source, in their order.
+	// One result per source, in the order of the sources.
 	Documents     []*CommittedSource `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1416,11 +1423,11 @@ func (x *CommitDraftResponse) GetDocuments() []*CommittedSource {
 	return nil
 }
 
-// What became of a source.
+// The result of committing one source.
 type CommittedSource struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Document *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
-	// As in CreateDocumentResponse.
+	// This field and updated are the same as in CreateDocumentResponse.
 	Duplicate     bool `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
 	Updated       bool `protobuf:"varint,3,opt,name=updated,proto3" json:"updated,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1480,7 +1487,7 @@ func (x *CommittedSource) GetUpdated() bool {
 
 type DeleteDraftRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/drafts/{draft}
+	// Format: knowledgeBases/{kb}/drafts/{draft}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -23,22 +23,22 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What may be known of the keys of a tenant.
+// Metadata about a tenant's encryption keys.
 type TenantKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant}; empty for the store's own.
+	// Format: tenants/{tenant}. Empty for the store's own keys.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Rises with each change.
+	// Incremented on every change.
 	Version int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// Names the key that seals.
+	// Id of the current data key, which encrypts new writes.
 	KeyId string `protobuf:"bytes,3,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
-	// Names the master key that wraps them.
+	// Id of the master key that wraps the tenant's keys.
 	MasterKeyId string `protobuf:"bytes,4,opt,name=master_key_id,json=masterKeyId,proto3" json:"master_key_id,omitempty"`
-	// When the tenant got keys.
+	// When the tenant's first key was created.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// When the key that seals was made.
+	// When the current data key was created.
 	RotateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=rotate_time,json=rotateTime,proto3" json:"rotate_time,omitempty"`
-	// The keys are gone for good, and with them what was stored under them.
+	// The keys were permanently destroyed, so the data encrypted with them is unrecoverable.
 	Destroyed     bool `protobuf:"varint,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -125,9 +125,9 @@ func (x *TenantKeys) GetDestroyed() bool {
 
 type ListKeysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most entries of a page; 0 means 50.
+	// Maximum number of results per page. Default: 50.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// next_page_token of the page before.
+	// The next_page_token of the previous page.
 	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -180,7 +180,7 @@ func (x *ListKeysRequest) GetPageToken() string {
 type ListKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  []*TenantKeys          `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	// Empty at the end.
+	// Token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -232,7 +232,7 @@ func (x *ListKeysResponse) GetNextPageToken() string {
 
 type RotateKeyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}
+	// Format: tenants/{tenant} or {tenant}.
 	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -357,11 +357,11 @@ func (*RotateMasterKeyRequest) Descriptor() ([]byte, []int) {
 
 type RotateMasterKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Names the master key that wraps now.
+	// Id of the current master key.
 	MasterKeyId string `protobuf:"bytes,1,opt,name=master_key_id,json=masterKeyId,proto3" json:"master_key_id,omitempty"`
-	// Tenants whose keys this call has wrapped.
+	// Number of tenants whose keys this call rewrapped.
 	WrappedCount int32 `protobuf:"varint,2,opt,name=wrapped_count,json=wrappedCount,proto3" json:"wrapped_count,omitempty"`
-	// All keys are wrapped under it.
+	// All keys are now wrapped by the current master key.
 	Complete      bool `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -420,10 +420,10 @@ func (x *RotateMasterKeyResponse) GetComplete() bool {
 
 type ReencryptTenantRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{tenant} or {tenant}
+	// Format: tenants/{tenant} or {tenant}.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// next_page_token of the call before; empty for a new pass. A position of before the
-	// last rotation begins a new pass.
+	// The next_page_token of the previous call. Leave empty to start a new pass. A token from before
+	// the last rotation also starts a new pass.
 	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -475,22 +475,22 @@ func (x *ReencryptTenantRequest) GetPageToken() string {
 
 type ReencryptTenantResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Values this call looked at.
+	// Number of values that this call scanned.
 	SeenCount int64 `protobuf:"varint,1,opt,name=seen_count,json=seenCount,proto3" json:"seen_count,omitempty"`
-	// Of them, those it wrote again, and search indexes it forgot.
+	// Number of scanned values that were re-encrypted, plus search indexes that were discarded.
 	SealedCount int64 `protobuf:"varint,2,opt,name=sealed_count,json=sealedCount,proto3" json:"sealed_count,omitempty"`
-	// Of them, those that do not open, and stay as they are.
+	// Number of scanned values that could not be decrypted. They are left unchanged.
 	BrokenCount int64 `protobuf:"varint,3,opt,name=broken_count,json=brokenCount,proto3" json:"broken_count,omitempty"`
-	// What is looked at next: events, snapshots, idempotency, dead_letters, chunks, vectors,
+	// The data to be scanned next: events, snapshots, idempotency, dead_letters, chunks, vectors,
 	// blobs or indexes. Empty at the end of a pass.
 	Stage string `protobuf:"bytes,4,opt,name=stage,proto3" json:"stage,omitempty"`
-	// Empty at the end of a pass.
+	// Token for the next call. Empty at the end of a pass.
 	NextPageToken string `protobuf:"bytes,5,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Earlier keys that were destroyed.
+	// Number of old keys that were destroyed.
 	DestroyedCount int32 `protobuf:"varint,6,opt,name=destroyed_count,json=destroyedCount,proto3" json:"destroyed_count,omitempty"`
-	// There are no earlier keys any more.
+	// No old keys remain.
 	Complete bool `protobuf:"varint,7,opt,name=complete,proto3" json:"complete,omitempty"`
-	// At the end of a pass that is not complete: when one may begin that can be.
+	// Set at the end of an incomplete pass: the earliest start of a pass that can complete.
 	NotBefore     *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

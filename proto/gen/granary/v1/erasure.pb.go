@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How much was erased.
+// The number of erased items by type.
 type ErasureCounts struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	KnowledgeBases int64                  `protobuf:"varint,1,opt,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
@@ -31,13 +31,13 @@ type ErasureCounts struct {
 	Chunks         int64                  `protobuf:"varint,3,opt,name=chunks,proto3" json:"chunks,omitempty"`
 	// Stored embeddings, one per distinct chunk text and model.
 	Vectors int64 `protobuf:"varint,4,opt,name=vectors,proto3" json:"vectors,omitempty"`
-	// Sources.
+	// Source files.
 	Blobs int64 `protobuf:"varint,5,opt,name=blobs,proto3" json:"blobs,omitempty"`
-	// Entries of journals. Of a document that is erased alone none: see docs/concepts/data-lifecycle.md.
+	// Journal events. 0 if a single document was erased; see docs/concepts/data-lifecycle.md.
 	Events int64 `protobuf:"varint,6,opt,name=events,proto3" json:"events,omitempty"`
-	// Chunks taken out of the search index in the memory of the node that owned it.
+	// Chunks removed from the in-memory search index of the owning node.
 	CachedChunks int64 `protobuf:"varint,7,opt,name=cached_chunks,json=cachedChunks,proto3" json:"cached_chunks,omitempty"`
-	// Roles, keys and workspaces of a tenant.
+	// Role bindings, API keys and workspaces of a tenant.
 	AccessEntries int64 `protobuf:"varint,8,opt,name=access_entries,json=accessEntries,proto3" json:"access_entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -129,28 +129,29 @@ func (x *ErasureCounts) GetAccessEntries() int64 {
 	return 0
 }
 
-// A receipt. It holds ids and counts only.
+// An erasure receipt. It contains only ids and counts.
 type ErasureReceipt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// erasureReceipts/{id}
+	// Format: erasureReceipts/{id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or tenants/{tenant}
+	// The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or
+	// tenants/{tenant}.
 	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
-	// Uid of the knowledge base.
+	// The uid of the knowledge base.
 	Uid    string `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`
 	Tenant string `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Who asked; "system" when a document's time was over.
+	// The subject that requested the erasure, or "system" if a document expired.
 	RequestedBy  string                 `protobuf:"bytes,5,opt,name=requested_by,json=requestedBy,proto3" json:"requested_by,omitempty"`
 	RequestTime  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=request_time,json=requestTime,proto3" json:"request_time,omitempty"`
 	CompleteTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=complete_time,json=completeTime,proto3" json:"complete_time,omitempty"`
-	// REQUESTED or EXPIRED.
+	// Why the data was erased: REQUESTED or EXPIRED.
 	Reason string         `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	Counts *ErasureCounts `protobuf:"bytes,9,opt,name=counts,proto3" json:"counts,omitempty"`
-	// The key that everything of the tenant was encrypted with is gone for good.
+	// The key that encrypted all of the tenant's data was permanently destroyed (crypto-shredding).
 	KeyDestroyed bool `protobuf:"varint,10,opt,name=key_destroyed,json=keyDestroyed,proto3" json:"key_destroyed,omitempty"`
-	// The node that erased.
+	// The node that performed the erasure.
 	Node string `protobuf:"bytes,11,opt,name=node,proto3" json:"node,omitempty"`
-	// What is signed, as it is kept: a DSSE envelope (JSON). All else here is what it says.
+	// The signed receipt as stored: a DSSE envelope in JSON. All other fields are read from it.
 	Envelope      []byte `protobuf:"bytes,12,opt,name=envelope,proto3" json:"envelope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -272,7 +273,7 @@ func (x *ErasureReceipt) GetEnvelope() []byte {
 
 type GetErasureReceiptRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// erasureReceipts/{id}
+	// Format: erasureReceipts/{id}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -361,13 +362,14 @@ func (x *GetErasureReceiptResponse) GetReceipt() *ErasureReceipt {
 
 type ListErasureReceiptsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most entries of a page; 0 means 50.
-	PageSize  int32  `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only receipts of this knowledge base and its documents: knowledgeBases/{id}; all when empty.
+	// Returns only receipts of this knowledge base and its documents: knowledgeBases/{id}.
 	KnowledgeBase string `protobuf:"bytes,3,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// Only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Those that the first
-	// release wrote are found by knowledge_base only.
+	// Returns only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Receipts written
+	// by the first release can be found only by knowledge_base.
 	Document      string `protobuf:"bytes,4,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -432,9 +434,10 @@ func (x *ListErasureReceiptsRequest) GetDocument() string {
 }
 
 type ListErasureReceiptsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Receipts      []*ErasureReceipt      `protobuf:"bytes,1,rep,name=receipts,proto3" json:"receipts,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Receipts []*ErasureReceipt      `protobuf:"bytes,1,rep,name=receipts,proto3" json:"receipts,omitempty"`
+	// Token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -521,9 +524,9 @@ func (*GetReceiptKeyRequest) Descriptor() ([]byte, []int) {
 
 type GetReceiptKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the key, as in the signatures of envelopes.
+	// Id of the key, as it appears in envelope signatures.
 	KeyId string `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
-	// Ed25519, PEM (PKIX).
+	// The Ed25519 public key in PEM (PKIX) format.
 	PublicKey     string `protobuf:"bytes,2,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -575,10 +578,11 @@ func (x *GetReceiptKeyResponse) GetPublicKey() string {
 
 type ListTenantErasuresRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most entries of a page; 0 means 50.
-	PageSize  int32  `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only receipts of this tenant; all when empty.
+	// Returns only receipts of this tenant.
 	Tenant        string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -636,9 +640,10 @@ func (x *ListTenantErasuresRequest) GetTenant() string {
 }
 
 type ListTenantErasuresResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Receipts      []*ErasureReceipt      `protobuf:"bytes,1,rep,name=receipts,proto3" json:"receipts,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Receipts []*ErasureReceipt      `protobuf:"bytes,1,rep,name=receipts,proto3" json:"receipts,omitempty"`
+	// Token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -26,15 +26,15 @@ const (
 
 type WatchEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// Token of the last message received. Empty: from now on, or from the start of
-	// the journal if from_start is set.
+	// The resume_token of the last message received. If empty, the stream starts now, or at the first
+	// event if from_start is set.
 	ResumeToken string `protobuf:"bytes,2,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	FromStart   bool   `protobuf:"varint,3,opt,name=from_start,json=fromStart,proto3" json:"from_start,omitempty"`
-	// Also send progress, which is not durable.
+	// Also streams processing progress, which is not persisted.
 	IncludeProgress bool `protobuf:"varint,4,opt,name=include_progress,json=includeProgress,proto3" json:"include_progress,omitempty"`
-	// A heartbeat is sent after this long without another message. Default 15 s.
+	// Idle time after which a heartbeat is sent. Default: 15 seconds.
 	Heartbeat     *durationpb.Duration `protobuf:"bytes,5,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -113,7 +113,7 @@ type WatchEventsResponse struct {
 	//	*WatchEventsResponse_Progress
 	//	*WatchEventsResponse_Heartbeat
 	Item isWatchEventsResponse_Item `protobuf_oneof:"item"`
-	// Resumes after this message.
+	// Pass this token to WatchEvents to resume after this message.
 	ResumeToken   string `protobuf:"bytes,4,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -212,23 +212,23 @@ func (*WatchEventsResponse_Progress) isWatchEventsResponse_Item() {}
 
 func (*WatchEventsResponse_Heartbeat) isWatchEventsResponse_Item() {}
 
-// An entry of the journal.
+// An event in the journal (change log) of a knowledge base.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Revision of the knowledge base after this event: 1, 2, 3 … without gaps.
+	// The knowledge base revision after this event. Revisions start at 1 and have no gaps.
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Time     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// For example document.added, document.indexed, document.failed.
+	// The event type, for example document.added, document.indexed or document.failed.
 	Type      string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
 	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc}, when it is about a document.
+	// The affected document, if any: knowledgeBases/{kb}/documents/{doc}.
 	Document string `protobuf:"bytes,6,opt,name=document,proto3" json:"document,omitempty"`
 	Version  int64  `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`
 	// State of the document after this event.
 	State DocumentState  `protobuf:"varint,8,opt,name=state,proto3,enum=granary.v1.DocumentState" json:"state,omitempty"`
 	Error *DocumentError `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
-	// What else the event says.
+	// Additional attributes, depending on the event type.
 	Details       map[string]string `protobuf:"bytes,10,rep,name=details,proto3" json:"details,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -334,18 +334,18 @@ func (x *Event) GetDetails() map[string]string {
 	return nil
 }
 
-// Where the processing of a document stands.
+// The processing progress of a document.
 type Progress struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Document    string                 `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
 	DisplayName string                 `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Version     int64                  `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	State       DocumentState          `protobuf:"varint,4,opt,name=state,proto3,enum=granary.v1.DocumentState" json:"state,omitempty"`
-	// Share of the stage that is done, 0..1.
+	// Progress of the current stage, from 0 to 1.
 	Fraction float64 `protobuf:"fixed64,5,opt,name=fraction,proto3" json:"fraction,omitempty"`
-	// When the next try starts, if the document waits.
+	// When the next attempt starts, if a retry is scheduled.
 	RetryTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=retry_time,json=retryTime,proto3" json:"retry_time,omitempty"`
-	// As in Document.
+	// Why processing is waiting, as in Document.
 	WaitReason    string                 `protobuf:"bytes,7,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
 	WaitUntil     *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=wait_until,json=waitUntil,proto3" json:"wait_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -440,7 +440,7 @@ func (x *Progress) GetWaitUntil() *timestamppb.Timestamp {
 
 type Heartbeat struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Revision of the knowledge base.
+	// The current revision of the knowledge base.
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -493,7 +493,7 @@ func (x *Heartbeat) GetTime() *timestamppb.Timestamp {
 
 type ListDocumentEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -538,9 +538,9 @@ func (x *ListDocumentEventsRequest) GetName() string {
 
 type ListDocumentEventsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The oldest first.
+	// The events, oldest first.
 	Events []*Event `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
-	// There were earlier ones. WatchEvents has them all.
+	// Older events were omitted. Use WatchEvents to read all of them.
 	Truncated     bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -25,24 +25,25 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A file.
+// A stored file.
 type File struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// files/{id}
+	// Format: files/{id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Usually the file name.
 	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// What it is for, as its creator said.
+	// The purpose that the uploader specified.
 	Purpose string `protobuf:"bytes,3,opt,name=purpose,proto3" json:"purpose,omitempty"`
-	// As its creator said; empty: documents tell it from name and content.
+	// The media type that the uploader specified. If empty, documents detect it from the name and
+	// content.
 	MediaType string `protobuf:"bytes,4,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
 	SizeBytes int64  `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// SHA-256 in hex.
+	// SHA-256 hash of the content, in hex.
 	Sha256     string                 `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// When its time is over: it is deleted then, with its documents. Unset: never.
+	// When the file expires and is deleted with its documents. Unset if it never expires.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	// Who brought it.
+	// The subject that uploaded the file.
 	Creator       string `protobuf:"bytes,9,opt,name=creator,proto3" json:"creator,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -141,16 +142,17 @@ func (x *File) GetCreator() string {
 	return ""
 }
 
-// What a file needs beside its bytes.
+// The properties of a file to create, apart from its content.
 type FileSpec struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	DisplayName string                 `protobuf:"bytes,1,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// Any word, for lists.
+	// A label of your choice, for filtering ListFiles.
 	Purpose string `protobuf:"bytes,2,opt,name=purpose,proto3" json:"purpose,omitempty"`
-	// IANA media type; told from name and content when empty.
+	// IANA media type. Detected from the name and content if empty.
 	MediaType string `protobuf:"bytes,3,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// When its time is over; unset: never.
+	// When the file expires. Default: never.
 	//
 	// Types that are valid to be assigned to Expiration:
 	//
@@ -249,12 +251,12 @@ type isFileSpec_Expiration interface {
 }
 
 type FileSpec_ExpireTime struct {
-	// A time to come.
+	// The expiry time. Must be in the future.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expire_time,json=expireTime,proto3,oneof"`
 }
 
 type FileSpec_Ttl struct {
-	// From now: one second to a hundred years.
+	// Time to live, from now: 1 second to 100 years.
 	Ttl *durationpb.Duration `protobuf:"bytes,6,opt,name=ttl,proto3,oneof"`
 }
 
@@ -265,9 +267,10 @@ func (*FileSpec_Ttl) isFileSpec_Expiration() {}
 type CreateFileRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Spec  *FileSpec              `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
-	// Inline bytes; with upload_tokens there are none.
+	// Inline content. Leave empty if upload_tokens is set.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
-	// Tokens of UploadPart, or of the last AppendUpload of an upload, in the order of the file.
+	// The parts in file order: tokens from UploadPart, or from the last AppendUpload call of an
+	// upload.
 	UploadTokens  []string `protobuf:"bytes,3,rep,name=upload_tokens,json=uploadTokens,proto3" json:"upload_tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -439,12 +442,12 @@ type isUploadFileRequest_Part interface {
 }
 
 type UploadFileRequest_Spec struct {
-	// One message.
+	// Sent in exactly one message.
 	Spec *FileSpec `protobuf:"bytes,1,opt,name=spec,proto3,oneof"`
 }
 
 type UploadFileRequest_Data struct {
-	// Every other message.
+	// The data, sent in all other messages.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3,oneof"`
 }
 
@@ -594,7 +597,7 @@ func (x *UploadPartResponse) GetSizeBytes() int64 {
 
 type GetFileRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// files/{id} or {id}
+	// Format: files/{id} or {id}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -683,15 +686,16 @@ func (x *GetFileResponse) GetFile() *File {
 
 type ListFilesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most entries of a page; 0 means 50.
-	PageSize  int32  `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only those for this purpose.
+	// Returns only files with this purpose.
 	Purpose string `protobuf:"bytes,3,opt,name=purpose,proto3" json:"purpose,omitempty"`
-	// OLDEST_FIRST unless it is set.
+	// The sort order. Default: OLDEST_FIRST.
 	Order ListOrder `protobuf:"varint,4,opt,name=order,proto3,enum=granary.v1.ListOrder" json:"order,omitempty"`
-	// Only files that come after this one in the list: files/{id} or {id}. It need not be there
-	// any more.
+	// A cursor: returns only files after this one, given as files/{id} or {id}. That file does not
+	// have to exist any more.
 	After         string `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -765,7 +769,7 @@ func (x *ListFilesRequest) GetAfter() string {
 type ListFilesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Files []*File                `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
-	// Empty at the end.
+	// Token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -817,7 +821,7 @@ func (x *ListFilesResponse) GetNextPageToken() string {
 
 type DownloadFileRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// files/{id} or {id}
+	// Format: files/{id} or {id}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -862,9 +866,9 @@ func (x *DownloadFileRequest) GetName() string {
 
 type DownloadFileResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the first message only.
+	// The file's metadata. Set in the first message only.
 	File *File `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
-	// The next bytes.
+	// The next part of the content.
 	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -916,8 +920,9 @@ func (x *DownloadFileResponse) GetData() []byte {
 
 type DeleteFileRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// files/{id} or {id}
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Format: files/{id} or {id}.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

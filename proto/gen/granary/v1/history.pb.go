@@ -23,20 +23,20 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What a restore does about a document.
+// The effect of a restore on one document.
 type RestoreOutcome int32
 
 const (
 	RestoreOutcome_RESTORE_OUTCOME_UNSPECIFIED RestoreOutcome = 0
-	// It gets the content, name and metadata that it had.
+	// The document's content, name and metadata are restored.
 	RestoreOutcome_RESTORE_OUTCOME_RESTORED RestoreOutcome = 1
-	// Searches did not see it at the revision. It stays as it is.
+	// The document was not searchable at the revision and is left unchanged.
 	RestoreOutcome_RESTORE_OUTCOME_NEWER RestoreOutcome = 2
-	// It was added after the revision, and is deleted.
+	// The document was added after the revision and is deleted.
 	RestoreOutcome_RESTORE_OUTCOME_DELETED RestoreOutcome = 3
-	// It was erased after the revision, and cannot be brought back.
+	// The document was erased after the revision and cannot be restored.
 	RestoreOutcome_RESTORE_OUTCOME_ERASED RestoreOutcome = 4
-	// The source that it had is not kept. It stays as it is.
+	// The document's previous source was not retained, so it is left unchanged.
 	RestoreOutcome_RESTORE_OUTCOME_NOT_KEPT RestoreOutcome = 5
 )
 
@@ -87,14 +87,14 @@ func (RestoreOutcome) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_history_proto_rawDescGZIP(), []int{0}
 }
 
-// What a knowledge base has of its past.
+// The version history that a knowledge base retains.
 type History struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Searches can be as of this revision and each later one.
+	// The oldest revision available to point-in-time search. All later revisions are available too.
 	OldestRevision int64 `protobuf:"varint,1,opt,name=oldest_revision,json=oldestRevision,proto3" json:"oldest_revision,omitempty"`
-	// Former versions that are kept; another name or other metadata counts as one.
+	// Number of previous versions retained. A change of name or metadata counts as a version.
 	FormerVersions int64 `protobuf:"varint,2,opt,name=former_versions,json=formerVersions,proto3" json:"former_versions,omitempty"`
-	// Bytes of their sources. They count as storage.
+	// Size of the previous versions' sources, in bytes. It counts toward the storage quota.
 	FormerBytes   int64 `protobuf:"varint,3,opt,name=former_bytes,json=formerBytes,proto3" json:"former_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -151,18 +151,18 @@ func (x *History) GetFormerBytes() int64 {
 	return 0
 }
 
-// A change of what searches see.
+// A change to the searchable content of a knowledge base.
 type Revision struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Time     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// Of the event, for example document.indexed.
+	// The event type, for example document.indexed.
 	Type string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc}, when it is about a document.
+	// The affected document, if any: knowledgeBases/{kb}/documents/{doc}.
 	Document string `protobuf:"bytes,4,opt,name=document,proto3" json:"document,omitempty"`
-	// What that is called now; empty when it is erased.
+	// The document's current display name. Empty if it was erased.
 	DisplayName string `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// Of the document; 0 when the event names none.
+	// The document version. 0 if the event has none.
 	Version       int64 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -242,14 +242,16 @@ func (x *Revision) GetVersion() int64 {
 
 type ListRevisionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Most entries of a page; 0 means 50. A page may have fewer, or none, and not be the last.
-	PageSize  int32  `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50. A page can be short or empty even if more
+	// pages follow.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only those of this document.
+	// Returns only revisions of this document.
 	DocumentId string `protobuf:"bytes,4,opt,name=document_id,json=documentId,proto3" json:"document_id,omitempty"`
-	// Only those up to this time: the first one is what searches saw then.
+	// Returns only revisions up to this time. The first result is the revision that was current then.
 	UntilTime     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=until_time,json=untilTime,proto3" json:"until_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -322,9 +324,9 @@ func (x *ListRevisionsRequest) GetUntilTime() *timestamppb.Timestamp {
 
 type ListRevisionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The newest first.
+	// The revisions, newest first.
 	Revisions []*Revision `protobuf:"bytes,1,rep,name=revisions,proto3" json:"revisions,omitempty"`
-	// Empty at the end.
+	// Token for the next page. Empty on the last page.
 	NextPageToken string   `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	History       *History `protobuf:"bytes,3,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -384,16 +386,17 @@ func (x *ListRevisionsResponse) GetHistory() *History {
 
 type RestoreKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Name     string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Revision int64  `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Only these documents; empty: all.
+	// The documents to restore. Default: all documents.
 	DocumentIds []string `protobuf:"bytes,3,rep,name=document_ids,json=documentIds,proto3" json:"document_ids,omitempty"`
-	// Deletes the documents that were added after the revision. That erases them, and no
-	// restore brings them back. Without it they stay.
+	// Deletes documents that were added after the revision. They are erased permanently and cannot be
+	// restored. By default they are kept.
 	DeleteNewer bool `protobuf:"varint,4,opt,name=delete_newer,json=deleteNewer,proto3" json:"delete_newer,omitempty"`
-	// Tells what would be done, and changes nothing.
-	ValidateOnly  bool   `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Dry run: reports what would be restored without changing anything.
+	ValidateOnly bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -473,14 +476,14 @@ func (x *RestoreKnowledgeBaseRequest) GetRequestId() string {
 
 type RestoredDocument struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Document string `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
-	// Empty for one that is erased.
+	// The display name. Empty if the document was erased.
 	DisplayName string         `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Outcome     RestoreOutcome `protobuf:"varint,3,opt,name=outcome,proto3,enum=granary.v1.RestoreOutcome" json:"outcome,omitempty"`
-	// The version that searches saw at the revision.
+	// The previous version: the one that was searchable at the revision.
 	FormerVersion int64 `protobuf:"varint,4,opt,name=former_version,json=formerVersion,proto3" json:"former_version,omitempty"`
-	// The version that has its content from now on.
+	// The version that now holds the restored content.
 	Version       int64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -553,11 +556,11 @@ func (x *RestoredDocument) GetVersion() int64 {
 
 type RestoreKnowledgeBaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Those that are not as they were: up to 1,000, first those that cannot be brought back.
+	// Up to 1,000 documents that differ from the revision. Those that cannot be restored come first.
 	Documents []*RestoredDocument `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
-	// All of them by outcome, for example {"RESTORED": 12}.
+	// Number of documents by outcome, for example {"RESTORED": 12}.
 	Counts map[string]int64 `protobuf:"bytes,2,rep,name=counts,proto3" json:"counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// Of the knowledge base before the restore. A restore to it takes this one back.
+	// The knowledge base revision before the restore. Restore to it to undo this restore.
 	PreviousRevision int64 `protobuf:"varint,3,opt,name=previous_revision,json=previousRevision,proto3" json:"previous_revision,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

@@ -26,20 +26,20 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Where a generation stands.
+// The state of a generation (index version).
 type GenerationState int32
 
 const (
 	GenerationState_GENERATION_STATE_UNSPECIFIED GenerationState = 0
-	// Searches see it.
+	// The generation serves searches.
 	GenerationState_GENERATION_STATE_SERVING GenerationState = 1
-	// It is being built beside that.
+	// The generation is being built in the background.
 	GenerationState_GENERATION_STATE_BUILDING GenerationState = 2
-	// The same, but somebody has paused it.
+	// The build is paused.
 	GenerationState_GENERATION_STATE_PAUSED GenerationState = 3
-	// It is whole and waits to be promoted.
+	// The generation is complete and waiting to be promoted.
 	GenerationState_GENERATION_STATE_READY GenerationState = 4
-	// It served before, and can be gone back to.
+	// The previous generation, kept for rollback.
 	GenerationState_GENERATION_STATE_FORMER GenerationState = 5
 )
 
@@ -90,14 +90,14 @@ func (GenerationState) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{0}
 }
 
-// What a document's age is counted from.
+// The time from which a document's age is measured.
 type RetentionBasis int32
 
 const (
-	// CREATION.
+	// Defaults to CREATION.
 	RetentionBasis_RETENTION_BASIS_UNSPECIFIED RetentionBasis = 0
 	RetentionBasis_RETENTION_BASIS_CREATION    RetentionBasis = 1
-	// The newest version: a document that is renewed stays.
+	// The latest version, so that updating a document extends its retention.
 	RetentionBasis_RETENTION_BASIS_LAST_VERSION RetentionBasis = 2
 )
 
@@ -142,14 +142,14 @@ func (RetentionBasis) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{1}
 }
 
-// What to do with that which is being built.
+// An action on a running reindex.
 type RebuildAction int32
 
 const (
 	RebuildAction_REBUILD_ACTION_UNSPECIFIED RebuildAction = 0
 	RebuildAction_REBUILD_ACTION_PAUSE       RebuildAction = 1
 	RebuildAction_REBUILD_ACTION_RESUME      RebuildAction = 2
-	// Gives it up. The server does not begin by itself again with this model.
+	// Cancels the reindex. The server does not restart it automatically for the same model.
 	RebuildAction_REBUILD_ACTION_CANCEL RebuildAction = 3
 )
 
@@ -196,34 +196,34 @@ func (RebuildAction) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{2}
 }
 
-// How that was made which searches see of a knowledge base, see RebuildKnowledgeBase. Output only.
+// A version of a knowledge base's search index; see RebuildKnowledgeBase. Output only.
 type Generation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// From 1.
+	// The generation number, starting at 1.
 	Number int64           `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	State  GenerationState `protobuf:"varint,2,opt,name=state,proto3,enum=granary.v1.GenerationState" json:"state,omitempty"`
-	// Embedding model.
+	// The embedding model.
 	Model string `protobuf:"bytes,3,opt,name=model,proto3" json:"model,omitempty"`
-	// Settings by which all documents were cut anew; unset: they have the chunks that they had.
+	// The settings that all documents were rechunked with. Unset if they kept their chunks.
 	Chunking *ChunkingConfig `protobuf:"bytes,4,opt,name=chunking,proto3" json:"chunking,omitempty"`
-	// Documents that searches can find by meaning when it has all of them.
+	// Number of documents that semantic search covers once the generation is complete.
 	DocumentCount int64 `protobuf:"varint,5,opt,name=document_count,json=documentCount,proto3" json:"document_count,omitempty"`
-	// Those that it has.
+	// Number of documents indexed so far.
 	BuiltCount int64 `protobuf:"varint,6,opt,name=built_count,json=builtCount,proto3" json:"built_count,omitempty"`
-	// It waits for PromoteRebuild when it is whole.
+	// When complete, the generation waits for PromoteRebuild.
 	Hold      bool                   `protobuf:"varint,7,opt,name=hold,proto3" json:"hold,omitempty"`
 	BeginTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=begin_time,json=beginTime,proto3" json:"begin_time,omitempty"`
-	// When searches began to see it.
+	// When the generation started serving searches.
 	ServeTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=serve_time,json=serveTime,proto3" json:"serve_time,omitempty"`
-	// When a former one is given up.
+	// When a previous generation is discarded.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	// Documents that could not be cut anew, and have the chunks that they had; the first 20.
+	// The first 20 documents that could not be rechunked and kept their old chunks.
 	Kept []*KeptChunks `protobuf:"bytes,11,rep,name=kept,proto3" json:"kept,omitempty"`
-	// All of them.
+	// Total number of documents that kept their old chunks.
 	KeptCount int64 `protobuf:"varint,12,opt,name=kept_count,json=keptCount,proto3" json:"kept_count,omitempty"`
-	// Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+	// Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
 	WaitReason string `protobuf:"bytes,13,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
-	// Where its vectors are: embedded or qdrant.
+	// The vector store: embedded or qdrant.
 	Vectors       string `protobuf:"bytes,14,opt,name=vectors,proto3" json:"vectors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -357,12 +357,12 @@ func (x *Generation) GetVectors() string {
 	return ""
 }
 
-// A document that could not be cut anew.
+// A document that could not be rechunked.
 type KeptChunks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/documents/{id}
+	// Format: knowledgeBases/{kb}/documents/{id}.
 	Document string `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
-	// A reason of documents.
+	// A stable code, as in DocumentError.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -420,13 +420,14 @@ func (x *KeptChunks) GetMessage() string {
 	return ""
 }
 
-// How long a knowledge base keeps documents. It holds for those that are there
-// too: a shorter one erases at once what is older, and there is no way back.
+// The retention policy: how long a knowledge base keeps documents. It also applies to existing
+// documents: shortening it erases older documents immediately and irreversibly.
 type Retention struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One second to a hundred years; unset: for ever.
+	// Maximum age of a document: 1 second to 100 years. Default: unlimited.
 	MaxAge *durationpb.Duration `protobuf:"bytes,1,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
-	// Unspecified: as it is, and creation for a first retention.
+	// What the age is measured from. If unspecified, the current value is kept; a new policy uses
+	// CREATION.
 	From          RetentionBasis `protobuf:"varint,2,opt,name=from,proto3,enum=granary.v1.RetentionBasis" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -476,57 +477,61 @@ func (x *Retention) GetFrom() RetentionBasis {
 	return RetentionBasis_RETENTION_BASIS_UNSPECIFIED
 }
 
-// A knowledge base.
+// A knowledge base: a collection of documents with its own search index and settings.
 type KnowledgeBase struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id}
+	// Format: knowledgeBases/{id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Unique over time: a recreated knowledge base has another.
+	// A unique id. A knowledge base that is recreated under the same name gets a new one.
 	Uid         string `protobuf:"bytes,2,opt,name=uid,proto3" json:"uid,omitempty"`
 	DisplayName string `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Description string `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
-	// Settings of this knowledge base alone.
+	// The settings set on this knowledge base itself.
 	Config *Config `protobuf:"bytes,5,opt,name=config,proto3" json:"config,omitempty"`
-	// Settings in force, and where each came from. Output only.
+	// The effective settings and the layer that each comes from. Output only.
 	EffectiveConfig *EffectiveConfig `protobuf:"bytes,6,opt,name=effective_config,json=effectiveConfig,proto3" json:"effective_config,omitempty"`
-	// Documents by state, for example {"READY": 12}. Output only.
+	// Number of documents by state, for example {"READY": 12}. Output only.
 	DocumentCounts map[string]int64 `protobuf:"bytes,7,rep,name=document_counts,json=documentCounts,proto3" json:"document_counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// Chunks that searches see. Output only.
+	// Number of searchable chunks. Output only.
 	ChunkCount int64 `protobuf:"varint,8,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`
-	// Bytes of all live sources. Output only.
+	// Total size of all current sources, in bytes. Output only.
 	SourceBytes int64                  `protobuf:"varint,9,opt,name=source_bytes,json=sourceBytes,proto3" json:"source_bytes,omitempty"`
 	CreateTime  *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	UpdateTime  *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
 	// Sequence number of the last committed change. Output only.
 	Revision int64 `protobuf:"varint,12,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Changes with every change of display name, description or configuration.
+	// For optimistic concurrency control. Changes whenever the display name, description or
+	// configuration changes.
 	Etag string `protobuf:"bytes,13,opt,name=etag,proto3" json:"etag,omitempty"`
-	// Most documents this knowledge base may hold under the tenant's tier. Output only.
+	// Maximum number of documents allowed by the tenant's tier. Output only.
 	DocumentLimit int64 `protobuf:"varint,14,opt,name=document_limit,json=documentLimit,proto3" json:"document_limit,omitempty"`
-	// Id of the workspace it is in; "default" when it was put into no other. Who
-	// moves it (update_mask "workspace") must be an admin of both.
+	// Id of the workspace. Default: "default". Moving a knowledge base (update_mask "workspace")
+	// requires the admin role in both workspaces.
 	Workspace string `protobuf:"bytes,15,opt,name=workspace,proto3" json:"workspace,omitempty"`
-	// How long documents are kept; unset: for ever. Needs an update_mask with
-	// "retention" to change.
+	// The retention policy. If unset, documents are kept indefinitely. To change it, include
+	// "retention" in update_mask.
 	Retention *Retention `protobuf:"bytes,20,opt,name=retention,proto3" json:"retention,omitempty"`
-	// The generation that searches see, and those that are being built or kept. Output only.
+	// The serving generation (index version), and any that are being built or kept for rollback.
+	// Output only.
 	Generations []*Generation `protobuf:"bytes,21,rep,name=generations,proto3" json:"generations,omitempty"`
-	// What the caller wants to note of it.
+	// Key-value labels for your own use.
 	Labels map[string]string `protobuf:"bytes,22,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// It is deleted after so long without use, a minute at least; unset: never. Searches are use,
-	// and so is adding, changing, deleting and reading documents.
+	// Deletes the knowledge base after it has been idle for this long, at least 1 minute. Default:
+	// never. Searching and adding, changing, deleting or reading documents count as use.
 	ExpireAfterIdle *durationpb.Duration `protobuf:"bytes,23,opt,name=expire_after_idle,json=expireAfterIdle,proto3" json:"expire_after_idle,omitempty"`
-	// When it is deleted unless it is used before: up to an hour later than its last use says.
-	// Output only.
+	// When the knowledge base will be deleted unless it is used. Can be up to an hour later than its
+	// last use implies. Output only.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,24,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	// Last use, to the hour; only with expire_after_idle. Output only.
-	LastUseTime *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=last_use_time,json=lastUseTime,proto3" json:"last_use_time,omitempty"`
-	// Last change of it or of one of its documents; update_time is that of name and settings. Output only.
-	ChangeTime *timestamppb.Timestamp `protobuf:"bytes,26,opt,name=change_time,json=changeTime,proto3" json:"change_time,omitempty"`
-	// How long a version is kept after another has replaced it, for searches as of a revision and
-	// for restores; unset: not at all. A shorter time removes at once what is older.
-	KeepVersions *durationpb.Duration `protobuf:"bytes,27,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
+	// When the knowledge base was last used, accurate to an hour. Set only with expire_after_idle.
 	// Output only.
+	LastUseTime *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=last_use_time,json=lastUseTime,proto3" json:"last_use_time,omitempty"`
+	// When the knowledge base or any of its documents last changed. update_time covers only its name
+	// and settings. Output only.
+	ChangeTime *timestamppb.Timestamp `protobuf:"bytes,26,opt,name=change_time,json=changeTime,proto3" json:"change_time,omitempty"`
+	// How long previous document versions are retained for point-in-time search and restore. By
+	// default none are retained. Shortening it removes older versions immediately.
+	KeepVersions *durationpb.Duration `protobuf:"bytes,27,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
+	// The retained version history. Output only.
 	History       *History `protobuf:"bytes,28,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -732,23 +737,23 @@ func (x *KnowledgeBase) GetHistory() *History {
 
 type CreateKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The id, chosen by the caller: lower-case letters, digits and hyphens.
+	// Id of the new knowledge base: lowercase letters, digits and hyphens.
 	KnowledgeBaseId string  `protobuf:"bytes,1,opt,name=knowledge_base_id,json=knowledgeBaseId,proto3" json:"knowledge_base_id,omitempty"`
 	DisplayName     string  `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Description     string  `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
 	Config          *Config `protobuf:"bytes,4,opt,name=config,proto3" json:"config,omitempty"`
-	// Checks everything and changes nothing.
+	// Dry run: validates the request without changing anything.
 	ValidateOnly bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	// Makes a retry safe for 72 hours; the Idempotency-Key header does the same.
+	// Idempotency key: makes retries safe for 72 hours. Equivalent to the Idempotency-Key header.
 	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Id of the workspace to put it into, where the caller must be an editor. Default: "default".
+	// Id of the workspace, in which the caller needs the editor role. Default: "default".
 	Workspace string `protobuf:"bytes,7,opt,name=workspace,proto3" json:"workspace,omitempty"`
-	// How long documents are kept; unset: for ever.
+	// The retention policy. By default, documents are kept indefinitely.
 	Retention *Retention `protobuf:"bytes,20,opt,name=retention,proto3" json:"retention,omitempty"`
-	// Both as in KnowledgeBase.
+	// Key-value labels. This field and expire_after_idle work as in KnowledgeBase.
 	Labels          map[string]string    `protobuf:"bytes,21,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	ExpireAfterIdle *durationpb.Duration `protobuf:"bytes,22,opt,name=expire_after_idle,json=expireAfterIdle,proto3" json:"expire_after_idle,omitempty"`
-	// As in KnowledgeBase.
+	// How long previous document versions are retained, as in KnowledgeBase.
 	KeepVersions  *durationpb.Duration `protobuf:"bytes,23,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -907,7 +912,7 @@ func (x *CreateKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
 
 type GetKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -996,18 +1001,19 @@ func (x *GetKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
 
 type ListKnowledgeBasesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most entries of a page; 0 means 50.
-	PageSize  int32  `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only those of this workspace.
+	// Returns only knowledge bases in this workspace.
 	Workspace string `protobuf:"bytes,3,opt,name=workspace,proto3" json:"workspace,omitempty"`
-	// By name unless it is set.
+	// The sort order. Default: by name.
 	Order ListOrder `protobuf:"varint,4,opt,name=order,proto3,enum=granary.v1.ListOrder" json:"order,omitempty"`
-	// Only those that come after this one in the list: knowledgeBases/{id} or {id}. It may have
-	// been deleted some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is
-	// not known.
+	// A cursor: returns only knowledge bases after this one, given as knowledgeBases/{id} or {id}. It
+	// may have been deleted in the last few minutes. An unknown name fails with INVALID_ARGUMENT
+	// (PAGE_TOKEN_INVALID).
 	After string `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
-	// Entries have all that GetKnowledgeBase tells, and a page at most 100 of them.
+	// Returns all fields, as GetKnowledgeBase does. Limits the page size to 100.
 	Full          bool `protobuf:"varint,10,opt,name=full,proto3" json:"full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1087,10 +1093,10 @@ func (x *ListKnowledgeBasesRequest) GetFull() bool {
 
 type ListKnowledgeBasesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Those the caller may view. Name, uid, display name, workspace and create time
-	// only, unless the request asks for full ones.
+	// The knowledge bases that the caller can view. Unless full is set, only name, uid, display_name,
+	// workspace and create_time are returned.
 	KnowledgeBases []*KnowledgeBase `protobuf:"bytes,1,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
-	// Empty at the end.
+	// Token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1142,15 +1148,17 @@ func (x *ListKnowledgeBasesResponse) GetNextPageToken() string {
 
 type UpdateKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// name says which; etag, if set, must match.
+	// The knowledge base to update, identified by name. If its etag is set, it must match the current
+	// one.
 	KnowledgeBase *KnowledgeBase `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// Paths among display_name, description, labels, expire_after_idle, keep_versions, workspace, retention,
-	// retention.max_age, retention.from, config, config.chunking, config.embedding, config.retrieval and
-	// single settings such as config.retrieval.top_n. A path whose field is unset clears
-	// the setting.
-	UpdateMask    *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
-	ValidateOnly  bool                   `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	RequestId     string                 `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The fields to update: display_name, description, labels, expire_after_idle, keep_versions,
+	// workspace, retention, retention.max_age, retention.from, config, config.chunking,
+	// config.embedding, config.retrieval, or a single setting such as config.retrieval.top_n. A
+	// listed field that is unset is cleared.
+	UpdateMask   *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	ValidateOnly bool                   `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1260,8 +1268,9 @@ func (x *UpdateKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
 type DeleteKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// If set, must match.
-	Etag          string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	// If set, it must match the current etag.
+	Etag string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1321,15 +1330,17 @@ func (x *DeleteKnowledgeBaseRequest) GetRequestId() string {
 type RebuildKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Embedding model, which becomes the knowledge base's own setting. Empty: the one that it has.
+	// The new embedding model, which is saved in the knowledge base's settings. Default: the current
+	// model.
 	Model string `protobuf:"bytes,2,opt,name=model,proto3" json:"model,omitempty"`
-	// Reads all stored sources again and cuts them by the settings in force. Without a model
-	// and vectors that is done in any case; else documents keep their chunks unless this is set.
+	// Parses all stored sources again and rechunks them with the current settings. Implied if neither
+	// model nor vectors is set; otherwise documents keep their chunks by default.
 	Rechunk bool `protobuf:"varint,3,opt,name=rechunk,proto3" json:"rechunk,omitempty"`
-	// Waits for PromoteRebuild when all is built.
-	Hold      bool   `protobuf:"varint,4,opt,name=hold,proto3" json:"hold,omitempty"`
+	// Waits for PromoteRebuild instead of switching automatically when the reindex completes.
+	Hold bool `protobuf:"varint,4,opt,name=hold,proto3" json:"hold,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Where the vectors are to be: embedded or qdrant. Empty: where they are.
+	// The target vector store: embedded or qdrant. Default: the current one.
 	Vectors       string `protobuf:"bytes,6,opt,name=vectors,proto3" json:"vectors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1452,10 +1463,11 @@ func (x *RebuildKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
 }
 
 type ControlRebuildRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Action        RebuildAction          `protobuf:"varint,2,opt,name=action,proto3,enum=granary.v1.RebuildAction" json:"action,omitempty"`
-	RequestId     string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Action RebuildAction          `protobuf:"varint,2,opt,name=action,proto3,enum=granary.v1.RebuildAction" json:"action,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1556,9 +1568,10 @@ func (x *ControlRebuildResponse) GetKnowledgeBase() *KnowledgeBase {
 }
 
 type PromoteRebuildRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1652,9 +1665,10 @@ func (x *PromoteRebuildResponse) GetKnowledgeBase() *KnowledgeBase {
 }
 
 type RollBackKnowledgeBaseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -21,13 +21,13 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// In which order a list is.
+// The sort order of a list.
 type ListOrder int32
 
 const (
-	// Each list says what it is in then.
+	// The default order of the list method.
 	ListOrder_LIST_ORDER_UNSPECIFIED ListOrder = 0
-	// In order of creation.
+	// By creation time, ascending.
 	ListOrder_LIST_ORDER_OLDEST_FIRST ListOrder = 1
 	ListOrder_LIST_ORDER_NEWEST_FIRST ListOrder = 2
 )

@@ -22,8 +22,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What somebody may do; each of viewer, editor and admin may do what the ones
-// before it may.
+// A role. Editor includes the permissions of viewer, and admin includes those of editor.
 type PermissionRole int32
 
 const (
@@ -31,7 +30,7 @@ const (
 	PermissionRole_PERMISSION_ROLE_VIEWER      PermissionRole = 1
 	PermissionRole_PERMISSION_ROLE_EDITOR      PermissionRole = 2
 	PermissionRole_PERMISSION_ROLE_ADMIN       PermissionRole = 3
-	// Runs the cluster; belongs to no tenant.
+	// Operates the cluster and belongs to no tenant.
 	PermissionRole_PERMISSION_ROLE_OPERATOR PermissionRole = 4
 )
 
@@ -80,19 +79,19 @@ func (PermissionRole) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_permission_proto_rawDescGZIP(), []int{0}
 }
 
-// Where a role must hold.
+// The scope in which the caller must hold the role.
 type PermissionScope int32
 
 const (
 	PermissionScope_PERMISSION_SCOPE_UNSPECIFIED PermissionScope = 0
-	// In the knowledge base the request names. Who may not even view it is
-	// answered as if it did not exist.
+	// The knowledge base named in the request. To a caller that cannot view it, it appears not to
+	// exist.
 	PermissionScope_PERMISSION_SCOPE_KNOWLEDGE_BASE PermissionScope = 1
-	// In the whole tenant.
+	// The whole tenant.
 	PermissionScope_PERMISSION_SCOPE_TENANT PermissionScope = 2
-	// Anywhere in the tenant: the method looks further by itself, as its comment says.
+	// Any scope in the tenant. The method makes further checks, as its documentation describes.
 	PermissionScope_PERMISSION_SCOPE_ANYWHERE PermissionScope = 3
-	// In the cluster: operators only.
+	// The cluster. Operators only.
 	PermissionScope_PERMISSION_SCOPE_CLUSTER PermissionScope = 4
 )
 
@@ -141,14 +140,14 @@ func (PermissionScope) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_permission_proto_rawDescGZIP(), []int{1}
 }
 
-// A role and where it must hold.
+// A required role and its scope.
 type Permission struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Role  PermissionRole         `protobuf:"varint,1,opt,name=role,proto3,enum=granary.v1.PermissionRole" json:"role,omitempty"`
 	Scope PermissionScope        `protobuf:"varint,2,opt,name=scope,proto3,enum=granary.v1.PermissionScope" json:"scope,omitempty"`
-	// Neither counts as an API call nor is refused at the limit of calls, while the
-	// caller sends no more than 30 a minute of such (30 at once): what shows a tenant at
-	// its limit why, and what takes access away. Beyond that it is a call as any other.
+	// Exempts the method from the API rate limit, for up to 30 such calls per minute per caller
+	// (burst: 30). Further calls count as usual. Used for methods that show a rate-limited tenant its
+	// usage, and for methods that revoke access.
 	Uncounted     bool `protobuf:"varint,3,opt,name=uncounted,proto3" json:"uncounted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

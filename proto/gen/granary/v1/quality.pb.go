@@ -26,7 +26,7 @@ const (
 
 type GetAnalyticsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -71,14 +71,14 @@ func (x *GetAnalyticsRequest) GetKnowledgeBase() string {
 
 type GetAnalyticsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The states that documents are in.
+	// Counts for each state that has documents.
 	States []*StateCount `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
 	Index  *IndexHealth  `protobuf:"bytes,2,opt,name=index,proto3" json:"index,omitempty"`
-	// Each of the last 48 hours, the oldest first.
+	// Searches in each of the last 48 hours, oldest first.
 	Hours []*SearchCount `protobuf:"bytes,3,rep,name=hours,proto3" json:"hours,omitempty"`
-	// Each of the last 30 days of UTC, the oldest first.
+	// Searches on each of the last 30 days (UTC), oldest first.
 	Days []*SearchCount `protobuf:"bytes,4,rep,name=days,proto3" json:"days,omitempty"`
-	// How often the ratings 1 to 5 are among the last 10,000 pieces of feedback.
+	// Number of ratings with each value from 1 to 5, among the last 10,000 feedback entries.
 	Ratings       []int32 `protobuf:"varint,5,rep,packed,name=ratings,proto3" json:"ratings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -153,7 +153,7 @@ type StateCount struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	State     DocumentState          `protobuf:"varint,1,opt,name=state,proto3,enum=granary.v1.DocumentState" json:"state,omitempty"`
 	Documents int64                  `protobuf:"varint,2,opt,name=documents,proto3" json:"documents,omitempty"`
-	// What searches see of them, which may be of former versions.
+	// Number of searchable chunks of these documents. They can belong to previous versions.
 	Chunks        int64 `protobuf:"varint,3,opt,name=chunks,proto3" json:"chunks,omitempty"`
 	SourceBytes   int64 `protobuf:"varint,4,opt,name=source_bytes,json=sourceBytes,proto3" json:"source_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -218,22 +218,24 @@ func (x *StateCount) GetSourceBytes() int64 {
 	return 0
 }
 
-// How much of a knowledge base searches can find.
+// The coverage and size of a knowledge base's search index.
 type IndexHealth struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Found by words and by meaning.
+	// Number of chunks available to both keyword search and semantic search.
 	EmbeddedChunks int64 `protobuf:"varint,1,opt,name=embedded_chunks,json=embeddedChunks,proto3" json:"embedded_chunks,omitempty"`
-	// Found by words only: they have no vectors of the model that serves.
+	// Number of chunks available to keyword search only, because they have no embeddings from the
+	// serving model.
 	KeywordOnlyChunks int64 `protobuf:"varint,2,opt,name=keyword_only_chunks,json=keywordOnlyChunks,proto3" json:"keyword_only_chunks,omitempty"`
-	// Documents of which nothing is found, those being deleted aside.
+	// Number of documents that are not indexed, excluding those being deleted.
 	UnsearchableDocuments int64 `protobuf:"varint,3,opt,name=unsearchable_documents,json=unsearchableDocuments,proto3" json:"unsearchable_documents,omitempty"`
-	// Embedding model that serves.
+	// The embedding model that serves searches.
 	Model string `protobuf:"bytes,4,opt,name=model,proto3" json:"model,omitempty"`
-	// The index is in memory. If not, the next search loads it, and the fields below are 0.
+	// Whether the index is in memory. If not, the next search loads it, and the fields below are 0.
 	Loaded      bool  `protobuf:"varint,5,opt,name=loaded,proto3" json:"loaded,omitempty"`
 	MemoryBytes int64 `protobuf:"varint,6,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	Segments    int32 `protobuf:"varint,7,opt,name=segments,proto3" json:"segments,omitempty"`
-	// Deleted or replaced, never found, and in memory until segments are merged.
+	// Number of deleted or replaced chunks. They are never returned, but use memory until segments
+	// are merged.
 	DeadChunks    int64 `protobuf:"varint,8,opt,name=dead_chunks,json=deadChunks,proto3" json:"dead_chunks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -325,14 +327,14 @@ func (x *IndexHealth) GetDeadChunks() int64 {
 	return 0
 }
 
-// The searches that were answered in an hour or on a day.
+// The searches served in one hour or one day.
 type SearchCount struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	Searches  int64                  `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
-	// Those without hits, or with doubtful ones.
+	// Number of searches with no hits or with low confidence (doubtful).
 	Unanswered int64 `protobuf:"varint,3,opt,name=unanswered,proto3" json:"unanswered,omitempty"`
-	// On the node that has the knowledge base.
+	// Mean latency, measured on the node that owns the knowledge base.
 	MeanLatency   *durationpb.Duration `protobuf:"bytes,4,opt,name=mean_latency,json=meanLatency,proto3" json:"mean_latency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -396,14 +398,15 @@ func (x *SearchCount) GetMeanLatency() *durationpb.Duration {
 	return nil
 }
 
-// Queries that differ only in case, spaces or the marks at their end are one question.
+// A query that found no good result. Queries that differ only in case, whitespace or trailing
+// punctuation are grouped.
 type UnansweredQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its first 512 bytes.
+	// The query, truncated to 512 bytes.
 	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	// Searches for it without hits, or with doubtful ones.
+	// Number of searches for this query with no hits or with low confidence (doubtful).
 	Searches int64 `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
-	// Feedback that its answer is missing, or that rates the whole answer 1 or 2.
+	// Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
 	Reports       int64                  `protobuf:"varint,3,opt,name=reports,proto3" json:"reports,omitempty"`
 	LastTime      *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -470,7 +473,7 @@ func (x *UnansweredQuestion) GetLastTime() *timestamppb.Timestamp {
 
 type ListUnansweredQuestionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -559,7 +562,7 @@ func (x *ListUnansweredQuestionsResponse) GetQuestions() []*UnansweredQuestion {
 
 type DeleteUnansweredQuestionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string   `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Queries       []string `protobuf:"bytes,2,rep,name=queries,proto3" json:"queries,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -646,15 +649,16 @@ func (*DeleteUnansweredQuestionsResponse) Descriptor() ([]byte, []int) {
 	return file_granary_v1_quality_proto_rawDescGZIP(), []int{9}
 }
 
-// A question whose answer is known. A knowledge base has up to 200.
+// A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
 type TestQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set by the server.
+	// The id, assigned by the server.
 	Id    string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Query string `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
-	// A hit answers if it is of one of these. There must be a document, a phrase, or both.
+	// The expected documents: a relevant hit must come from one of them. Set documents, phrase or
+	// both.
 	Documents []*ExpectedDocument `protobuf:"bytes,3,rep,name=documents,proto3" json:"documents,omitempty"`
-	// A hit answers only if its text has this, whatever the case and the spaces.
+	// The expected phrase: a relevant hit must contain it, ignoring case and whitespace.
 	Phrase        string `protobuf:"bytes,4,opt,name=phrase,proto3" json:"phrase,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -720,11 +724,11 @@ func (x *TestQuestion) GetPhrase() string {
 
 type ExpectedDocument struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The last part of the document's name.
+	// The document id, which is the last segment of its name.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Output only.
+	// The retained version history. Output only.
 	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// The document is not there any more. Output only.
+	// The document has been deleted. Output only.
 	Deleted       bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -783,7 +787,7 @@ func (x *ExpectedDocument) GetDeleted() bool {
 
 type ListTestQuestionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -829,7 +833,7 @@ func (x *ListTestQuestionsRequest) GetKnowledgeBase() string {
 type ListTestQuestionsResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Questions []*TestQuestion        `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
-	// Both as a TestRun would have them now.
+	// The revision that a TestRun would record now. The same holds for questions_hash.
 	Revision      int64  `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	QuestionsHash string `protobuf:"bytes,3,opt,name=questions_hash,json=questionsHash,proto3" json:"questions_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -889,7 +893,7 @@ func (x *ListTestQuestionsResponse) GetQuestionsHash() string {
 
 type SuggestTestQuestionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -934,7 +938,7 @@ func (x *SuggestTestQuestionsRequest) GetKnowledgeBase() string {
 
 type SuggestTestQuestionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The newest first, and no more than the set has room for.
+	// The suggestions, newest first, limited to the remaining capacity of the evaluation set.
 	Questions     []*TestQuestion `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -979,10 +983,11 @@ func (x *SuggestTestQuestionsResponse) GetQuestions() []*TestQuestion {
 
 type SetTestQuestionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string          `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Questions     []*TestQuestion `protobuf:"bytes,2,rep,name=questions,proto3" json:"questions,omitempty"`
-	RequestId     string          `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1040,7 +1045,7 @@ func (x *SetTestQuestionsRequest) GetRequestId() string {
 
 type SetTestQuestionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Those of the request, with their ids.
+	// The saved questions, with their ids.
 	Questions     []*TestQuestion `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1085,10 +1090,11 @@ func (x *SetTestQuestionsResponse) GetQuestions() []*TestQuestion {
 
 type DeleteTestQuestionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string   `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Ids           []string `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
-	RequestId     string   `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1180,34 +1186,37 @@ func (*DeleteTestQuestionsResponse) Descriptor() ([]byte, []int) {
 	return file_granary_v1_quality_proto_rawDescGZIP(), []int{19}
 }
 
-// How the test questions were answered at one revision, with one setting.
+// The results of evaluating the test questions at one revision with one set of retrieval settings.
 type TestRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// From 1.
+	// The run number, starting at 1.
 	Number     int32                  `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	Label      string                 `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// Of the last change before the run. Feedback, test questions and runs are no changes here,
-	// so that runs over the same content have the same revision.
+	// The revision of the last change before the run. Feedback, test questions and runs do not count
+	// as changes, so runs over the same content have the same revision.
 	Revision int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The settings that applied; keyword_weight only if somebody set it.
+	// The retrieval settings that were applied. keyword_weight is present only if it was set
+	// explicitly.
 	Retrieval *RetrievalConfig `protobuf:"bytes,5,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
-	// Embedding model.
+	// The embedding model.
 	Model string `protobuf:"bytes,6,opt,name=model,proto3" json:"model,omitempty"`
-	// Runs with the same hash had the same questions and expected the same answers.
+	// Hash of the evaluation set. Runs with the same hash used the same questions and expected
+	// results.
 	QuestionsHash string `protobuf:"bytes,7,opt,name=questions_hash,json=questionsHash,proto3" json:"questions_hash,omitempty"`
 	QuestionCount int32  `protobuf:"varint,8,opt,name=question_count,json=questionCount,proto3" json:"question_count,omitempty"`
-	// Share of the questions whose answer is among the top_n hits, 0..1.
+	// Hit rate at top_n: the share of questions with a relevant hit, from 0 to 1.
 	HitRate float64 `protobuf:"fixed64,9,opt,name=hit_rate,json=hitRate,proto3" json:"hit_rate,omitempty"`
-	// Share of those whose answer is the first hit.
+	// Hit rate at 1: the share of questions whose first hit is relevant.
 	FirstHitRate float64 `protobuf:"fixed64,10,opt,name=first_hit_rate,json=firstHitRate,proto3" json:"first_hit_rate,omitempty"`
-	// Of the answers that were found; 0 without any.
+	// Mean rank of the first relevant hit, over the questions that had one. 0 if none had.
 	MeanRank float64 `protobuf:"fixed64,11,opt,name=mean_rank,json=meanRank,proto3" json:"mean_rank,omitempty"`
-	// Mean of 1/rank over all questions, 0 for one whose answer was not found.
+	// Mean reciprocal rank (MRR) over all questions. A question without a relevant hit counts as 0.
 	MeanReciprocalRank float64 `protobuf:"fixed64,12,opt,name=mean_reciprocal_rank,json=meanReciprocalRank,proto3" json:"mean_reciprocal_rank,omitempty"`
-	// Questions that a weaker method had to answer, see SearchResponse.fallback_used.
+	// Number of questions that used a fallback method; see SearchResponse.fallback_used.
 	FallbackCount int32 `protobuf:"varint,13,opt,name=fallback_count,json=fallbackCount,proto3" json:"fallback_count,omitempty"`
-	// The knowledge base changed during the run, or documents were on their way.
+	// The results may be unstable: the knowledge base changed during the run, or documents were still
+	// being processed.
 	Unsettled     bool          `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
 	Results       []*TestResult `protobuf:"bytes,15,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1352,7 +1361,7 @@ func (x *TestRun) GetResults() []*TestResult {
 type TestResult struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	QuestionId string                 `protobuf:"bytes,1,opt,name=question_id,json=questionId,proto3" json:"question_id,omitempty"`
-	// Of the first hit that answers, from 1; 0: none does.
+	// Rank of the first relevant hit, starting at 1. 0 if there was none.
 	Rank          int32 `protobuf:"varint,2,opt,name=rank,proto3" json:"rank,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1404,12 +1413,13 @@ func (x *TestResult) GetRank() int32 {
 
 type CreateTestRunRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// Overrides of the retrieval settings for this run.
+	// Overrides the retrieval settings for this run.
 	Retrieval *RetrievalConfig `protobuf:"bytes,2,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
-	RequestId string           `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// What is being tried, for people.
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// A human-readable label for the run.
 	Label         string `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1519,7 +1529,7 @@ func (x *CreateTestRunResponse) GetRun() *TestRun {
 
 type ListTestRunsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1608,7 +1618,7 @@ func (x *ListTestRunsResponse) GetRuns() []*TestRun {
 
 type GetTestRunRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Number        int32  `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	unknownFields protoimpl.UnknownFields

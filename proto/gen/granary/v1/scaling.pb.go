@@ -23,16 +23,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A part of a cluster that grows and shrinks by itself.
+// A group of instances that scales independently.
 type ScalingGroup int32
 
 const (
 	ScalingGroup_SCALING_GROUP_UNSPECIFIED ScalingGroup = 0
-	// Nodes that serve clients.
+	// Nodes that serve the API.
 	ScalingGroup_SCALING_GROUP_API ScalingGroup = 1
 	// Nodes that own knowledge bases and process their documents.
 	ScalingGroup_SCALING_GROUP_PROCESSING ScalingGroup = 2
-	// Whoever searches vectors: Qdrant, or else the nodes of PROCESSING.
+	// The instances that run vector search: Qdrant if it is used, otherwise the PROCESSING nodes.
 	ScalingGroup_SCALING_GROUP_VECTOR_SEARCH ScalingGroup = 3
 )
 
@@ -79,15 +79,16 @@ func (ScalingGroup) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_scaling_proto_rawDescGZIP(), []int{0}
 }
 
-// How a forecast was made.
+// The method used to forecast load.
 type ForecastMethod int32
 
 const (
-	// There is none.
+	// No forecast is available.
 	ForecastMethod_FORECAST_METHOD_UNSPECIFIED ForecastMethod = 0
-	// By what is usual at that time of the day, on that weekday and on that day of the year.
+	// Seasonal: based on typical load for the time of day, the weekday and the day of the year.
 	ForecastMethod_FORECAST_METHOD_CALENDAR ForecastMethod = 1
-	// By the last hour: too little is known of other days, or it said less yesterday.
+	// Based on the trend of the last hour. Used if there is too little history, or if the seasonal
+	// forecast was less accurate yesterday.
 	ForecastMethod_FORECAST_METHOD_TREND ForecastMethod = 2
 )
 
@@ -132,17 +133,20 @@ func (ForecastMethod) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_scaling_proto_rawDescGZIP(), []int{1}
 }
 
-// What whoever runs a group knows of it, and the nodes do not.
+// The size and bounds of a scaling group, as known to its orchestrator.
 type ScalingSize struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group ScalingGroup           `protobuf:"varint,1,opt,name=group,proto3,enum=granary.v1.ScalingGroup" json:"group,omitempty"`
-	// Instances that were asked for, those that are starting among them; 0: those that serve.
+	// The requested number of instances, including those still starting. Default: the number of ready
+	// instances.
 	Instances int32 `protobuf:"varint,2,opt,name=instances,proto3" json:"instances,omitempty"`
-	// Fewest instances; 0 means 3.
+	// Minimum number of instances. Default: 3.
 	MinInstances int32 `protobuf:"varint,3,opt,name=min_instances,json=minInstances,proto3" json:"min_instances,omitempty"`
-	// Most instances; 0, or more than that, means 50 for API, 100 for PROCESSING and 20 for VECTOR_SEARCH.
+	// Maximum number of instances. The default and upper limit is 50 for API, 100 for PROCESSING and
+	// 20 for VECTOR_SEARCH.
 	MaxInstances int32 `protobuf:"varint,4,opt,name=max_instances,json=maxInstances,proto3" json:"max_instances,omitempty"`
-	// Time since that number was changed; unset: since the nodes have seen it change.
+	// Time since the requested number last changed. Default: the time since the nodes observed a
+	// change.
 	UnchangedFor  *durationpb.Duration `protobuf:"bytes,5,opt,name=unchanged_for,json=unchangedFor,proto3" json:"unchanged_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -215,7 +219,7 @@ func (x *ScalingSize) GetUnchangedFor() *durationpb.Duration {
 
 type GetScalingPlanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most one for each group; none are needed.
+	// Optional. At most one entry per group.
 	Sizes         []*ScalingSize `protobuf:"bytes,1,rep,name=sizes,proto3" json:"sizes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -258,13 +262,14 @@ func (x *GetScalingPlanRequest) GetSizes() []*ScalingSize {
 	return nil
 }
 
-// Why a group should have so many instances.
+// A reason for a scaling recommendation.
 type ScalingReason struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable: CPU_HIGH, LATENCY_HIGH, QUEUE_LONG, FORECAST_HIGH, FORECAST_LOW, SPARE, ENOUGH, STARTING,
-	// COOL_DOWN, UNSETTLED, MORE_DID_NOT_HELP, MEMORY_NEEDED, AT_BOUND or UNKNOWN. Newer servers may know more.
+	// A stable code: CPU_HIGH, LATENCY_HIGH, QUEUE_LONG, FORECAST_HIGH, FORECAST_LOW, SPARE, ENOUGH,
+	// STARTING, COOL_DOWN, UNSETTLED, MORE_DID_NOT_HELP, MEMORY_NEEDED, AT_BOUND or UNKNOWN. Later
+	// versions may add values.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// In words, with the figures.
+	// Human-readable explanation, including the measurements.
 	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -314,28 +319,28 @@ func (x *ScalingReason) GetMessage() string {
 	return ""
 }
 
-// How many instances a group should have.
+// The recommended number of instances for a group.
 type ScalingDecision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group ScalingGroup           `protobuf:"varint,1,opt,name=group,proto3,enum=granary.v1.ScalingGroup" json:"group,omitempty"`
-	// Those that were asked for.
+	// The requested number of instances.
 	Instances int32 `protobuf:"varint,2,opt,name=instances,proto3" json:"instances,omitempty"`
-	// Those that serve.
+	// Number of instances that are serving.
 	ReadyInstances int32 `protobuf:"varint,3,opt,name=ready_instances,json=readyInstances,proto3" json:"ready_instances,omitempty"`
-	// Those that there should be. Equal to instances when nothing is to be done.
+	// The recommended number of instances. Equal to instances if no change is needed.
 	TargetInstances int32            `protobuf:"varint,4,opt,name=target_instances,json=targetInstances,proto3" json:"target_instances,omitempty"`
 	Reasons         []*ScalingReason `protobuf:"bytes,5,rep,name=reasons,proto3" json:"reasons,omitempty"`
-	// The group whose nodes these are, too: it needs the larger of both targets. Unset when
-	// these nodes do nothing else.
+	// Another group that runs on the same nodes, which then need the larger of the two targets. Unset
+	// if the nodes are dedicated.
 	SharedWith ScalingGroup `protobuf:"varint,6,opt,name=shared_with,json=sharedWith,proto3,enum=granary.v1.ScalingGroup" json:"shared_with,omitempty"`
-	// Instances whose processors would be fully used, in the last five minutes; 0 when unknown.
+	// CPU load over the last five minutes, in fully used instances. 0 if unknown.
 	Load float64 `protobuf:"fixed64,7,opt,name=load,proto3" json:"load,omitempty"`
-	// The same, a quarter of an hour from now.
+	// Forecast CPU load 15 minutes from now, in fully used instances.
 	ExpectedLoad float64        `protobuf:"fixed64,8,opt,name=expected_load,json=expectedLoad,proto3" json:"expected_load,omitempty"`
 	Forecast     ForecastMethod `protobuf:"varint,9,opt,name=forecast,proto3,enum=granary.v1.ForecastMethod" json:"forecast,omitempty"`
-	// Mean time to an answer in the last minute; unset when nobody asked.
+	// Mean response time over the last minute. Unset if there were no requests.
 	Latency *durationpb.Duration `protobuf:"bytes,10,opt,name=latency,proto3" json:"latency,omitempty"`
-	// Documents that wait to be processed.
+	// Number of documents waiting to be processed.
 	QueueLength   int64 `protobuf:"varint,11,opt,name=queue_length,json=queueLength,proto3" json:"queue_length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -450,9 +455,9 @@ func (x *ScalingDecision) GetQueueLength() int64 {
 
 type GetScalingPlanResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each group.
+	// One decision per group.
 	Decisions []*ScalingDecision `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"`
-	// Nodes that did not answer: nodes/{node}. Nothing leaves until they do.
+	// Nodes that did not respond, as nodes/{node}. No group scales in until they do.
 	UnreachableNodes []string `protobuf:"bytes,2,rep,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

@@ -24,14 +24,14 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What somebody says of an answer.
+// A user's verdict on a search result.
 type FeedbackKind int32
 
 const (
 	FeedbackKind_FEEDBACK_KIND_UNSPECIFIED FeedbackKind = 0
 	FeedbackKind_FEEDBACK_KIND_RIGHT       FeedbackKind = 1
 	FeedbackKind_FEEDBACK_KIND_WRONG       FeedbackKind = 2
-	// The knowledge base has no answer, or did not find it.
+	// The answer is not in the knowledge base, or the search did not find it.
 	FeedbackKind_FEEDBACK_KIND_MISSING FeedbackKind = 3
 )
 
@@ -78,25 +78,26 @@ func (FeedbackKind) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_search_proto_rawDescGZIP(), []int{0}
 }
 
-// How good an answer was. It is about a search (query or search_id), a document, or both.
+// Relevance feedback on a search (identified by query or search_id), a document, or both.
 type Feedback struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set by the server.
+	// The id, assigned by the server.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// 1 (bad) to 5 (good). Without it RIGHT counts as 5, WRONG and MISSING as 1.
+	// The rating, from 1 (bad) to 5 (good). If unset, RIGHT counts as 5, and WRONG and MISSING count
+	// as 1.
 	Rating  int32        `protobuf:"varint,2,opt,name=rating,proto3" json:"rating,omitempty"`
 	Kind    FeedbackKind `protobuf:"varint,3,opt,name=kind,proto3,enum=granary.v1.FeedbackKind" json:"kind,omitempty"`
 	Comment string       `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`
 	Query   string       `protobuf:"bytes,5,opt,name=query,proto3" json:"query,omitempty"`
-	// X-Request-Id of the search's answer.
+	// The X-Request-Id header of the search response.
 	SearchId string `protobuf:"bytes,6,opt,name=search_id,json=searchId,proto3" json:"search_id,omitempty"`
-	// knowledgeBases/{kb}/documents/{doc} or {doc}
+	// Format: knowledgeBases/{kb}/documents/{doc} or {doc}.
 	Document string `protobuf:"bytes,7,opt,name=document,proto3" json:"document,omitempty"`
-	// Of the document.
+	// Ordinal of the chunk within the document.
 	Chunk *int32 `protobuf:"varint,8,opt,name=chunk,proto3,oneof" json:"chunk,omitempty"`
-	// Who gave it. Set by the server.
+	// The subject that gave the feedback. Output only.
 	Principal string `protobuf:"bytes,9,opt,name=principal,proto3" json:"principal,omitempty"`
-	// Set by the server.
+	// When the feedback was given. Output only.
 	CreateTime    *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -204,10 +205,11 @@ func (x *Feedback) GetCreateTime() *timestamppb.Timestamp {
 
 type GiveFeedbackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string    `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Feedback      *Feedback `protobuf:"bytes,2,opt,name=feedback,proto3" json:"feedback,omitempty"`
-	RequestId     string    `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -309,12 +311,13 @@ func (x *GiveFeedbackResponse) GetFeedback() *Feedback {
 
 type ListFeedbackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// At most 200; 0 is 50.
-	PageSize  int32  `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only of this kind.
+	// Returns only feedback of this kind.
 	Kind          FeedbackKind `protobuf:"varint,4,opt,name=kind,proto3,enum=granary.v1.FeedbackKind" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -379,9 +382,10 @@ func (x *ListFeedbackRequest) GetKind() FeedbackKind {
 }
 
 type ListFeedbackResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Feedback      []*Feedback            `protobuf:"bytes,1,rep,name=feedback,proto3" json:"feedback,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Feedback []*Feedback            `protobuf:"bytes,1,rep,name=feedback,proto3" json:"feedback,omitempty"`
+	// Token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,32 +436,36 @@ func (x *ListFeedbackResponse) GetNextPageToken() string {
 
 type SearchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	Query         string `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
-	// Overrides of the retrieval settings for this call.
+	// The search query: a question or keywords.
+	Query string `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
+	// Overrides the retrieval settings for this call.
 	Retrieval *RetrievalConfig `protobuf:"bytes,3,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
-	// For example: metadata.team = "search" AND metadata."due date" < 2027-01-01 AND page >= 3.
+	// A filter expression, for example: metadata.team = "search" AND metadata."due date" < 2027-01-01
+	// AND page >= 3.
 	Filter string `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
-	// Answer from at least this revision of the knowledge base; waits within the deadline.
+	// For read-your-writes consistency: waits, up to the call's deadline, until the knowledge base
+	// has reached this revision.
 	MinRevision int64 `protobuf:"varint,5,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
-	// Also say how the answer was made.
+	// Includes the query plan in the response.
 	Explain bool `protobuf:"varint,6,opt,name=explain,proto3" json:"explain,omitempty"`
-	// ISO 639-1 of the query; told from the texts that have its words when empty.
+	// The query language as an ISO 639-1 code. If empty, it is detected from the documents that
+	// contain the query's words.
 	Language string `protobuf:"bytes,7,opt,name=language,proto3" json:"language,omitempty"`
-	// Answer from memory when it cannot be made sure that this is the newest state,
-	// for example while the store is down. The response says so.
+	// Allows a stale read from memory if the node cannot confirm that its state is current, for
+	// example while the store is unavailable. The response then sets stale.
 	AllowStale bool `protobuf:"varint,8,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
-	// How many chunks of the same document come with each hit from before it, and as many
-	// from behind it: Hit.before and Hit.after.
+	// Number of adjacent chunks to return on each side of every hit, in Hit.before and Hit.after.
 	Neighbours int32 `protobuf:"varint,9,opt,name=neighbours,proto3" json:"neighbours,omitempty"`
-	// Searches the documents as they were at this revision, but for those that were erased since;
-	// 0: as they are. KnowledgeBase.history tells how far back that goes.
+	// Point-in-time search: searches the documents as they were at this revision, except those erased
+	// since. Default: the current state. KnowledgeBase.history gives the oldest available revision.
 	AsOfRevision int64 `protobuf:"varint,10,opt,name=as_of_revision,json=asOfRevision,proto3" json:"as_of_revision,omitempty"`
-	// Searches the generation with this number, which waits to be promoted or served before;
-	// 0: the one that serves. Not together with as_of_revision.
+	// Searches this generation (index version), which is waiting to be promoted or served previously.
+	// Default: the serving generation. Cannot be combined with as_of_revision.
 	Generation int64 `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
-	// A test: it is left out of the knowledge base's analytics and unanswered questions.
+	// Marks a test search, which is excluded from the knowledge base's analytics and unanswered
+	// questions.
 	Trial         bool `protobuf:"varint,12,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -579,23 +587,26 @@ func (x *SearchRequest) GetTrial() bool {
 
 type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Hits  []*Hit                 `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
-	// Revision of the knowledge base that was searched.
+	// The matching chunks, best first.
+	Hits []*Hit `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
+	// The knowledge base revision that was searched.
 	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Settings that applied, and which layer each came from.
+	// The settings that were applied and the layer that each comes from.
 	Applied *EffectiveConfig `protobuf:"bytes,3,opt,name=applied,proto3" json:"applied,omitempty"`
-	// Set when a weaker method had to answer, for example keyword_search.
-	FallbackUsed string   `protobuf:"bytes,4,opt,name=fallback_used,json=fallbackUsed,proto3" json:"fallback_used,omitempty"`
-	Message      string   `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
-	Explain      *Explain `protobuf:"bytes,6,opt,name=explain,proto3" json:"explain,omitempty"`
-	// With allow_stale only: newer changes may be missing. Hits have no text when
-	// that could not be read either.
+	// The fallback method that was used, for example keyword_search. Empty if the search ran as
+	// requested.
+	FallbackUsed string `protobuf:"bytes,4,opt,name=fallback_used,json=fallbackUsed,proto3" json:"fallback_used,omitempty"`
+	Message      string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
+	// The query plan. Set only if the request sets explain.
+	Explain *Explain `protobuf:"bytes,6,opt,name=explain,proto3" json:"explain,omitempty"`
+	// With allow_stale only: the results may miss recent changes. Hits have no text if it could not
+	// be read either.
 	Stale bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
-	// Documents that are still on their way; unset when there are none.
+	// Pending documents, which are not fully indexed yet. Unset if there are none.
 	OnTheWay *DocumentsOnTheWay `protobuf:"bytes,8,opt,name=on_the_way,json=onTheWay,proto3" json:"on_the_way,omitempty"`
-	// Nothing seems to answer the query; the hits are what comes nearest.
+	// Low confidence: no hit appears to answer the query. The hits are the closest matches.
 	Doubtful bool `protobuf:"varint,9,opt,name=doubtful,proto3" json:"doubtful,omitempty"`
-	// With as_of_revision or generation only: the revision that the knowledge base has now.
+	// The current revision of the knowledge base. Set only with as_of_revision or generation.
 	CurrentRevision int64 `protobuf:"varint,10,opt,name=current_revision,json=currentRevision,proto3" json:"current_revision,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -701,7 +712,7 @@ func (x *SearchResponse) GetCurrentRevision() int64 {
 	return 0
 }
 
-// All fields but hit_count are those of SearchResponse.
+// The query plan of a search. All fields except hit_count are the same as in SearchResponse.
 type ExplainSearchResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Explain      *Explain               `protobuf:"bytes,1,opt,name=explain,proto3" json:"explain,omitempty"`
@@ -711,7 +722,7 @@ type ExplainSearchResponse struct {
 	Message      string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
 	Stale        bool                   `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`
 	Doubtful     bool                   `protobuf:"varint,7,opt,name=doubtful,proto3" json:"doubtful,omitempty"`
-	// How many hits Search would answer with.
+	// Number of hits that Search would return.
 	HitCount      int32 `protobuf:"varint,8,opt,name=hit_count,json=hitCount,proto3" json:"hit_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -803,12 +814,14 @@ func (x *ExplainSearchResponse) GetHitCount() int32 {
 	return 0
 }
 
-// How many documents are being processed or wait for it. One that failed does not count.
+// Counts of pending documents: those that are queued or being processed. Failed documents are not
+// counted.
 type DocumentsOnTheWay struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Nothing of their newest version is found yet; a former version may be.
+	// Number of documents whose latest version is not indexed yet. A previous version may be
+	// searchable.
 	NotFound int32 `protobuf:"varint,1,opt,name=not_found,json=notFound,proto3" json:"not_found,omitempty"`
-	// Found by words, not yet by meaning.
+	// Number of documents available to keyword search but not yet to semantic search.
 	FoundByWords  int32 `protobuf:"varint,2,opt,name=found_by_words,json=foundByWords,proto3" json:"found_by_words,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -858,38 +871,43 @@ func (x *DocumentsOnTheWay) GetFoundByWords() int32 {
 	return 0
 }
 
-// A chunk that answers the query.
+// A search result: a chunk that matches the query.
 type Hit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/documents/{doc}
+	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Document    string `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
 	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Version     int64  `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	Title       string `protobuf:"bytes,4,opt,name=title,proto3" json:"title,omitempty"`
-	Chunk       int32  `protobuf:"varint,5,opt,name=chunk,proto3" json:"chunk,omitempty"`
-	// As in Chunk.
-	Text     string      `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
-	Score    float64     `protobuf:"fixed64,7,opt,name=score,proto3" json:"score,omitempty"`
-	Parts    *ScoreParts `protobuf:"bytes,8,opt,name=parts,proto3" json:"parts,omitempty"`
-	Headings []string    `protobuf:"bytes,9,rep,name=headings,proto3" json:"headings,omitempty"`
-	// Byte offsets of the chunk in the document's extracted text.
+	// Ordinal of the chunk within the document.
+	Chunk int32 `protobuf:"varint,5,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	// The chunk's text, as in Chunk.
+	Text string `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	// The relevance score. Higher is better.
+	Score float64 `protobuf:"fixed64,7,opt,name=score,proto3" json:"score,omitempty"`
+	// The keyword and semantic components of the score.
+	Parts *ScoreParts `protobuf:"bytes,8,opt,name=parts,proto3" json:"parts,omitempty"`
+	// The section headings that the chunk appears under.
+	Headings []string `protobuf:"bytes,9,rep,name=headings,proto3" json:"headings,omitempty"`
+	// Start and end of the chunk, as byte offsets into the document's extracted text.
 	Start int64 `protobuf:"varint,10,opt,name=start,proto3" json:"start,omitempty"`
 	End   int64 `protobuf:"varint,11,opt,name=end,proto3" json:"end,omitempty"`
-	// 1-based page, slide or sheet; 0 when the format has none.
+	// Page, slide or sheet number, starting at 1. 0 if the format has no pages.
 	Page int32 `protobuf:"varint,12,opt,name=page,proto3" json:"page,omitempty"`
-	// Byte ranges inside text that matched.
+	// The byte ranges in text that match the query.
 	Highlights []*Range          `protobuf:"bytes,13,rep,name=highlights,proto3" json:"highlights,omitempty"`
 	Language   string            `protobuf:"bytes,14,opt,name=language,proto3" json:"language,omitempty"`
 	MediaType  string            `protobuf:"bytes,15,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
 	Metadata   map[string]string `protobuf:"bytes,16,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	SourceUrl  string            `protobuf:"bytes,17,opt,name=source_url,json=sourceUrl,proto3" json:"source_url,omitempty"`
-	// As in Document.
+	// Typed metadata, as in Document.
 	TypedMetadata map[string]*MetadataValue `protobuf:"bytes,18,rep,name=typed_metadata,json=typedMetadata,proto3" json:"typed_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Origin        string                    `protobuf:"bytes,19,opt,name=origin,proto3" json:"origin,omitempty"`
-	// The sentences of text that have the most of the query, three lines or so, as HTML:
-	// <mark> stands around what matched, and whatever looks like HTML in text is escaped.
+	// An HTML snippet of about three lines: the sentences of text that best match the query. Matches
+	// are wrapped in <mark>, and all other HTML is escaped.
 	SnippetHtml string `protobuf:"bytes,20,opt,name=snippet_html,json=snippetHtml,proto3" json:"snippet_html,omitempty"`
-	// With neighbours only: the chunks around this one, in the order of the document.
+	// With neighbours only: the chunks before this one, in document order. The field after holds
+	// those that follow it.
 	Before        []*Chunk `protobuf:"bytes,21,rep,name=before,proto3" json:"before,omitempty"`
 	After         []*Chunk `protobuf:"bytes,22,rep,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1082,11 +1100,11 @@ func (x *Hit) GetAfter() []*Chunk {
 
 type ScoreParts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Raw BM25.
+	// The raw BM25 score.
 	Bm25 float64 `protobuf:"fixed64,1,opt,name=bm25,proto3" json:"bm25,omitempty"`
-	// BM25 over its upper bound for this query, 0..1.
+	// The BM25 score normalized by its upper bound for this query, from 0 to 1.
 	Keyword float64 `protobuf:"fixed64,2,opt,name=keyword,proto3" json:"keyword,omitempty"`
-	// Cosine of the best window, 0..1; 0 when has_vector is false.
+	// Cosine similarity of the chunk's best-matching window, from 0 to 1. 0 if has_vector is false.
 	Vector        float64 `protobuf:"fixed64,3,opt,name=vector,proto3" json:"vector,omitempty"`
 	HasVector     bool    `protobuf:"varint,4,opt,name=has_vector,json=hasVector,proto3" json:"has_vector,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1203,28 +1221,28 @@ func (x *Range) GetEnd() int32 {
 	return 0
 }
 
-// How an answer was made.
+// The query plan and timings of a search.
 type Explain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For example: "hybrid: exact int8 scan + bm25, convex fusion w=0.50".
+	// The plan, for example "hybrid: exact int8 scan + bm25, convex fusion w=0.50".
 	Plan string `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
-	// Why this plan.
+	// Why this plan was chosen.
 	Reason    string         `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Steps     []*ExplainStep `protobuf:"bytes,3,rep,name=steps,proto3" json:"steps,omitempty"`
 	Chunks    int64          `protobuf:"varint,4,opt,name=chunks,proto3" json:"chunks,omitempty"`
 	Documents int64          `protobuf:"varint,5,opt,name=documents,proto3" json:"documents,omitempty"`
-	// Chunks left after the filter.
+	// Number of chunks that pass the filter.
 	EligibleChunks int64 `protobuf:"varint,6,opt,name=eligible_chunks,json=eligibleChunks,proto3" json:"eligible_chunks,omitempty"`
 	Candidates     int64 `protobuf:"varint,7,opt,name=candidates,proto3" json:"candidates,omitempty"`
-	// Terms the query was analysed into.
+	// The query terms after text analysis.
 	Terms []string `protobuf:"bytes,8,rep,name=terms,proto3" json:"terms,omitempty"`
-	// Node that answered.
+	// The node that ran the search.
 	Node string `protobuf:"bytes,9,opt,name=node,proto3" json:"node,omitempty"`
-	// ISO 639-1 of the query, as given or as told from it; empty when that is not clear.
+	// The given or detected query language, as an ISO 639-1 code. Empty if it is ambiguous.
 	Language string `protobuf:"bytes,10,opt,name=language,proto3" json:"language,omitempty"`
-	// Which way was taken: words, exact (all vectors were compared), filtered_exact (all that the
-	// filter lets through), approximate, or vector_store (vectors are in a store of their own).
-	// Newer servers may know more.
+	// The search strategy: words (keyword search), exact (exhaustive vector scan), filtered_exact
+	// (exhaustive scan of the chunks that pass the filter), approximate (approximate nearest neighbor
+	// search) or vector_store (external vector store). Later versions may add values.
 	Way           string `protobuf:"bytes,11,opt,name=way,proto3" json:"way,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

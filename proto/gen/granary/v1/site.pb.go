@@ -26,27 +26,27 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A web site that a knowledge base follows.
+// A website that is synced into a knowledge base.
 type Site struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/sites/{site}
+	// Format: knowledgeBases/{kb}/sites/{site}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Of the site, of a folder of it, or of a sitemap. Only pages on its host and below its
-	// folder are taken.
+	// The URL of the website, of a path within it, or of a sitemap. Only pages on the same host and
+	// under that path are synced.
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	// Most pages that are taken; 0 means 10,000.
+	// Maximum number of pages to sync. Default: 10,000.
 	MaxPages int32 `protobuf:"varint,3,opt,name=max_pages,json=maxPages,proto3" json:"max_pages,omitempty"`
-	// Time between the beginnings of two runs; none: only when RunSite is called.
+	// Time between the starts of two scheduled runs. If unset, runs start only through RunSite.
 	Interval *durationpb.Duration `protobuf:"bytes,4,opt,name=interval,proto3" json:"interval,omitempty"`
-	// The schedule begins no run.
+	// Pauses scheduled runs.
 	Paused     bool                   `protobuf:"varint,5,opt,name=paused,proto3" json:"paused,omitempty"`
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// When the schedule begins the next run.
+	// When the next scheduled run starts.
 	NextRunTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=next_run_time,json=nextRunTime,proto3" json:"next_run_time,omitempty"`
-	// The newest run, which may be under way.
+	// The latest run, which may still be in progress.
 	LastRun *SiteRun `protobuf:"bytes,9,opt,name=last_run,json=lastRun,proto3" json:"last_run,omitempty"`
-	// Documents that the site brought, by state.
+	// Number of documents from this website, by state.
 	DocumentCounts map[string]int64 `protobuf:"bytes,10,rep,name=document_counts,json=documentCounts,proto3" json:"document_counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -152,37 +152,38 @@ func (x *Site) GetDocumentCounts() map[string]int64 {
 	return nil
 }
 
-// One comparison of a site with the knowledge base.
+// One sync run of a website.
 type SiteRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 for the first.
+	// The run number, starting at 1.
 	Number    int64                  `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	BeginTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=begin_time,json=beginTime,proto3" json:"begin_time,omitempty"`
-	// Unset while it is under way.
+	// When the run ended. Unset while it is in progress.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// Pages that became documents.
+	// Number of pages added as new documents.
 	NewCount int32 `protobuf:"varint,4,opt,name=new_count,json=newCount,proto3" json:"new_count,omitempty"`
-	// Pages that became the next version of their document.
+	// Number of pages added as new versions of their documents.
 	ChangedCount   int32 `protobuf:"varint,5,opt,name=changed_count,json=changedCount,proto3" json:"changed_count,omitempty"`
 	UnchangedCount int32 `protobuf:"varint,6,opt,name=unchanged_count,json=unchangedCount,proto3" json:"unchanged_count,omitempty"`
-	// Documents that were deleted, since their page is gone.
+	// Number of documents deleted because their page was removed.
 	GoneCount int32 `protobuf:"varint,7,opt,name=gone_count,json=goneCount,proto3" json:"gone_count,omitempty"`
-	// Pages that could not be fetched or added. Their documents stay.
+	// Number of pages that could not be fetched or added. Their documents are kept.
 	FailedCount int32 `protobuf:"varint,8,opt,name=failed_count,json=failedCount,proto3" json:"failed_count,omitempty"`
-	// Pages that robots.txt asks not to fetch. Their documents stay.
+	// Number of pages disallowed by robots.txt. Their documents are kept.
 	ForbiddenCount int32 `protobuf:"varint,9,opt,name=forbidden_count,json=forbiddenCount,proto3" json:"forbidden_count,omitempty"`
-	// Why the run did not do all there was to do.
+	// Why the run did not complete.
 	Error *DocumentError `protobuf:"bytes,10,opt,name=error,proto3" json:"error,omitempty"`
-	// What else there is to say, such as that the site has no sitemap.
+	// Informational messages, for example that the website has no sitemap.
 	Notes []string `protobuf:"bytes,11,rep,name=notes,proto3" json:"notes,omitempty"`
 	// The first 20 pages that failed.
 	Failures []*SitePageFailure `protobuf:"bytes,12,rep,name=failures,proto3" json:"failures,omitempty"`
-	// Who asked for it; empty for the schedule.
+	// The subject that started the run. Empty for a scheduled run.
 	Principal string `protobuf:"bytes,13,opt,name=principal,proto3" json:"principal,omitempty"`
-	// Pages listed, and how many of them are done. Not durable: 0 when the run is over.
+	// Number of pages discovered; done_count is how many of them are finished. Neither is persisted:
+	// both are 0 after the run.
 	ListedCount int32 `protobuf:"varint,14,opt,name=listed_count,json=listedCount,proto3" json:"listed_count,omitempty"`
 	DoneCount   int32 `protobuf:"varint,15,opt,name=done_count,json=doneCount,proto3" json:"done_count,omitempty"`
-	// Documents that followed their page to another address.
+	// Number of documents whose page moved to a new URL.
 	MovedCount    int32 `protobuf:"varint,16,opt,name=moved_count,json=movedCount,proto3" json:"moved_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -330,11 +331,11 @@ func (x *SiteRun) GetMovedCount() int32 {
 	return 0
 }
 
-// Why a page was not fetched or added.
+// A page that could not be fetched or added.
 type SitePageFailure struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	// As in DocumentError.
+	// A stable code, as in DocumentError.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -394,12 +395,13 @@ func (x *SitePageFailure) GetMessage() string {
 
 type CreateSiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// Made of the address when empty.
+	// Id of the website. Derived from the address if empty.
 	SiteId string `protobuf:"bytes,2,opt,name=site_id,json=siteId,proto3" json:"site_id,omitempty"`
-	// address, max_pages, interval and paused count.
-	Site          *Site  `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
+	// The website. Only address, max_pages, interval and paused are used.
+	Site *Site `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -509,7 +511,7 @@ func (x *CreateSiteResponse) GetSite() *Site {
 
 type GetSiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/sites/{site}
+	// Format: knowledgeBases/{kb}/sites/{site}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -598,7 +600,7 @@ func (x *GetSiteResponse) GetSite() *Site {
 
 type ListSitesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent        string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -643,7 +645,7 @@ func (x *ListSitesRequest) GetParent() string {
 
 type ListSitesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// All of them: there are 100 at most.
+	// All websites, at most 100. The list is not paginated.
 	Sites         []*Site `protobuf:"bytes,1,rep,name=sites,proto3" json:"sites,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -688,11 +690,12 @@ func (x *ListSitesResponse) GetSites() []*Site {
 
 type UpdateSiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name says which.
+	// The website to update, identified by name.
 	Site *Site `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
-	// Of max_pages, interval and paused.
-	UpdateMask    *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
-	RequestId     string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The fields to update: max_pages, interval and paused.
+	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -794,13 +797,14 @@ func (x *UpdateSiteResponse) GetSite() *Site {
 
 type DeleteSiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/sites/{site}
+	// Format: knowledgeBases/{kb}/sites/{site}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Also delete the documents that it brought.
-	DeleteDocuments bool   `protobuf:"varint,2,opt,name=delete_documents,json=deleteDocuments,proto3" json:"delete_documents,omitempty"`
-	RequestId       string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Also deletes the documents that were synced from the website.
+	DeleteDocuments bool `protobuf:"varint,2,opt,name=delete_documents,json=deleteDocuments,proto3" json:"delete_documents,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteSiteRequest) Reset() {
@@ -856,10 +860,12 @@ func (x *DeleteSiteRequest) GetRequestId() string {
 
 type RunSiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/sites/{site}
+	// Format: knowledgeBases/{kb}/sites/{site}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Delete the documents of pages that are gone also if none of several would stay.
-	Force         bool   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// Deletes the documents of removed pages even if the website has several documents and none would
+	// remain.
+	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -962,7 +968,7 @@ func (x *RunSiteResponse) GetRun() *SiteRun {
 
 type ListSiteRunsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{kb}/sites/{site}
+	// Format: knowledgeBases/{kb}/sites/{site}.
 	Parent        string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1051,10 +1057,10 @@ func (x *ListSiteRunsResponse) GetRuns() []*SiteRun {
 
 type PreviewSiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// knowledgeBases/{id} or {id}
+	// Format: knowledgeBases/{id} or {id}.
 	Parent  string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	// As in Site.
+	// Maximum number of pages, as in Site.
 	MaxPages      int32 `protobuf:"varint,3,opt,name=max_pages,json=maxPages,proto3" json:"max_pages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1113,19 +1119,20 @@ func (x *PreviewSiteRequest) GetMaxPages() int32 {
 
 type PreviewSiteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Pages that would become documents.
+	// Number of pages that would be added as new documents.
 	NewCount int32 `protobuf:"varint,1,opt,name=new_count,json=newCount,proto3" json:"new_count,omitempty"`
-	// Pages with a document, which would be asked whether they changed.
+	// Number of pages that already have a document and would be checked for changes.
 	KnownCount int32 `protobuf:"varint,2,opt,name=known_count,json=knownCount,proto3" json:"known_count,omitempty"`
-	// Documents whose page is not listed. They would be deleted, unless the page leads to its
-	// new address.
+	// Number of documents whose page is no longer listed. They would be deleted unless the page
+	// redirects to a new URL.
 	GoneCount int32 `protobuf:"varint,3,opt,name=gone_count,json=goneCount,proto3" json:"gone_count,omitempty"`
-	// Pages that robots.txt asks not to fetch.
+	// Number of pages disallowed by robots.txt.
 	ForbiddenCount int32 `protobuf:"varint,4,opt,name=forbidden_count,json=forbiddenCount,proto3" json:"forbidden_count,omitempty"`
-	// Nothing would be deleted without force: none of several documents would stay.
+	// The run would delete all of the website's several documents, so it deletes nothing without
+	// force.
 	NeedsForce bool     `protobuf:"varint,5,opt,name=needs_force,json=needsForce,proto3" json:"needs_force,omitempty"`
 	Notes      []string `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
-	// The first 1,000 addresses of each kind.
+	// The first 1,000 URLs of new pages. gone_pages lists up to 1,000 removed ones.
 	NewPages      []string `protobuf:"bytes,7,rep,name=new_pages,json=newPages,proto3" json:"new_pages,omitempty"`
 	GonePages     []string `protobuf:"bytes,8,rep,name=gone_pages,json=gonePages,proto3" json:"gone_pages,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -23,17 +23,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Where a tenant is in its life.
+// The lifecycle state of a tenant.
 type TenantState int32
 
 const (
 	TenantState_TENANT_STATE_UNSPECIFIED TenantState = 0
 	TenantState_TENANT_STATE_ACTIVE      TenantState = 1
-	// Nobody gets in and nothing is processed; nothing is lost.
+	// Access is blocked and processing is paused. All data is kept.
 	TenantState_TENANT_STATE_SUSPENDED TenantState = 2
-	// As suspended, until it is undeleted or its time is over.
+	// Soft-deleted: like SUSPENDED, until the tenant is undeleted or its grace period ends.
 	TenantState_TENANT_STATE_DELETED TenantState = 3
-	// Being erased; there is no way back.
+	// The tenant is being erased. This cannot be undone.
 	TenantState_TENANT_STATE_PURGING TenantState = 4
 )
 
@@ -82,7 +82,7 @@ func (TenantState) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_tenant_proto_rawDescGZIP(), []int{0}
 }
 
-// Limits of a tier.
+// The quotas and rate limits of a tenant.
 type TenantLimits struct {
 	state                     protoimpl.MessageState `protogen:"open.v1"`
 	ConcurrentProcessing      int64                  `protobuf:"varint,1,opt,name=concurrent_processing,json=concurrentProcessing,proto3" json:"concurrent_processing,omitempty"`
@@ -90,7 +90,7 @@ type TenantLimits struct {
 	StorageBytes              int64                  `protobuf:"varint,3,opt,name=storage_bytes,json=storageBytes,proto3" json:"storage_bytes,omitempty"`
 	ApiCallsPerHour           int64                  `protobuf:"varint,4,opt,name=api_calls_per_hour,json=apiCallsPerHour,proto3" json:"api_calls_per_hour,omitempty"`
 	VectorOperationsPerMinute int64                  `protobuf:"varint,5,opt,name=vector_operations_per_minute,json=vectorOperationsPerMinute,proto3" json:"vector_operations_per_minute,omitempty"`
-	// Of one document or file.
+	// Maximum size of one document or file, in bytes.
 	FileBytes     int64 `protobuf:"varint,6,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -168,28 +168,29 @@ func (x *TenantLimits) GetFileBytes() int64 {
 	return 0
 }
 
-// A tenant.
+// A tenant: an isolated customer account with its own data, keys and limits.
 type Tenant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// tenants/{id}
+	// Format: tenants/{id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// starter, professional or enterprise.
+	// The tier: starter, professional or enterprise.
 	Tier   string        `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	Limits *TenantLimits `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
-	// Defaults for all knowledge bases.
+	// Default settings for all of the tenant's knowledge bases.
 	DefaultConfig *Config `protobuf:"bytes,4,opt,name=default_config,json=defaultConfig,proto3" json:"default_config,omitempty"`
-	// Rises with each change of default_config.
+	// Incremented whenever default_config changes.
 	ConfigVersion int64       `protobuf:"varint,5,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"`
 	Etag          string      `protobuf:"bytes,6,opt,name=etag,proto3" json:"etag,omitempty"`
 	State         TenantState `protobuf:"varint,7,opt,name=state,proto3,enum=granary.v1.TenantState" json:"state,omitempty"`
 	DisplayName   string      `protobuf:"bytes,8,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// Limits an operator set for this tenant alone; 0 is the tier's. limits has what holds.
+	// Limits that an operator set for this tenant. 0 means the tier's limit. The effective values are
+	// in limits.
 	LimitOverrides *TenantLimits `protobuf:"bytes,9,opt,name=limit_overrides,json=limitOverrides,proto3" json:"limit_overrides,omitempty"`
-	// Why it is suspended. For operators only.
+	// Why the tenant is suspended. Returned to operators only.
 	SuspendReason string `protobuf:"bytes,10,opt,name=suspend_reason,json=suspendReason,proto3" json:"suspend_reason,omitempty"`
-	// When a deleted tenant is erased.
+	// When a deleted tenant will be erased.
 	PurgeTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=purge_time,json=purgeTime,proto3" json:"purge_time,omitempty"`
-	// An operator created it; else it came to be by its first use.
+	// True if an operator created the tenant, false if it was created automatically on first use.
 	CreatedByOperator bool `protobuf:"varint,12,opt,name=created_by_operator,json=createdByOperator,proto3" json:"created_by_operator,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -309,29 +310,28 @@ func (x *Tenant) GetCreatedByOperator() bool {
 	return false
 }
 
-// What is used of one limit.
+// The usage of one quota or rate limit.
 type Quota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// api_calls_per_hour, vector_operations_per_minute, storage_bytes,
+	// The limit's name: api_calls_per_hour, vector_operations_per_minute, storage_bytes,
 	// documents_per_knowledge_base or concurrent_processing.
 	Metric string `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`
-	// What may be used now: base and, of a limit in windows of time, the burst this
-	// window began with.
+	// The current limit: base, plus for a rate limit the burst allowance at the start of this window.
 	Limit int64 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	// The limit of the tier, or the one set for this tenant.
+	// The tier's limit, or this tenant's override.
 	Base int64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	// Left of the burst above the base. It is saved from what earlier windows left unused
-	// (a quarter of it, up to half of the base), and used when the base is.
+	// The remaining burst allowance, which is used after base is exhausted. A quarter of each
+	// window's unused capacity is carried over, up to half of base.
 	BurstAvailable int64 `protobuf:"varint,4,opt,name=burst_available,json=burstAvailable,proto3" json:"burst_available,omitempty"`
 	Used           int64 `protobuf:"varint,5,opt,name=used,proto3" json:"used,omitempty"`
-	// Granted ahead to nodes and not used, as they told last.
+	// Capacity reserved by nodes but not yet used, as they last reported.
 	GrantedUnused int64 `protobuf:"varint,6,opt,name=granted_unused,json=grantedUnused,proto3" json:"granted_unused,omitempty"`
-	// Not granted to anybody yet.
+	// Capacity that is not yet reserved.
 	Remaining int64 `protobuf:"varint,7,opt,name=remaining,proto3" json:"remaining,omitempty"`
-	// Of a limit in windows of time.
+	// Start of the current window, which ends at reset_time. Rate limits only.
 	WindowStart *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=window_start,json=windowStart,proto3" json:"window_start,omitempty"`
 	ResetTime   *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=reset_time,json=resetTime,proto3" json:"reset_time,omitempty"`
-	// knowledgeBases/{kb}, of a limit that each knowledge base has for itself.
+	// For a per-knowledge-base quota, the knowledge base: knowledgeBases/{kb}.
 	KnowledgeBase string `protobuf:"bytes,10,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -437,7 +437,7 @@ func (x *Quota) GetKnowledgeBase() string {
 	return ""
 }
 
-// What a tenant has used of its limits.
+// A tenant's usage of its quotas and rate limits.
 type Usage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Quotas        []*Quota               `protobuf:"bytes,1,rep,name=quotas,proto3" json:"quotas,omitempty"`
@@ -642,18 +642,18 @@ func (x *RecountUsageResponse) GetRecounts() []*Recount {
 	return nil
 }
 
-// One counter beside a recount of what it counts.
+// A usage counter compared with its recounted value.
 type Recount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// storage_bytes, documents_per_knowledge_base or concurrent_processing.
+	// The counter's name: storage_bytes, documents_per_knowledge_base or concurrent_processing.
 	Metric string `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`
-	// knowledgeBases/{kb}, or empty for the tenant.
+	// Format: knowledgeBases/{kb}. Empty for a tenant-wide counter.
 	KnowledgeBase string `protobuf:"bytes,2,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Counter       int64  `protobuf:"varint,3,opt,name=counter,proto3" json:"counter,omitempty"`
 	Recount       int64  `protobuf:"varint,4,opt,name=recount,proto3" json:"recount,omitempty"`
-	// counter - recount: 0 unless something is wrong.
+	// The difference counter - recount. Any value other than 0 indicates a problem.
 	Drift int64 `protobuf:"varint,5,opt,name=drift,proto3" json:"drift,omitempty"`
-	// Why this line says nothing: the knowledge base cannot be reached, or is being deleted.
+	// Why the entry has no valid result: the knowledge base is unreachable or being deleted.
 	Note          string `protobuf:"bytes,6,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -814,9 +814,10 @@ func (x *GetTenantResponse) GetTenant() *Tenant {
 type UpdateTenantConfigRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	DefaultConfig *Config                `protobuf:"bytes,1,opt,name=default_config,json=defaultConfig,proto3" json:"default_config,omitempty"`
-	// If set, must match.
-	Etag          string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
-	ValidateOnly  bool   `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// If set, it must match the current etag.
+	Etag         string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	ValidateOnly bool   `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -30,11 +30,11 @@ type WebhookDeliveryState int32
 
 const (
 	WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_UNSPECIFIED WebhookDeliveryState = 0
-	// The address answered with a status from 200 to 299.
+	// The endpoint returned a 2xx status.
 	WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_DELIVERED WebhookDeliveryState = 1
-	// It did not, and is tried again.
+	// The delivery failed and will be retried.
 	WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_RETRYING WebhookDeliveryState = 2
-	// It did not, and is tried no more.
+	// The delivery failed and will not be retried.
 	WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED WebhookDeliveryState = 3
 )
 
@@ -83,27 +83,27 @@ func (WebhookDeliveryState) EnumDescriptor() ([]byte, []int) {
 
 type Webhook struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// webhooks/{id}
+	// Format: webhooks/{id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Where events are posted: judged as the URL of a document is.
+	// The endpoint that events are posted to. The same restrictions apply as to document URLs.
 	Url         string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
 	DisplayName string `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// Only events of these types, such as document.ready. Empty: all.
+	// The event types to deliver, such as document.ready. Default: all types.
 	EventTypes []string `protobuf:"bytes,4,rep,name=event_types,json=eventTypes,proto3" json:"event_types,omitempty"`
-	// Only events of these, as knowledgeBases/{id}, or {id} in a request. They need not exist
-	// yet. Empty: all.
+	// The knowledge bases whose events are delivered, as knowledgeBases/{id}; requests also accept
+	// {id}. They do not have to exist yet. Default: all.
 	KnowledgeBases []string `protobuf:"bytes,5,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
-	// Nothing is sent to it. When it is switched on again it hears of what happens from then on;
-	// ResendWebhookDeliveries brings what happened meanwhile.
+	// A disabled webhook receives no events. Once enabled again, it receives only new events; use
+	// ResendWebhookDeliveries for those it missed.
 	Disabled bool `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	// Why it is disabled: REQUESTED, GONE (the address answered with 410), or FAILING (it took
-	// nothing for 5 days).
+	// Why the webhook is disabled: REQUESTED, GONE (the endpoint returned 410) or FAILING (no
+	// delivery succeeded for 5 days).
 	DisabledReason string                 `protobuf:"bytes,7,opt,name=disabled_reason,json=disabledReason,proto3" json:"disabled_reason,omitempty"`
 	DisabledTime   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=disabled_time,json=disabledTime,proto3" json:"disabled_time,omitempty"`
-	// Since when the address has taken nothing; unset when the last delivery went through.
+	// Since when all deliveries have failed. Unset if the last delivery succeeded.
 	FailingSince *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=failing_since,json=failingSince,proto3" json:"failing_since,omitempty"`
 	CreateTime   *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// Subject that made it.
+	// The subject that created the webhook.
 	CreatedBy     string `protobuf:"bytes,11,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -218,9 +218,10 @@ func (x *Webhook) GetCreatedBy() string {
 
 type CreateWebhookRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// url, display_name, event_types, knowledge_bases and disabled count.
-	Webhook       *Webhook `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
-	RequestId     string   `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The webhook. Only url, display_name, event_types, knowledge_bases and disabled are used.
+	Webhook *Webhook `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -272,7 +273,7 @@ func (x *CreateWebhookRequest) GetRequestId() string {
 type CreateWebhookResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Webhook *Webhook               `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
-	// What requests are signed with: whsec_ and base64.
+	// The signing secret: whsec_ followed by base64.
 	Secret        string `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -324,7 +325,7 @@ func (x *CreateWebhookResponse) GetSecret() string {
 
 type GetWebhookRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// webhooks/{id} or {id}
+	// Format: webhooks/{id} or {id}.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -449,7 +450,7 @@ func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
 
 type ListWebhooksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// All of them.
+	// All webhooks. The list is not paginated.
 	Webhooks      []*Webhook `protobuf:"bytes,1,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -494,11 +495,12 @@ func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
 
 type UpdateWebhookRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name says which.
+	// The webhook to update, identified by name.
 	Webhook *Webhook `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
-	// Of url, display_name, event_types, knowledge_bases and disabled.
-	UpdateMask    *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
-	RequestId     string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The fields to update: url, display_name, event_types, knowledge_bases and disabled.
+	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,8 +602,9 @@ func (x *UpdateWebhookResponse) GetWebhook() *Webhook {
 
 type DeleteWebhookRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// webhooks/{id} or {id}
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Format: webhooks/{id} or {id}.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -653,11 +656,13 @@ func (x *DeleteWebhookRequest) GetRequestId() string {
 
 type RotateWebhookSecretRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// webhooks/{id} or {id}
+	// Format: webhooks/{id} or {id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Default: a day. 0 ends the former secret at once.
-	KeepFormer    *durationpb.Duration `protobuf:"bytes,2,opt,name=keep_former,json=keepFormer,proto3" json:"keep_former,omitempty"`
-	RequestId     string               `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The overlap period in which the previous secret stays valid. Default: 1 day. 0 revokes it
+	// immediately.
+	KeepFormer *durationpb.Duration `protobuf:"bytes,2,opt,name=keep_former,json=keepFormer,proto3" json:"keep_former,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -767,9 +772,9 @@ func (x *RotateWebhookSecretResponse) GetSecret() string {
 
 type TestWebhookRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// webhooks/{id} or {id}
+	// Format: webhooks/{id} or {id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Default: the first of those that the webhook hears of.
+	// The type of the test event. Default: the first type that the webhook subscribes to.
 	EventType     string `protobuf:"bytes,2,opt,name=event_type,json=eventType,proto3" json:"event_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -863,24 +868,24 @@ func (x *TestWebhookResponse) GetDelivery() *WebhookDelivery {
 	return nil
 }
 
-// An event on its way to a webhook.
+// The delivery of one event to a webhook.
 type WebhookDelivery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// webhooks/{webhook}/deliveries/{id}. The id is the request's header webhook-id, the same
-	// in each try.
+	// Format: webhooks/{webhook}/deliveries/{id}. The id is sent in the webhook-id header and is the
+	// same for every attempt.
 	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	EventType string                 `protobuf:"bytes,2,opt,name=event_type,json=eventType,proto3" json:"event_type,omitempty"`
 	EventTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=event_time,json=eventTime,proto3" json:"event_time,omitempty"`
-	// The document or the knowledge base that the event is about.
+	// The document or knowledge base that the event concerns.
 	Subject string               `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"`
 	State   WebhookDeliveryState `protobuf:"varint,5,opt,name=state,proto3,enum=granary.v1.WebhookDeliveryState" json:"state,omitempty"`
-	// Tries so far.
+	// Number of attempts so far.
 	Attempts            int32                  `protobuf:"varint,6,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	LastAttemptTime     *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last_attempt_time,json=lastAttemptTime,proto3" json:"last_attempt_time,omitempty"`
 	LastAttemptDuration *durationpb.Duration   `protobuf:"bytes,8,opt,name=last_attempt_duration,json=lastAttemptDuration,proto3" json:"last_attempt_duration,omitempty"`
-	// HTTP status of the last answer; 0 when there was none.
+	// HTTP status of the last response. 0 if there was no response.
 	StatusCode int32 `protobuf:"varint,9,opt,name=status_code,json=statusCode,proto3" json:"status_code,omitempty"`
-	// Why there was none, as in DocumentError: TIMEOUT, DNS_FAILED, TLS_FAILED …
+	// Why there was no response, as in DocumentError: for example TIMEOUT, DNS_FAILED or TLS_FAILED.
 	ErrorReason   string `protobuf:"bytes,10,opt,name=error_reason,json=errorReason,proto3" json:"error_reason,omitempty"`
 	ErrorMessage  string `protobuf:"bytes,11,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -996,9 +1001,9 @@ func (x *WebhookDelivery) GetErrorMessage() string {
 
 type ListWebhookDeliveriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// webhooks/{id} or {id}
+	// Format: webhooks/{id} or {id}.
 	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// Only those in this state.
+	// Returns only deliveries in this state.
 	State         WebhookDeliveryState `protobuf:"varint,2,opt,name=state,proto3,enum=granary.v1.WebhookDeliveryState" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1094,7 +1099,7 @@ func (x *ListWebhookDeliveriesResponse) GetDeliveries() []*WebhookDelivery {
 
 type ResendWebhookDeliveriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// webhooks/{id} or {id}
+	// Format: webhooks/{id} or {id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Types that are valid to be assigned to What:
 	//
@@ -1172,12 +1177,12 @@ type isResendWebhookDeliveriesRequest_What interface {
 }
 
 type ResendWebhookDeliveriesRequest_Delivery struct {
-	// Id of a delivery.
+	// Redelivers the delivery with this id.
 	Delivery string `protobuf:"bytes,2,opt,name=delivery,proto3,oneof"`
 }
 
 type ResendWebhookDeliveriesRequest_Since struct {
-	// All events since then that the webhook hears of.
+	// Redelivers all subscribed events since this time.
 	Since *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3,oneof"`
 }
 

@@ -8,223 +8,234 @@ from .._message import Message
 
 
 class AccessGrant(Message):
-    """A role and where it holds: in one knowledge base, in the knowledge bases of one
-    workspace, or (both empty) in the whole tenant.
+    """A role and its scope: one knowledge base, all knowledge bases of one workspace, or the whole
+    tenant if both fields are empty.
     """
 
-    # viewer, editor or admin.
+    # The role: viewer, editor or admin.
     role: str = ""
-    # Id of a workspace.
+    # Id of the workspace that the role applies to.
     workspace: str = ""
-    # Id of a knowledge base, which need not exist yet.
+    # Id of the knowledge base that the role applies to. It does not have to exist yet.
     knowledge_base: str = ""
 
 
 class WhoAmIRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class WhoAmIResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # tenants/{id}
+    # Format: tenants/{id}.
     tenant: str = ""
     subject: str = ""
     grants: list[AccessGrant] = []
-    # apiKeys/{id}, when the caller showed a key.
+    # The API key that authenticated the call, if any: apiKeys/{id}.
     api_key: str = ""
-    # When the credential ends; unset: never.
+    # When the credential expires. Unset if it never expires.
     expire_time: datetime.datetime | None = None
 
 
 class ApiKey(Message):
-    """An API key, without its text."""
+    """An API key, without its secret."""
 
-    # apiKeys/{id}
+    # Format: apiKeys/{id}.
     name: str = ""
     display_name: str = ""
     grants: list[AccessGrant] = []
     create_time: datetime.datetime | None = None
-    # Subject that made it.
+    # The subject that created the key.
     created_by: str = ""
-    # Unset: never.
+    # When the key expires. Unset if it never expires.
     expire_time: datetime.datetime | None = None
-    # To about a minute; unset: never.
+    # When the key was last used, accurate to about a minute. Unset if it was never used.
     last_used_time: datetime.datetime | None = None
 
 
 class CreateApiKeyRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     display_name: str = ""
-    # What its holder may do: within what the caller may.
+    # The key's permissions. They cannot exceed the caller's.
     grants: list[AccessGrant] = []
     expire_time: datetime.datetime | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class CreateApiKeyResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     api_key: ApiKey | None = None
-    # The key's text, to be sent as "Authorization: Bearer ...". Shown once.
+    # The secret, to be sent as "Authorization: Bearer ...". It is returned only once.
     secret: str = ""
 
 
 class GetApiKeyRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # apiKeys/{id} or {id}
+    # Format: apiKeys/{id} or {id}.
     name: str = ""
 
 
 class GetApiKeyResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     api_key: ApiKey | None = None
 
 
 class ListApiKeysRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
 
 
 class ListApiKeysResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     api_keys: list[ApiKey] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class RevokeApiKeyRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class RoleBinding(Message):
-    """A role of a subject."""
+    """Assigns a role to a subject."""
 
-    # As in the "sub" of its tokens.
+    # The subject, as in the "sub" claim of its tokens.
     subject: str = ""
     grant: AccessGrant | None = None
 
 
 class SetRoleBindingRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     binding: RoleBinding | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class SetRoleBindingResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     binding: RoleBinding | None = None
 
 
 class RemoveRoleBindingRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     subject: str = ""
     workspace: str = ""
     knowledge_base: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class ListRoleBindingsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Only those of this subject.
+    # Returns only the bindings of this subject.
     subject: str = ""
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
 
 
 class ListRoleBindingsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     bindings: list[RoleBinding] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class Workspace(Message):
     """A group of knowledge bases."""
 
-    # workspaces/{id} or {id}
+    # Format: workspaces/{id} or {id}.
     name: str = ""
     display_name: str = ""
-    # Unset for the default one that nobody changed. Output only.
+    # When the workspace was created. Unset for the default workspace until it is changed. Output
+    # only.
     create_time: datetime.datetime | None = None
 
 
 class CreateWorkspaceRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # The id, chosen by the caller: lower-case letters, digits and hyphens.
+    # Id of the new workspace: lowercase letters, digits and hyphens.
     workspace_id: str = ""
     display_name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class CreateWorkspaceResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     workspace: Workspace | None = None
 
 
 class GetWorkspaceRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # workspaces/{id} or {id}
+    # Format: workspaces/{id} or {id}.
     name: str = ""
 
 
 class GetWorkspaceResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     workspace: Workspace | None = None
 
 
 class ListWorkspacesRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
 
 
 class ListWorkspacesResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     workspaces: list[Workspace] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class UpdateWorkspaceRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     workspace: Workspace | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class UpdateWorkspaceResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     workspace: Workspace | None = None
 
 
 class DeleteWorkspaceRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # workspaces/{id} or {id}
+    # Format: workspaces/{id} or {id}.
     name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""

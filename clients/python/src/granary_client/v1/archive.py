@@ -7,109 +7,111 @@ from .knowledge_base import KnowledgeBase
 
 
 class Compression(Enum):
-    """How an archive is packed."""
+    """The compression of an archive."""
 
-    # ZSTD.
+    # Defaults to ZSTD.
     UNSPECIFIED = "COMPRESSION_UNSPECIFIED"
     NONE = "COMPRESSION_NONE"
     ZSTD = "COMPRESSION_ZSTD"
 
 
 class ExportKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     name: str = ""
     compression: Compression = Compression.UNSPECIFIED
 
 
 class ExportKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The next bytes of the archive.
+    # The next part of the archive.
     data: bytes = b""
 
 
 class ImportSpec(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The id of the new knowledge base: lower-case letters, digits and hyphens.
+    # Id of the new knowledge base: lowercase letters, digits and hyphens.
     knowledge_base_id: str = ""
-    # Reads and checks the whole archive and changes nothing.
+    # Dry run: validates the whole archive without importing it.
     validate_only: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
-    # Id of the workspace it is put into; empty: the default one.
+    # Id of the target workspace. Default: "default".
     workspace: str = ""
 
 
 class ImportKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # First message.
+    # Sent in the first message.
     spec: ImportSpec | None = None
-    # Every other message.
+    # The data, sent in all other messages.
     data: bytes | None = None
 
 
 class ImportKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Unset when validate_only.
+    # The new knowledge base. Unset with validate_only.
     knowledge_base: KnowledgeBase | None = None
-    # Documents of the archive that were added.
+    # Number of documents imported.
     documents: int = 0
-    # Documents of the archive whose time is over, and which were not.
+    # Number of documents skipped because they have expired.
     expired_documents: int = 0
-    # Bytes of their sources.
+    # Total size of the sources, in bytes.
     source_bytes: int = 0
 
 
 class ExportTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     compression: Compression = Compression.UNSPECIFIED
 
 
 class ExportTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The next bytes of the archive.
+    # The next part of the archive.
     data: bytes = b""
 
 
 class ImportTenantSpec(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Reads and checks the whole archive and changes nothing.
+    # Dry run: validates the whole archive without importing it.
     validate_only: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class ImportTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # First message.
+    # Sent in the first message.
     spec: ImportTenantSpec | None = None
-    # Every other message.
+    # The data, sent in all other messages.
     data: bytes | None = None
 
 
 class ImportTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     knowledge_bases: list[ImportedKnowledgeBase] = []
     workspaces: int = 0
     role_bindings: int = 0
-    # API keys that the archive tells of, and that were not made.
+    # Number of API keys listed in the archive. They are not imported.
     api_keys: int = 0
-    # The default configuration was set.
+    # Whether the default configuration was set.
     default_config: bool = False
 
 
 class ImportedKnowledgeBase(Message):
-    """What an archive of a tenant had of one knowledge base."""
+    """The result of importing one knowledge base from a tenant archive."""
 
-    # knowledgeBases/{id}
+    # Format: knowledgeBases/{id}.
     name: str = ""
     documents: int = 0
     expired_documents: int = 0

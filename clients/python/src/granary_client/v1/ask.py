@@ -8,93 +8,97 @@ from .search import SearchResponse
 
 
 class AnswerOutcome(Enum):
-    """What became of a question."""
+    """The outcome of a question."""
 
     UNSPECIFIED = "ANSWER_OUTCOME_UNSPECIFIED"
     # At least one statement has a citation.
     ANSWERED = "ANSWER_OUTCOME_ANSWERED"
-    # The hits hold no answer, as the search or the model says; they are what comes nearest.
+    # The search or the LLM found no answer. The hits are the closest matches.
     NOT_FOUND = "ANSWER_OUTCOME_NOT_FOUND"
-    # The model wrote something, and named no hit for any of it.
+    # The LLM generated text but cited no hit.
     UNCITED = "ANSWER_OUTCOME_UNCITED"
 
 
 class AskRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
+    # The question to answer.
     question: str = ""
-    # As in SearchRequest.
+    # Overrides the retrieval settings, as in SearchRequest.
     retrieval: RetrievalConfig | None = None
+    # A filter expression, as in SearchRequest.
     filter: str = ""
     min_revision: int = 0
-    # What was said before, in its order. The last question is searched for, too, so that "and on
-    # Sundays?" finds something. The model reads as much of the end as has room.
+    # Previous turns of the conversation, oldest first. The previous question is also searched for,
+    # so that a follow-up such as "and on Sundays?" finds results. The LLM receives as many of the
+    # latest turns as fit.
     history: list[Turn] = []
-    # Wishes for the form of the answer, such as its length or its tone.
+    # Instructions for the style of the answer, such as its length or tone.
     style: str = ""
-    # Most tokens of the answer; 0: as many as the server allows, which it never exceeds.
+    # Maximum length of the answer, in tokens. It is capped at the server's limit, which is also the
+    # default.
     max_tokens: int = 0
-    # Ask the model also when the search says that nothing seems to answer the question.
+    # Calls the LLM even if the search has low confidence (SearchResponse.doubtful).
     allow_doubtful: bool = False
-    # As in SearchRequest.
+    # Point-in-time search, as in SearchRequest.
     as_of_revision: int = 0
 
 
 class Turn(Message):
-    """A question and its answer."""
+    """One turn of a conversation: a question and its answer."""
 
     question: str = ""
     answer: str = ""
 
 
 class AskResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # What the model answers from. With a history, hits of two searches.
+    # The hits given to the LLM as context. With a history, they come from two searches.
     found: SearchResponse | None = None
     statement: AnswerStatement | None = None
     end: AnswerEnd | None = None
 
 
 class AnswerStatement(Message):
-    """A sentence, table or block of code of an answer."""
+    """One sentence, table or code block of an answer."""
 
-    # Markdown without HTML and pictures, and without links that are in no hit. The texts of all
-    # statements in a row are the answer.
+    # The statement in Markdown. HTML, images and links that occur in no hit are removed. Concatenate
+    # the text of all statements to get the answer.
     text: str = ""
-    # What it rests on, as the model says.
+    # The sources that the LLM cited for this statement.
     citations: list[Citation] = []
-    # The model named no hit for it: it may be made up.
+    # The LLM cited no hit for this statement, so it may be a hallucination.
     uncited: bool = False
 
 
 class Citation(Message):
-    """A place in a document."""
+    """A reference to a passage of a document."""
 
-    # Which of found.hits it is, from 1.
+    # Position of the hit in found.hits, starting at 1.
     hit: int = 0
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     document: str = ""
     version: int = 0
-    # Byte offsets in the document's extracted text.
+    # Start and end of the passage, as byte offsets into the document's extracted text.
     start: int = 0
     end: int = 0
-    # 1-based page, slide or sheet; 0 when the format has none.
+    # Page, slide or sheet number, starting at 1. 0 if the format has no pages.
     page: int = 0
 
 
 class AnswerEnd(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     outcome: AnswerOutcome = AnswerOutcome.UNSPECIFIED
-    # Unless it was answered: why, for people.
+    # Human-readable explanation, if the question was not answered.
     message: str = ""
-    # The answer goes on, but is longer than it may be.
+    # The answer was truncated at the length limit.
     cut_short: bool = False
-    # The model, as it calls itself; empty if it was not asked.
+    # The model name that the LLM reported. Empty if the LLM was not called.
     model: str = ""
-    # What the model read and wrote; 0 if it does not tell.
+    # Token usage (input_tokens and output_tokens). 0 if the LLM does not report it.
     input_tokens: int = 0
     output_tokens: int = 0

@@ -8,211 +8,219 @@ from .._message import Message
 
 
 class AuditFilter(Message):
-    """Which records are wanted."""
+    """Selects audit records."""
 
-    # The first moment; empty: from the start.
+    # Start of the time range, inclusive. Default: the first record.
     from_: datetime.datetime | None = None
-    # The moment after the last; empty: until now.
+    # End of the time range, exclusive. Default: now.
     to: datetime.datetime | None = None
-    # Subject of the credential.
+    # The subject of the caller's credential.
     principal: str = ""
     # Service and method, for example granary.v1.SearchService/Search.
     method: str = ""
 
 
 class ListAuditEventsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     filter: AuditFilter | None = None
-    # 1..1000, default 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
 
 
 class ListTenantAuditEventsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-    # no tenant.
+    # The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+    # operator calls that concern no tenant.
     tenant: str = ""
     filter: AuditFilter | None = None
-    # 1..1000, default 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Which tenant, when several have had the name one after the other: when the one before
-    # it was erased (later_lives). Empty: the first, and with its journals those of all.
+    # Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+    # the time when the previous tenant was erased, as listed in later_lives. Default: the first
+    # incarnation, with the journals of all incarnations.
     life: datetime.datetime | None = None
 
 
 class ListAuditEventsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     events: list[AuditEvent] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
-    # To operators: lives of later tenants of the name, of which calls are recorded.
+    # Later incarnations of the tenant name that have recorded calls. Returned to operators only.
     later_lives: list[datetime.datetime] = []
 
 
 class AuditEvent(Message):
-    """One call, or the opening or end of a stream. It holds ids only: no bodies, queries,
-    display names, tokens or keys.
+    """The record of one call, or of the start or end of a stream. It contains only ids: no request
+    bodies, queries, display names, tokens or keys.
     """
 
-    # When the call came.
+    # When the call was received.
     time: datetime.datetime | None = None
-    # Empty: the whole call. open, end: of a stream. summary: count calls of nobody known
-    # that were not recorded one by one.
+    # Empty for a complete call; open or end for a stream; summary for a record that aggregates
+    # `count` unauthenticated calls.
     phase: str = ""
-    # Subject of the credential; empty when none was good.
+    # The subject of the caller's credential. Empty if authentication failed.
     principal: str = ""
-    # token, api_key or operator.
+    # The credential type: token, api_key or operator.
     credential: str = ""
     # Id of the API key.
     key_id: str = ""
     method: str = ""
-    # For example knowledgeBases/handbook.
+    # The resource accessed, for example knowledgeBases/handbook.
     resource: str = ""
-    # Address of the client.
+    # The client's network address.
     remote_address: str = ""
     request_id: str = ""
-    # ok, not_modified or the code of the error.
+    # The result: ok, not_modified or an error code.
     code: str = ""
-    # Reason of the error.
+    # The error reason.
     reason: str = ""
-    # In the server, until the record was written.
+    # Time spent in the server until the record was written.
     duration: datetime.timedelta | None = None
     count: int = 0
-    # Its place: the life of the node that wrote it, and the number in it.
+    # The node incarnation that wrote the record. With sequence, it identifies the record.
     stream: str = ""
     sequence: int = 0
 
 
 class ExportAuditRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class ExportTenantAuditRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-    # no tenant.
+    # The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+    # operator calls that concern no tenant.
     tenant: str = ""
-    # Which tenant, when several have had the name one after the other: when the one before
-    # it was erased (later_lives). Empty: the first, and with its journals those of all.
+    # Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+    # the time when the previous tenant was erased, as listed in later_lives. Default: the first
+    # incarnation, with the journals of all incarnations.
     life: datetime.datetime | None = None
 
 
 class ExportAuditResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Whole lines.
+    # One or more complete lines of the export.
     lines: bytes = b""
 
 
 class GetCheckpointRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Make one first, if anything changed since the last.
+    # Creates a new checkpoint first, if anything has changed since the latest one.
     refresh: bool = False
 
 
 class GetTenantCheckpointRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-    # no tenant.
+    # The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+    # operator calls that concern no tenant.
     tenant: str = ""
-    # Make one first, if anything changed since the last.
+    # Creates a new checkpoint first, if anything has changed since the latest one.
     refresh: bool = False
-    # Which tenant, when several have had the name one after the other: when the one before
-    # it was erased (later_lives). Empty: the first, and with its journals those of all.
+    # Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+    # the time when the previous tenant was erased, as listed in later_lives. Default: the first
+    # incarnation, with the journals of all incarnations.
     life: datetime.datetime | None = None
 
 
 class GetCheckpointResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     number: int = 0
-    # JSON, as it is signed behind "granary audit checkpoint 1" and a zero byte.
+    # The checkpoint as JSON. The signature covers "granary audit checkpoint 1", a zero byte and this
+    # body.
     body: bytes = b""
     key_id: str = ""
-    # Ed25519.
+    # The Ed25519 signature.
     signature: bytes = b""
-    # By which the next checkpoint names this one. Kept elsewhere, number and hash show
-    # later that the store was not set back.
+    # The hash by which the next checkpoint refers to this one. Store number and hash elsewhere to
+    # detect a later rollback of the store.
     hash: bytes = b""
-    # PEM, of all keys whose signatures this server knows.
+    # All public signing keys that this server knows, in PEM format.
     public_keys: str = ""
 
 
 class VerifyAuditRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class VerifyTenantAuditRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-    # no tenant.
+    # The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+    # operator calls that concern no tenant.
     tenant: str = ""
-    # Which tenant, when several have had the name one after the other: when the one before
-    # it was erased (later_lives). Empty: the first, and with its journals those of all.
+    # Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+    # the time when the previous tenant was erased, as listed in later_lives. Default: the first
+    # incarnation, with the journals of all incarnations.
     life: datetime.datetime | None = None
 
 
 class VerifyAuditResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Rows looked at so far.
+    # Number of rows verified so far.
     items: int = 0
-    # Set in the last message.
+    # The result. Set in the last message only.
     report: AuditReport | None = None
 
 
 class AuditReport(Message):
-    """What a verification found."""
+    """The result of verifying an audit log."""
 
-    # In the order they were found, at most 100. None: the audit is whole.
+    # The first 100 problems found. Empty if the audit log is intact.
     problems: list[AuditProblem] = []
-    # Problems that are not listed.
+    # Number of further problems that are not listed.
     more_problems: int = 0
-    # Journals that were erased: no break, but something to compare with the calls.
+    # Erased journals. An erasure does not break the chain, but check that it matches a recorded
+    # call.
     erasures: list[AuditErasure] = []
     journals: int = 0
     events: int = 0
-    # Always 0: each event is a link of its journal's chain.
+    # Always 0: every event is part of its journal's hash chain.
     unchained_events: int = 0
     streams: int = 0
     accesses: int = 0
     checkpoints: int = 0
-    # What came after the last checkpoint: only the chains vouch for it yet.
+    # Number of entries after the latest checkpoint. Only the hash chains protect them so far.
     uncovered: int = 0
     last_checkpoint: int = 0
     last_checkpoint_hash: bytes = b""
     last_checkpoint_time: datetime.datetime | None = None
-    # Calls that were retired; signed checkpoints say how many, and what goes on behind them.
+    # Number of call records removed by retention. Signed checkpoints record their count and where
+    # the chains continue.
     retired: int = 0
-    # The first checkpoint that is kept, from which on the rest is proved: 1 when none was
-    # retired.
+    # The oldest retained checkpoint, where verification starts. 1 if retention has removed nothing.
     first_checkpoint: int = 0
     first_checkpoint_time: datetime.datetime | None = None
-    # To operators: lives of later tenants of the name, of which calls are recorded.
+    # Later incarnations of the tenant name that have recorded calls. Returned to operators only.
     later_lives: list[datetime.datetime] = []
 
 
 class AuditProblem(Message):
-    """One thing that is wrong."""
+    """An integrity problem in an audit log."""
 
-    # The chain, for example journal/kb/handbook or accesses/node#boot, or "checkpoints".
+    # The affected hash chain, for example journal/kb/handbook, accesses/node#boot or "checkpoints".
     chain: str = ""
-    # Number of the event, record or checkpoint.
+    # Sequence number of the event, record or checkpoint.
     sequence: int = 0
     what: str = ""
 
 
 class AuditErasure(Message):
-    """A journal that was erased up to a place."""
+    """A journal that was erased up to a sequence number."""
 
     chain: str = ""
     sequence: int = 0

@@ -6,30 +6,32 @@ from .._message import Message
 
 
 class CheckKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id}, or the id alone.
+    # Format: knowledgeBases/{id} or {id}.
     name: str = ""
-    # Write what is missing, and remove what is left over. What there was no time for is in
-    # the answer, and a further call goes on.
+    # Writes missing vectors and removes orphaned ones. If time runs out, the response reports what
+    # remains; call again to continue.
     repair: bool = False
 
 
 class CheckKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Where the vectors are: embedded or qdrant. There is nothing to check of embedded ones.
+    # The vector store: embedded or qdrant. The embedded store needs no check.
     vectors: str = ""
-    # Documents and chunks whose vectors must be there.
+    # Number of documents, and of chunks, that must have vectors.
     documents: int = 0
     chunks: int = 0
-    # Chunks whose vectors are not there; their documents, some of them by name.
+    # Number of chunks with missing vectors. missing_documents counts their documents, and missing
+    # names some of them.
     missing_chunks: int = 0
     missing_documents: int = 0
     missing: list[str] = []
-    # Chunks whose vectors nobody needs. Those of former versions go by themselves within 15
-    # minutes.
+    # Number of chunks with orphaned vectors. Vectors of previous versions are removed automatically
+    # within 15 minutes.
     left_over_chunks: int = 0
-    # What a repair wrote and removed. It is not counted above.
+    # Number of chunks that the repair wrote; removed_chunks counts those it removed. Neither is
+    # included in the counts above.
     written_chunks: int = 0
     removed_chunks: int = 0

@@ -9,305 +9,311 @@ from .knowledge_base import GenerationState
 
 
 class NodeState(Enum):
-    """Where a node stands in the view."""
+    """The membership state of a node in the cluster view."""
 
     UNSPECIFIED = "NODE_STATE_UNSPECIFIED"
-    # Takes its partitions over, step by step.
+    # The node is taking over its partitions in steps.
     JOINING = "NODE_STATE_JOINING"
-    # Owns its share.
+    # The node owns its share of the partitions.
     LIVE = "NODE_STATE_LIVE"
-    # Gives its partitions away, step by step.
+    # The node is handing off its partitions in steps.
     DRAINING = "NODE_STATE_DRAINING"
-    # Said itself that it serves nothing any more. Final for its boot.
+    # The node left the cluster gracefully. Final until the process restarts.
     LEFT = "NODE_STATE_LEFT"
-    # Its lease expired. Final for its boot.
+    # The node's lease expired. Final until the process restarts.
     DEAD = "NODE_STATE_DEAD"
-    # Gossip knows it, the view does not: it has not joined yet, or hosts no grains.
+    # The node is known through gossip but is not in the view: it has not joined yet, or it hosts no
+    # grains.
     ABSENT = "NODE_STATE_ABSENT"
 
 
 class GossipState(Enum):
-    """What gossip says of a node. It is a hint and decides nothing."""
+    """The state of a node according to gossip. It is only a hint and does not affect placement."""
 
-    # Gossip does not know the node.
+    # The node is unknown to gossip.
     UNSPECIFIED = "GOSSIP_STATE_UNSPECIFIED"
     ALIVE = "GOSSIP_STATE_ALIVE"
-    # It did not answer and has not been given up yet.
+    # The node did not respond but has not been declared failed yet.
     SUSPECT = "GOSSIP_STATE_SUSPECT"
-    # It left or was given up.
+    # The node left or was declared failed.
     GONE = "GOSSIP_STATE_GONE"
 
 
 class HealthState(Enum):
-    """How well the cluster is."""
+    """The overall health of a cluster."""
 
     UNSPECIFIED = "HEALTH_STATE_UNSPECIFIED"
-    # Nothing is wrong.
+    # There are no problems.
     OK = "HEALTH_STATE_OK"
-    # Everything is served, with less than there should be or slower.
+    # All requests are served, but with reduced capacity or higher latency.
     DEGRADED = "HEALTH_STATE_DEGRADED"
-    # Something is not served.
+    # Some requests cannot be served.
     UNAVAILABLE = "HEALTH_STATE_UNAVAILABLE"
 
 
 class BreakerState(Enum):
-    """What a breaker that is not closed does with calls."""
+    """The state of a circuit breaker that is not closed."""
 
     UNSPECIFIED = "BREAKER_STATE_UNSPECIFIED"
-    # It refuses them.
+    # Calls are rejected.
     OPEN = "BREAKER_STATE_OPEN"
-    # It lets a few through, to see whether the service is back.
+    # A few trial calls are allowed, to test whether the dependency has recovered.
     HALF_OPEN = "BREAKER_STATE_HALF_OPEN"
 
 
 class SharedCacheState(Enum):
-    """What became of the cache that nodes share."""
+    """The result of invalidating the shared cache (Redis)."""
 
-    # Nodes share none.
+    # No shared cache is configured.
     UNSPECIFIED = "SHARED_CACHE_STATE_UNSPECIFIED"
-    # It has dropped everything that was named.
+    # All matching entries were removed.
     DROPPED = "SHARED_CACHE_STATE_DROPPED"
-    # It did not answer, and may still have it when it is back. Call again then.
+    # The shared cache did not respond and may still hold the entries. Retry when it is available
+    # again.
     UNREACHABLE = "SHARED_CACHE_STATE_UNREACHABLE"
 
 
 class Node(Message):
-    """A node."""
+    """A cluster node."""
 
-    # nodes/{node}
+    # Format: nodes/{node}.
     name: str = ""
-    # Names this life of the process: {node}#{boot}.
+    # Identifies this incarnation of the process: {node}#{boot}.
     id: str = ""
-    # host:port of the API; empty when unknown.
+    # The API address, as host:port. Empty if unknown.
     api_address: str = ""
-    # host:port for calls between nodes; empty when unknown.
+    # The address for node-to-node calls, as host:port. Empty if unknown.
     actors_address: str = ""
-    # host:port of gossip; empty when unknown.
+    # The gossip address, as host:port. Empty if unknown.
     gossip_address: str = ""
     # Failure domain, for example an availability zone.
     zone: str = ""
-    # What it does: gateway (serves the API), host (owns grains).
+    # The node's roles: gateway (serves the API) and host (owns grains).
     roles: list[str] = []
     state: NodeState = NodeState.UNSPECIFIED
     gossip: GossipState = GossipState.UNSPECIFIED
-    # Version of the software.
+    # The Granary version that the node runs.
     version: str = ""
-    # How busy it is: 0 idle, 1 fully used, more when work queues up.
+    # Utilization: 0 is idle and 1 is fully used. Above 1, work is queuing.
     load: float = 0.0
-    # False when problems has entries.
+    # True if problems is empty.
     healthy: bool = False
-    # What is wrong with it, in words.
+    # Human-readable descriptions of the node's problems.
     problems: list[str] = []
-    # Partitions it owns under the view.
+    # Number of partitions that the view assigns to the node.
     partitions: int = 0
-    # Grains active on it, as of its last word.
+    # Number of active grains, as last reported by the node.
     activations: int = 0
-    # Grains it still holds though the view places them elsewhere.
+    # Number of grains that the node still has to hand off to their new owner.
     pending_handovers: int = 0
-    # Time since its lease was last renewed; unset when unknown.
+    # Time since the node last renewed its lease. Unset if unknown.
     lease_age: datetime.timedelta | None = None
-    # When its process started; unset when unknown.
+    # When the process started. Unset if unknown.
     start_time: datetime.datetime | None = None
-    # It is the node that answers this request.
+    # Whether this node served the request.
     self: bool = False
 
 
 class ListNodesRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
-    # next_page_token of the page before.
+    # The next_page_token of the previous page.
     page_token: str = ""
 
 
 class ListNodesResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     nodes: list[Node] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class ViewMember(Message):
-    """A node of the view."""
+    """A member of the cluster view."""
 
-    # nodes/{node}
+    # Format: nodes/{node}.
     node: str = ""
-    # Names this life of the process: {node}#{boot}.
+    # Identifies this incarnation of the process: {node}#{boot}.
     id: str = ""
-    # host:port for calls between nodes.
+    # The address for node-to-node calls, as host:port.
     address: str = ""
     zone: str = ""
     state: NodeState = NodeState.UNSPECIFIED
 
 
 class ViewOverride(Message):
-    """A tenant that lives on one node, whatever the partition table says."""
+    """Pins a tenant to one node, overriding the partition table."""
 
-    # tenants/{tenant}
+    # Format: tenants/{tenant}.
     tenant: str = ""
-    # nodes/{node}
+    # Format: nodes/{node}.
     node: str = ""
-    # For the load of the nodes: it ends when there is room where the table has the
-    # tenant. Else an operator relocated it, and it stays.
+    # True if load balancing created the override, which ends when the tenant's original node has
+    # capacity again. False if an operator created it; it then stays.
     automatic: bool = False
 
 
 class ClusterView(Message):
-    """The view: the one row in the store that decides placement."""
+    """The cluster view: the single row in the store that determines placement."""
 
-    # Rises by one with each change.
+    # Incremented on every change.
     version: int = 0
-    # By name. Some that left or died are among them.
+    # The members, ordered by name. Can include nodes that left or died.
     members: list[ViewMember] = []
-    # By tenant.
+    # The overrides, ordered by tenant.
     overrides: list[ViewOverride] = []
-    # How many steps of round_count have moved their share of the partitions; 0 when nothing moves.
+    # Number of completed steps, out of round_count, of the current partition move. 0 if no
+    # partitions are moving.
     round: int = 0
     round_count: int = 0
-    # Identifies the partition table's algorithm; nodes that compute another are not let in.
+    # Identifies the partitioning algorithm. Nodes with a different fingerprint cannot join.
     fingerprint: str = ""
-    # By the store's clock.
+    # When the view was committed, by the store's clock.
     commit_time: datetime.datetime | None = None
 
 
 class GetViewRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class GetViewResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     view: ClusterView | None = None
 
 
 class Placement(Message):
-    """Where a grain belongs and where it is."""
+    """The assigned node and the current owner of a grain."""
 
-    # tenants/{tenant}
+    # Format: tenants/{tenant}.
     tenant: str = ""
-    # knowledgeBases/{id}; empty for the tenant itself.
+    # Format: knowledgeBases/{id}. Empty for the tenant's own grain.
     knowledge_base: str = ""
-    # 0 to partition_count - 1.
+    # The partition, from 0 to partition_count - 1.
     partition: int = 0
     partition_count: int = 0
-    # The node it belongs on under the view: nodes/{node}.
+    # The node that the view assigns the grain to: nodes/{node}.
     node: str = ""
-    # The tenant was relocated: an override decided, not the partition table.
+    # The tenant was relocated, so an override determines the node instead of the partition table.
     overridden: bool = False
-    # Where the partition table has it: nodes/{node}. Differs from node only when overridden.
+    # The node according to the partition table: nodes/{node}. Differs from node only if overridden.
     table_node: str = ""
-    # It is active on the node it belongs on. Unset when that node does not answer.
+    # Whether the grain is active on its assigned node. Unset if that node does not respond.
     active: bool | None = None
-    # Version of the view this was read from.
+    # The view version that this placement was read from.
     view_version: int = 0
-    # All views from this version on place it on node, as the answering node has seen them.
+    # The view version since which the grain has been assigned to node, as seen by the responding
+    # node.
     since_version: int = 0
-    # When that version was committed, by the store's clock.
+    # When since_version was committed, by the store's clock.
     since_time: datetime.datetime | None = None
-    # The node whose writes the store takes: {node}#{boot}. Empty when it was
-    # never active or has been released.
+    # The current owner, whose writes the store accepts: {node}#{boot}. Empty if the grain was never
+    # active or has been released.
     holder: str = ""
-    # Rises with each activation; 0 when there was none.
+    # The ownership epoch, incremented on every activation. 0 if the grain was never active.
     epoch: int = 0
 
 
 class GetPlacementRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}
+    # Format: tenants/{tenant} or {tenant}.
     tenant: str = ""
-    # knowledgeBases/{id} or {id}; empty for the tenant itself.
+    # Format: knowledgeBases/{id} or {id}. Leave empty for the tenant's own grain.
     knowledge_base: str = ""
 
 
 class GetPlacementResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     placement: Placement | None = None
 
 
 class Activation(Message):
-    """A grain that is in memory on a node."""
+    """A grain (virtual actor) that is loaded on a node."""
 
-    # nodes/{node}
+    # Format: nodes/{node}.
     node: str = ""
-    # kb or tenant.
+    # The grain type: kb or tenant.
     kind: str = ""
-    # tenants/{tenant}
+    # Format: tenants/{tenant}.
     tenant: str = ""
-    # The knowledge base's or tenant's id.
+    # Id of the knowledge base or tenant.
     id: str = ""
-    # When it was activated.
+    # When the grain was activated.
     start_time: datetime.datetime | None = None
-    # Time since it last had something to do.
+    # How long the grain has been idle.
     idle: datetime.timedelta | None = None
-    # Calls that wait in front of it.
+    # Number of calls waiting in the grain's queue.
     queued: int = 0
-    # Calls it took and has not answered.
+    # Number of calls in progress.
     pending: int = 0
-    # Calls it took since it was activated.
+    # Number of calls accepted since activation.
     served: int = 0
-    # It takes no more calls: it is being passivated or handed over.
+    # The grain accepts no more calls because it is being passivated or handed off.
     stopping: bool = False
 
 
 class ListActivationsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # nodes/{node} or {node}; empty for all.
+    # Filters by node: nodes/{node} or {node}. Default: all nodes.
     node: str = ""
-    # tenants/{tenant} or {tenant}; empty for all.
+    # Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
     tenant: str = ""
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
-    # next_page_token of the page before, for the same node and tenant.
+    # The next_page_token of the previous page, requested with the same node and tenant.
     page_token: str = ""
 
 
 class ListActivationsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # A page may have fewer entries than asked for, or none, before the end.
+    # The active grains. A page can be short or empty even if more pages follow.
     activations: list[Activation] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
-    # Nodes that did not answer for this page: nodes/{node}. What is active there is missing.
+    # Nodes that did not respond for this page, as nodes/{node}. Their grains are missing from the
+    # list.
     unreachable_nodes: list[str] = []
 
 
 class HealthProblem(Message):
-    """One thing that is wrong."""
+    """A problem with the cluster."""
 
-    # Stable: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE,
-    # NODE_SICK, HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY. Newer servers may know more.
+    # A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
+    # (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY (dependency unavailable).
+    # Later versions may add values.
     reason: str = ""
-    # In words.
+    # Human-readable description.
     message: str = ""
-    # How much it counts: DEGRADED or UNAVAILABLE.
+    # The severity: DEGRADED or UNAVAILABLE.
     state: HealthState = HealthState.UNSPECIFIED
-    # The node it is about: nodes/{node}; empty when it is about none.
+    # The affected node, if any: nodes/{node}.
     node: str = ""
-    # How many grains, partitions or documents it is about; 0 when it is not counted.
+    # Number of affected grains, partitions or documents. 0 if not counted.
     count: int = 0
 
 
 class Breaker(Message):
-    """A service that failed, and that a node leaves alone for a while."""
+    """A circuit breaker that a node opened because a dependency failed."""
 
-    # nodes/{node}
+    # Format: nodes/{node}.
     node: str = ""
-    # What failed: cache, database, external_api or vector_store. Newer servers may know more.
+    # The dependency: cache, database, external_api or vector_store. Later versions may add values.
     service: str = ""
-    # What the node uses it for, such as embedding.
+    # What the node uses the dependency for, such as embedding.
     operation: str = ""
     state: BreakerState = BreakerState.UNSPECIFIED
-    # When it opened.
+    # When the breaker opened.
     since_time: datetime.datetime | None = None
-    # When the service is asked again; it may be over when nobody needs it.
+    # When the next trial call is allowed. Can be in the past if there is no traffic.
     next_try_time: datetime.datetime | None = None
-    # What sort of failure the last one was, such as EMBEDDER_TIMEOUT or "connection refused".
+    # The type of the last failure, such as EMBEDDER_TIMEOUT or "connection refused".
     last_failure: str = ""
     last_failure_time: datetime.datetime | None = None
 
@@ -315,312 +321,316 @@ class Breaker(Message):
 class ClusterHealth(Message):
     """The cluster's health."""
 
-    # The worst of the problems' states, OK without any.
+    # The highest severity among the problems, or OK if there are none.
     state: HealthState = HealthState.UNSPECIFIED
     problems: list[HealthProblem] = []
-    # Version of the view this was read from.
+    # The view version that the health was read from.
     view_version: int = 0
-    # Members that join, are live or drain.
+    # Number of members that are joining, live or draining.
     active_members: int = 0
-    # Breakers that are not closed, by node. There is a problem for each.
+    # Open and half-open circuit breakers, ordered by node. Each is also listed in problems.
     breakers: list[Breaker] = []
 
 
 class GetClusterHealthRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class GetClusterHealthResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     health: ClusterHealth | None = None
 
 
 class GetClusterMapRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Lists the grains of this tenant only: tenants/{tenant} or {tenant}; empty for all.
+    # Filters the grains by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
     tenant: str = ""
 
 
 class GetClusterMapResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # By name.
+    # The nodes, ordered by name.
     nodes: list[MappedNode] = []
-    # Unset on a server that is no member of a cluster.
+    # The cluster view. Unset on a standalone server.
     view: ClusterView | None = None
     health: ClusterHealth | None = None
 
 
 class MappedNode(Message):
-    """A node with what it works on."""
+    """A node and its current work."""
 
     node: Node | None = None
-    # The first 50, by kind, tenant and id.
+    # The first 50 active grains, ordered by kind, tenant and id.
     activations: list[Activation] = []
-    # It has more than those.
+    # The node has more active grains than are listed.
     more_activations: bool = False
-    # The 100 that began first. One that is paused or ready is listed until its knowledge base is idle.
+    # The 100 oldest reindexes. A paused or ready one is listed until its knowledge base becomes
+    # idle.
     builds: list[GenerationBuild] = []
-    # Documents that wait to be processed.
+    # Number of documents waiting to be processed.
     queue_length: int = 0
 
 
 class GenerationBuild(Message):
-    """A generation of a knowledge base that lacks documents, or does not serve yet."""
+    """A reindex in progress: a generation (index version) that is incomplete or not yet serving."""
 
-    # tenants/{tenant}
+    # Format: tenants/{tenant}.
     tenant: str = ""
-    # knowledgeBases/{id}
+    # Format: knowledgeBases/{id}.
     knowledge_base: str = ""
-    # Of the generation.
+    # The generation number.
     number: int = 0
-    # SERVING: the model before it is gone, and what remains is found by its words only.
+    # The generation's state. SERVING means that the previous model is no longer available, so the
+    # remaining documents are found by keyword search only.
     state: GenerationState = GenerationState.UNSPECIFIED
-    # Embedding model.
+    # The embedding model.
     model: str = ""
-    # All documents of the knowledge base.
+    # Total number of documents in the knowledge base.
     document_count: int = 0
-    # Those that are still to be built.
+    # Number of documents still to be reindexed.
     remaining_count: int = 0
     begin_time: datetime.datetime | None = None
-    # Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+    # Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
     wait_reason: str = ""
 
 
 class Advice(Message):
-    """Something that an operator can do."""
+    """A recommendation for the operator."""
 
-    # Stable: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS, CONNECTIONS_SHORT
-    # or RERANKING_IDLE. Newer servers may know more.
+    # A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
+    # CONNECTIONS_SHORT or RERANKING_IDLE. Later versions may add values.
     reason: str = ""
-    # What it is about: an index or a table of the database, nodes/{node}, or
-    # tenants/{tenant}/knowledgeBases/{id}; empty when it is the whole cluster.
+    # The affected database index or table, nodes/{node}, or tenants/{tenant}/knowledgeBases/{id}.
+    # Empty for the whole cluster.
     subject: str = ""
-    # What was counted.
+    # The measurement that the recommendation is based on.
     figure: str = ""
-    # What that means, and what to do.
+    # Explanation and recommended action.
     message: str = ""
-    # The statement, setting or command that does it; empty when there is none.
+    # The SQL statement, setting or command that applies the recommendation, if there is one.
     command: str = ""
 
 
 class GetAdviceRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class GetAdviceResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Empty when nothing is worth a change.
+    # The recommendations. Empty if there are none.
     advice: list[Advice] = []
-    # Nodes that could not be asked: nodes/{node}.
+    # Nodes that did not respond, as nodes/{node}.
     unreachable_nodes: list[str] = []
 
 
 class GetUsageReportRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # The last one is today; 0 is 30.
+    # Number of days to report, ending today. Default: 30.
     days: int = 0
-    # tenants/{tenant} or {tenant}; empty for all, former ones too.
+    # Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants, including deleted ones.
     tenant: str = ""
 
 
 class GetUsageReportResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The first day first; each is there.
+    # One entry for every day, oldest first.
     days: list[UsageFigures] = []
-    # All days together.
+    # Totals for the whole period.
     total: UsageFigures | None = None
 
 
 class UsageFigures(Message):
-    """What the service was used for. An average is unset when there is nothing to average."""
+    """Usage figures for a day or a period. An average is unset if there is no data for it."""
 
-    # First day, such as 2026-12-24.
+    # The first day, such as 2026-12-24.
     date: str = ""
-    # Different users whose calls were answered: subjects of tokens, and API keys. 0 in a total.
+    # Daily active users: distinct token subjects and API keys whose calls were answered. 0 in a
+    # total.
     active_users: int = 0
-    # The same, in the 30 days that end with the last one.
+    # Monthly active users, over the 30 days that end with the last day.
     active_users_month: int = 0
-    # Calls of tenants.
+    # Number of API calls by tenants.
     calls: int = 0
-    # Of those, the ones that failed by the server's fault.
+    # Number of those calls that failed with a server error.
     failed_calls: int = 0
     searches: int = 0
-    # Average score of the best hit, 0 to 1; unset for one tenant.
+    # Average score of the top hit, from 0 to 1. Unset in a report for one tenant.
     search_relevance: float | None = None
     knowledge_bases_created: int = 0
-    # Of the knowledge bases that got their first document, the share of which by now something was
-    # ready while nothing was left to process; 0 to 1.
+    # Completion rate, from 0 to 1, of the knowledge bases that received their first document. A
+    # knowledge base is complete once it has had a ready document and nothing left to process.
     knowledge_base_completion: float | None = None
-    # What those took for it, on average.
+    # Average time that those knowledge bases took to complete, in minutes.
     knowledge_base_creation_minutes: float | None = None
-    # Versions that became ready.
+    # Number of document versions that became ready.
     documents_processed: int = 0
-    # From when one was accepted, on average.
+    # Average time from accepting a version until it was ready, in seconds.
     document_processing_seconds: float | None = None
-    # Ratings of answers.
+    # Number of feedback ratings.
     ratings: int = 0
-    # Their average, 1 to 5.
+    # Average rating, from 1 to 5.
     satisfaction: float | None = None
-    # Share of minutes in which a node served, times the share of calls that did not fail by the
-    # server's fault.
+    # Availability in percent: the share of minutes in which a node was serving, multiplied by the
+    # share of calls without a server error.
     availability_percent: float | None = None
 
 
 class DrainNodeRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # nodes/{node} or {node}
+    # Format: nodes/{node} or {node}.
     name: str = ""
 
 
 class DrainNodeResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
 
 class RelocateTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}
+    # Format: tenants/{tenant} or {tenant}.
     tenant: str = ""
-    # nodes/{node} or {node}; empty gives the tenant back to the partition table.
+    # The target node: nodes/{node} or {node}. Leave empty to return the tenant to the partition
+    # table.
     node: str = ""
 
 
 class RelocateTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
 
 class PlacementScore(Message):
-    """How good a node is for a tenant. All are between 0 (worst) and 1."""
+    """How well a node suits a tenant. Each value ranges from 0 (worst) to 1 (best)."""
 
-    # 0.4 locality + 0.4 headroom + 0.2 nearness.
+    # The weighted score: 0.4 locality + 0.4 headroom + 0.2 nearness.
     total: float = 0.0
-    # Share of the tenant's data and caches that is there.
+    # Share of the tenant's data and caches that is already on the node.
     locality: float = 0.0
-    # What its load leaves: 1 when idle, 0 when fully used.
+    # Spare capacity: 1 if the node is idle, 0 if it is fully used.
     headroom: float = 0.0
-    # 1 without network delay, 0 for the slowest node.
+    # Network proximity: 1 for no latency, 0 for the slowest node.
     nearness: float = 0.0
 
 
 class TenantMove(Message):
-    """A tenant that moves."""
+    """A move of a tenant between nodes."""
 
-    # tenants/{tenant}
+    # Format: tenants/{tenant}.
     tenant: str = ""
-    # nodes/{node}
+    # The source node: nodes/{node}.
     from_: str = ""
-    # nodes/{node}
+    # The target node: nodes/{node}.
     to: str = ""
-    # Stable: OVERLOADED (from is), SICK (from is), HOME (the partition table's
-    # node has room again). Newer servers may know more.
+    # A stable code: OVERLOADED (the source is overloaded), SICK (the source is unhealthy) or HOME
+    # (the tenant's node in the partition table has capacity again). Later versions may add values.
     reason: str = ""
-    # Score of from; unset when it could not be measured.
+    # Score of the source node. Unset if it could not be measured.
     from_score: PlacementScore | None = None
-    # Score of to; unset when it could not be measured.
+    # Score of the target node. Unset if it could not be measured.
     to_score: PlacementScore | None = None
 
 
 class RebalanceRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Tells what would move and moves nothing.
+    # Returns the planned moves without making them.
     dry_run: bool = False
 
 
 class RebalanceResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # In the order they are made.
+    # The moves, in order of execution.
     moves: list[TenantMove] = []
 
 
 class DeadLetter(Message):
-    """A document whose processing was given up."""
+    """A document whose processing was abandoned."""
 
-    # tenants/{tenant}
+    # Format: tenants/{tenant}.
     tenant: str = ""
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     document: str = ""
     display_name: str = ""
-    # Stable, for example QUARANTINED.
+    # A stable code, for example QUARANTINED.
     reason: str = ""
-    # When it was given up.
+    # When processing was abandoned.
     time: datetime.datetime | None = None
 
 
 class ListDeadLettersRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
-    # next_page_token of the page before.
+    # The next_page_token of the previous page.
     page_token: str = ""
 
 
 class ListDeadLettersResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     dead_letters: list[DeadLetter] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class RetryDeadLetterRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}
+    # Format: tenants/{tenant} or {tenant}.
     tenant: str = ""
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     document: str = ""
 
 
 class RetryDeadLetterResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
 
 class InvalidateCacheRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # What to drop: "questions" (their vectors), "answers" (of searches),
-    # "answers/{kb}" (those of knowledge bases of that id, in which each * stands for
-    # any characters). "*" or empty: everything.
+    # The entries to invalidate: "questions" (query embeddings), "answers" (search results) or
+    # "answers/{kb}" (search results of the knowledge bases with that id, where `*` is a wildcard).
+    # Empty or `*` invalidates everything.
     pattern: str = ""
-    # tenants/{tenant} or {tenant}; empty for all.
+    # Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
     tenant: str = ""
 
 
 class InvalidateCacheResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Nodes that have dropped it: nodes/{node}.
+    # Nodes that removed the entries, as nodes/{node}.
     nodes: list[str] = []
-    # Nodes that did not answer, and may still use what they have: nodes/{node}.
+    # Nodes that did not respond and may still serve cached entries, as nodes/{node}.
     unreachable_nodes: list[str] = []
-    # How many values were in the memory of the nodes.
+    # Number of entries removed from the nodes' memory.
     value_count: int = 0
     shared_cache: SharedCacheState = SharedCacheState.UNSPECIFIED
 
 
 class FinishUpgradeRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Only tell how far it is.
+    # Returns the upgrade status without finalizing it.
     dry_run: bool = False
 
 
 class FinishUpgradeResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # No upgrade is under way: nodes of the release before cannot start.
+    # No upgrade is in progress, and nodes of the previous release cannot start.
     finished: bool = False
-    # Nodes of the release before that still run: nodes/{node}.
+    # Nodes that still run the previous release, as nodes/{node}.
     older_nodes: list[str] = []
-    # When it is finished by itself; unset while older nodes run.
+    # When the upgrade will be finalized automatically. Unset while nodes run the previous release.
     finish_time: datetime.datetime | None = None

@@ -6,29 +6,30 @@ from .._message import Enum, Message
 
 
 class SearchMode(Enum):
-    """How search combines keyword and vector results."""
+    """The retrieval method of a search."""
 
     UNSPECIFIED = "SEARCH_MODE_UNSPECIFIED"
-    # Keywords and vectors, fused.
+    # Hybrid search: fuses the results of keyword search and semantic search.
     HYBRID = "SEARCH_MODE_HYBRID"
-    # Meaning only.
+    # Semantic (vector) search only.
     VECTOR = "SEARCH_MODE_VECTOR"
-    # Words only (BM25).
+    # Keyword (BM25) search only.
     KEYWORD = "SEARCH_MODE_KEYWORD"
 
 
 class Fusion(Enum):
-    """How two ranked lists become one."""
+    """How hybrid search merges the keyword and semantic rankings."""
 
     UNSPECIFIED = "FUSION_UNSPECIFIED"
-    # weight * bm25 / its upper bound + (1 - weight) * cosine.
+    # Weighted sum: weight * normalized BM25 + (1 - weight) * cosine similarity. BM25 is normalized
+    # by its upper bound.
     CONVEX = "FUSION_CONVEX"
-    # Reciprocal rank fusion.
+    # Reciprocal rank fusion (RRF).
     RECIPROCAL_RANK = "FUSION_RECIPROCAL_RANK"
 
 
 class ConfigLayer(Enum):
-    """The layer a setting came from, weakest first."""
+    """The configuration layer that a setting comes from, in order of increasing precedence."""
 
     UNSPECIFIED = "CONFIG_LAYER_UNSPECIFIED"
     BUILT_IN = "CONFIG_LAYER_BUILT_IN"
@@ -38,68 +39,73 @@ class ConfigLayer(Enum):
 
 
 class Config(Message):
-    """Settings of a knowledge base. An unset field falls through to the tenant's
-    default and then to the built-in value.
+    """Settings of a knowledge base. An unset field inherits the tenant's default, and then the built-in
+    default.
     """
 
-    # How documents are cut into chunks. Applies to documents processed from then on.
+    # How documents are split into chunks. A change applies to documents processed afterwards.
     chunking: ChunkingConfig | None = None
-    # How chunks become vectors.
+    # How chunks are embedded.
     embedding: EmbeddingConfig | None = None
-    # How searches are answered.
+    # How searches retrieve and rank chunks.
     retrieval: RetrievalConfig | None = None
 
 
 class ChunkingConfig(Message):
     """Chunking settings. Sizes are in words; two CJK characters count as one word."""
 
-    # Words a chunk aims at. Built-in: 120.
+    # Target chunk size, in words. Default: 120.
     target_words: int | None = None
-    # Words a chunk never exceeds, but for one unbreakable table row or line. Built-in: 150.
+    # Maximum chunk size, in words. Only a single table row or line that cannot be split may exceed
+    # it. Default: 150.
     max_words: int | None = None
-    # Sentences of a chunk repeated at the start of the next. Built-in: 1.
+    # Number of sentences that consecutive chunks overlap by. Default: 1.
     overlap_sentences: int | None = None
-    # Sizes in tokens, for those who count so: what is not set above is made of them, four
-    # tokens being three words. Documents tell them as they were asked for.
+    # Maximum chunk size, in tokens. Any size above that is unset is derived from the token sizes, at
+    # three words per four tokens. Documents report the sizes as they were requested.
     max_tokens: int | None = None
-    # At most half of max_tokens.
+    # Overlap between consecutive chunks, in tokens. At most half of max_tokens.
     overlap_tokens: int | None = None
 
 
 class EmbeddingConfig(Message):
     """Embedding settings."""
 
-    # Model id; the models a server offers are in its configuration. Built-in: the starter model.
+    # Id of the embedding model. The server's configuration defines the available models. Default:
+    # the built-in starter model.
     model: str | None = None
 
 
 class RetrievalConfig(Message):
     """Retrieval settings."""
 
+    # Hybrid, semantic or keyword search.
     mode: SearchMode | None = None
-    # Hits returned. Built-in: 10.
+    # Number of hits to return (top-k). Default: 10.
     top_n: int | None = None
-    # Weight of the keyword score in convex fusion, 0..1. Until it is set, each question decides.
+    # Weight of the keyword score in convex fusion, from 0 to 1. By default the weight is chosen per
+    # query.
     keyword_weight: float | None = None
+    # How hybrid search merges its two rankings.
     fusion: Fusion | None = None
-    # Hits below this fused score are left out, 0..1. Built-in: 0.
+    # Score threshold, from 0 to 1: hits with a lower fused score are omitted. Default: 0.
     min_score: float | None = None
-    # Candidates each side brings to the fusion. Built-in: 100.
+    # Number of candidates that keyword search and semantic search each pass to fusion. Default: 100.
     candidates: int | None = None
-    # Whether the server's reranking service, if it has one, decides the order. Built-in: true.
+    # Whether to order the hits with the server's reranker, if one is configured. Default: true.
     rerank: bool | None = None
-    # By how much a chunk that is like a better one of the same document counts less for the
-    # order of the hits, 0..1. Built-in: 0.5.
+    # Result diversity, from 0 to 1: how strongly a chunk is demoted if it resembles a better hit
+    # from the same document. Default: 0.5.
     diversity: float | None = None
 
 
 class EffectiveConfig(Message):
-    """A configuration after resolution: every field is set, and where it came from."""
+    """A resolved configuration: the value of every setting and the layer it comes from."""
 
     config: Config | None = None
-    # Field path (for example "retrieval.top_n") to the layer that decided it.
+    # Maps each field path, such as "retrieval.top_n", to the layer that set it.
     sources: dict[str, ConfigLayer] = {}
-    # Version of the knowledge base's own configuration, 1 at creation.
+    # Version of the knowledge base's own configuration. Starts at 1.
     config_version: int = 0
-    # Version of the tenant's defaults that were used, 0 when none were ever set.
+    # Version of the tenant defaults that were applied. 0 if the tenant has never set any.
     tenant_version: int = 0

@@ -10,18 +10,19 @@ from .order import ListOrder
 
 
 class DocumentState(Enum):
-    """Where a document version stands."""
+    """The processing state of a document version."""
 
     UNSPECIFIED = "DOCUMENT_STATE_UNSPECIFIED"
     QUEUED = "DOCUMENT_STATE_QUEUED"
     FETCHING = "DOCUMENT_STATE_FETCHING"
     PARSING = "DOCUMENT_STATE_PARSING"
     CHUNKING = "DOCUMENT_STATE_CHUNKING"
-    # Already found by keywords; see keyword_searchable.
+    # Embeddings are being computed. Keyword search already finds the document; see
+    # keyword_searchable.
     EMBEDDING = "DOCUMENT_STATE_EMBEDDING"
     INDEXING = "DOCUMENT_STATE_INDEXING"
     READY = "DOCUMENT_STATE_READY"
-    # Processed, and there is no text in it.
+    # The document was processed but contains no text.
     READY_EMPTY = "DOCUMENT_STATE_READY_EMPTY"
     FAILED = "DOCUMENT_STATE_FAILED"
     CANCELLED = "DOCUMENT_STATE_CANCELLED"
@@ -29,38 +30,38 @@ class DocumentState(Enum):
 
 
 class OnDuplicate(Enum):
-    """What to do when the document is there already with the same bytes. CreateDocument says
-    which document that is.
+    """What to do if the document already exists with identical content. See CreateDocument for how
+    documents are matched.
     """
 
-    # RETURN.
+    # Defaults to RETURN.
     UNSPECIFIED = "ON_DUPLICATE_UNSPECIFIED"
-    # Answer with the document that is there; nothing is processed again.
+    # Return the existing document without processing it again.
     RETURN = "ON_DUPLICATE_RETURN"
-    # Process it again as the next version of the document that is there.
+    # Process the content again as a new version of the existing document.
     NEW_VERSION = "ON_DUPLICATE_NEW_VERSION"
-    # ALREADY_EXISTS, also when any other document has the same bytes.
+    # Fail with ALREADY_EXISTS, also if any other document has identical content.
     FAIL = "ON_DUPLICATE_FAIL"
 
 
 class DocumentAction(Enum):
-    """What BatchChangeDocuments does."""
+    """The action that BatchChangeDocuments applies."""
 
     UNSPECIFIED = "DOCUMENT_ACTION_UNSPECIFIED"
-    # ReprocessDocument, for those that failed or were cancelled.
+    # Reprocesses failed and cancelled documents.
     RETRY = "DOCUMENT_ACTION_RETRY"
-    # ReprocessDocument, for those that are not being processed.
+    # Reprocesses all documents that are not being processed.
     REPROCESS = "DOCUMENT_ACTION_REPROCESS"
-    # CancelDocument, for those that are not done.
+    # Cancels unfinished documents.
     CANCEL = "DOCUMENT_ACTION_CANCEL"
     DELETE = "DOCUMENT_ACTION_DELETE"
-    # Sets and removes metadata values; the others stay.
+    # Sets and removes metadata keys. Other keys are unchanged.
     EDIT_METADATA = "DOCUMENT_ACTION_EDIT_METADATA"
 
 
 class MetadataValue(Message):
-    """A metadata value with its type, which filters go by: numbers compare as numbers, times
-    as times whatever their offset.
+    """A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
+    regardless of their UTC offset.
     """
 
     text: str | None = None
@@ -70,160 +71,168 @@ class MetadataValue(Message):
 
 
 class DocumentError(Message):
-    """Why a document version failed, or waits for its next try."""
+    """The error that made a document version fail or wait for a retry."""
 
-    # Stable, for example MALFORMED, ENCRYPTED, OUT_OF_MEMORY, ADDRESS_NOT_ALLOWED.
+    # A stable code, for example MALFORMED, ENCRYPTED, OUT_OF_MEMORY or ADDRESS_NOT_ALLOWED.
     reason: str = ""
     message: str = ""
-    # fetch, parse, chunk, embed or index.
+    # The stage that failed: fetch, parse, chunk, embed or index.
     stage: str = ""
     retryable: bool = False
-    # When the next try starts, if one is planned.
+    # When the next attempt starts, if one is scheduled.
     retry_time: datetime.datetime | None = None
 
 
 class Document(Message):
-    """A document."""
+    """A document in a knowledge base."""
 
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     name: str = ""
     display_name: str = ""
-    # 1 at creation; NEW_VERSION, a changed source and reprocessing raise it.
+    # The latest version. Starts at 1 and is incremented by changed content, reprocessing and
+    # NEW_VERSION.
     version: int = 0
-    # State of the newest version.
+    # Processing state of the latest version.
     state: DocumentState = DocumentState.UNSPECIFIED
-    # Version that searches see, 0 when none.
+    # The version that searches return. 0 if no version is indexed.
     searchable_version: int = 0
-    # The newest version is found by keywords although its vectors are not complete.
+    # Keyword search already finds the latest version, although its embeddings are incomplete.
     keyword_searchable: bool = False
     media_type: str = ""
-    # ISO 639-1, when known.
+    # The language as an ISO 639-1 code, if known.
     language: str = ""
     title: str = ""
     size_bytes: int = 0
-    # SHA-256 of the source in hex.
+    # SHA-256 hash of the source, in hex.
     sha256: str = ""
-    # Set for URL sources.
+    # The URL of the source. Set for URL sources only.
     source_url: str = ""
     pages: int = 0
     chunk_count: int = 0
     embedded_chunk_count: int = 0
-    # Processing runs of this version so far. One that made way, or was stopped in order, goes on and counts once.
+    # Number of processing attempts for this version. An attempt that is preempted or stopped
+    # gracefully resumes and counts once.
     attempts: int = 0
     error: DocumentError | None = None
-    # All as text, numbers and times too.
+    # All metadata as strings, including numbers and timestamps.
     metadata: dict[str, str] = {}
     warnings: list[str] = []
     create_time: datetime.datetime | None = None
     update_time: datetime.datetime | None = None
-    # Revision of the knowledge base at the document's last change.
+    # The knowledge base revision at which the document last changed.
     revision: int = 0
-    # Share of the current stage that is done, 0..1. Not durable.
+    # Progress of the current stage, from 0 to 1. Not persisted.
     progress: float = 0.0
-    # When its time is over: found no more from then on, and erased. The earlier of
-    # its own end and the one the knowledge base's retention sets; unset: never.
+    # When the document expires: it is then removed from search results and erased. This is the
+    # earlier of its own expiry and the one set by the retention policy. Unset if it never expires.
     expire_time: datetime.datetime | None = None
-    # Why the document waits in its state although nothing is wrong with it, such as
-    # VECTOR_OPERATION_LIMIT or CONCURRENCY_LIMIT; empty when it does not. Not durable.
+    # Why processing is waiting although there is no error, such as VECTOR_OPERATION_LIMIT or
+    # CONCURRENCY_LIMIT. Empty if it is not waiting. Not persisted.
     wait_reason: str = ""
-    # When it goes on at the latest, if that is known.
+    # The latest time at which processing resumes, if known.
     wait_until: datetime.datetime | None = None
-    # Path or address the document comes from, as given when it was added; the URL of
-    # URL sources.
+    # The path or URL that the document came from, as given when it was added. For URL sources, the
+    # URL.
     origin: str = ""
-    # All of metadata with its types; empty when all values are text.
+    # All metadata with its types. Empty if all values are strings.
     typed_metadata: dict[str, MetadataValue] = {}
-    # The URL delivered what was there already, so nothing of this version was processed.
+    # The URL returned unchanged content, so this version was not processed.
     unchanged: bool = False
-    # knowledgeBases/{kb}/sites/{site}, of the site that brought the document.
+    # The website that the document was synced from: knowledgeBases/{kb}/sites/{site}.
     site: str = ""
-    # Id of the batch that it was added with last.
+    # Id of the batch that the document was last added in.
     batch: str = ""
-    # files/{id}, of the tenant's file that it was made of. It goes when the file is deleted.
+    # The file that the document was created from: files/{id}. Deleting the file deletes the
+    # document.
     file: str = ""
-    # As it was asked for when it was added; unset: the knowledge base's.
+    # The chunking settings requested when the document was added. Unset if it uses those of the
+    # knowledge base.
     chunking: ChunkingConfig | None = None
 
 
 class DocumentSpec(Message):
-    """What CreateDocument and UploadDocument need beside the bytes."""
+    """The properties of a document to add, apart from its content."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
-    # Id chosen by the caller; assigned when empty.
+    # Id of the document. Generated if empty.
     document_id: str = ""
-    # Usually the file name; also tells the type when nothing else does.
+    # Usually the file name. Also used as a fallback to detect the media type.
     display_name: str = ""
-    # IANA media type; told from name and content when empty.
+    # IANA media type. Detected from the name and content if empty.
     media_type: str = ""
-    # For filters, such as metadata.team = "search" or metadata."due date" < 2027-01-01.
-    # A next version without any metadata keeps what the document has.
+    # String metadata for filters, such as metadata.team = "search" or metadata."due date" <
+    # 2027-01-01. A new version without any metadata keeps the existing metadata.
     metadata: dict[str, str] = {}
+    # What to do if the document already exists with identical content.
     on_duplicate: OnDuplicate = OnDuplicate.UNSPECIFIED
     # Overrides the knowledge base's chunking for this document.
     chunking: ChunkingConfig | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
-    # A time to come.
+    # The expiry time. Must be in the future.
     expire_time: datetime.datetime | None = None
-    # From now: one second to a hundred years.
+    # Time to live, from now: 1 second to 100 years.
     ttl: datetime.timedelta | None = None
-    # Path or address the document comes from, such as file:///home/ann/notes.md. In a
-    # knowledge base an origin belongs to one document.
+    # The path or URL that the document comes from, such as file:///home/ann/notes.md. Unique within
+    # a knowledge base.
     origin: str = ""
-    # Metadata with types. Together with metadata at most 64; where both have a key, this counts.
+    # Typed metadata. Together with metadata, at most 64 keys. If a key is in both, this value takes
+    # precedence.
     typed_metadata: dict[str, MetadataValue] = {}
-    # Id of a batch, chosen by the caller: documents that are added together have the same.
+    # A batch id of your choice. Use the same id for documents that are added together.
     batch: str = ""
 
 
 class CreateDocumentRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     spec: DocumentSpec | None = None
-    # Inline text, treated as text/plain unless media_type says otherwise.
+    # Inline text. Treated as text/plain unless media_type is set.
     text: str | None = None
     # Inline bytes.
     data: bytes | None = None
-    # http or https; fetched by the owner of the knowledge base.
+    # An http or https URL. The node that owns the knowledge base fetches it.
     url: str | None = None
-    # Token of the last AppendUpload.
+    # The token returned by the last AppendUpload call.
     upload_token: str | None = None
-    # A file of the tenant: files/{id} or {id}. The document has the file's id, which
-    # document_id may repeat, and its name, type and end unless the spec has others. It is
-    # deleted with the file; the file stays when it is deleted.
+    # A file of the tenant: files/{id} or {id}. The document takes the file's id, which document_id
+    # may repeat. It also takes the file's name, media type and expiry unless the spec sets them.
+    # Deleting the file deletes the document; deleting the document keeps the file.
     file: str | None = None
-    # Checks everything and changes nothing.
+    # Dry run: validates the request without changing anything.
     validate_only: bool = False
 
 
 class CreateDocumentResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     document: Document | None = None
-    # The document was there already with the same bytes: nothing is processed.
+    # The document already existed with identical content and is not processed again.
     duplicate: bool = False
-    # With duplicate: its display name, metadata or expiry are new.
+    # With duplicate: the display name, metadata or expiry was updated.
     updated: bool = False
 
 
 class BatchCreateDocumentsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
-    # A file counts once; of several entries the last one.
+    # The files to add. If a file is listed more than once, the last entry is used.
     documents: list[FileDocument] = []
-    # Id of the batch; assigned when empty.
+    # Id of the batch. Generated if empty.
     batch: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class FileDocument(Message):
-    """A document that is made of a file of the tenant."""
+    """A document to create from a file of the tenant."""
 
-    # files/{id} or {id}
+    # Format: files/{id} or {id}.
     file: str = ""
-    # Both as in DocumentSpec.
+    # String metadata. This field and typed_metadata work as in DocumentSpec.
     metadata: dict[str, str] = {}
     typed_metadata: dict[str, MetadataValue] = {}
     # Overrides the knowledge base's chunking for this document.
@@ -231,234 +240,245 @@ class FileDocument(Message):
 
 
 class BatchCreateDocumentsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     batch: str = ""
-    # Documents of the batch by state, for example {"QUEUED": 12}.
+    # Number of documents in the batch by state, for example {"QUEUED": 12}.
     state_counts: dict[str, int] = {}
 
 
 class BatchCancelDocumentsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
     batch: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class BatchCancelDocumentsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Documents of the batch by state; empty when there are none.
+    # Number of documents in the batch by state. Empty if the batch has none.
     state_counts: dict[str, int] = {}
 
 
 class UploadDocumentRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # First message.
+    # Sent in the first message.
     spec: DocumentSpec | None = None
-    # Every other message.
+    # The data, sent in all other messages.
     data: bytes | None = None
 
 
 class UploadDocumentResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     document: Document | None = None
-    # As in CreateDocumentResponse.
+    # This field and updated are the same as in CreateDocumentResponse.
     duplicate: bool = False
     updated: bool = False
 
 
 class AppendUploadRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Token of the previous answer, empty at first.
+    # The token from the previous response. Empty in the first call.
     upload_token: str = ""
-    # 64 KiB..4 MiB a part but the last.
+    # The next part: 64 KiB to 4 MiB. The last part may be smaller.
     data: bytes = b""
 
 
 class AppendUploadResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     upload_token: str = ""
-    # Bytes received so far.
+    # Number of bytes received so far.
     size_bytes: int = 0
 
 
 class GetDocumentRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     name: str = ""
 
 
 class GetDocumentResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     document: Document | None = None
 
 
 class ListDocumentsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Only documents in one of these states; all when empty.
+    # Returns only documents in one of these states. Default: all states.
     states: list[DocumentState] = []
-    # Only documents whose origin begins so.
+    # Returns only documents whose origin starts with this prefix.
     origin_prefix: str = ""
-    # Only documents without an origin.
+    # Returns only documents without an origin.
     without_origin: bool = False
-    # Only documents with one of these source hashes, in lower-case hex.
+    # Returns only documents with one of these source hashes, in lowercase hex.
     sha256: list[str] = []
-    # Only documents with exactly this display name.
+    # Returns only documents with exactly this display name.
     display_name: str = ""
-    # Only documents of this batch.
+    # Returns only documents of this batch.
     batch: str = ""
-    # OLDEST_FIRST unless it is set.
+    # The sort order. Default: OLDEST_FIRST.
     order: ListOrder = ListOrder.UNSPECIFIED
-    # Only documents that come after this one in the list, by its id. It may have been deleted
-    # some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is not known.
+    # A cursor: returns only documents after the one with this id. That document may have been
+    # deleted in the last few minutes. An unknown id fails with INVALID_ARGUMENT
+    # (PAGE_TOKEN_INVALID).
     after: str = ""
-    # So many documents of the list are left out before the page, counted from page_token or
-    # after if there is one.
+    # An offset: the number of documents to skip, counted from page_token or after if either is set.
     skip: int = 0
-    # Only documents whose display name has this in it, in upper or lower case; the id of one
-    # that has none.
+    # Returns only documents whose display name contains this text, ignoring case. Documents without
+    # a display name are matched by id.
     name_contains: str = ""
-    # The answer has state_counts.
+    # Includes state_counts in the response.
     count: bool = False
 
 
 class ListDocumentsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     documents: list[Document] = []
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
-    # Revision of the knowledge base the page was read at.
+    # The knowledge base revision that the page was read at.
     revision: int = 0
-    # With a batch: all of its documents by state, for example {"READY": 12}.
-    # With count: those that match the request but for its states, on all pages.
+    # Number of documents by state, for example {"READY": 12}. With batch, it covers the whole batch.
+    # With count, it covers the matching documents on all pages, ignoring the states filter.
     state_counts: dict[str, int] = {}
 
 
 class UpdateDocumentRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # name says which; of the rest, only what update_mask names counts.
+    # The document to update, identified by name. Only the fields in update_mask are applied.
     document: Document | None = None
-    # Paths among display_name, metadata, typed_metadata, expire_time and origin. Either
-    # path of metadata replaces all of it; with both, typed_metadata counts where both have
-    # a key. A path whose field is unset clears it.
+    # The fields to update: display_name, metadata, typed_metadata, expire_time and origin. Either
+    # metadata path replaces all metadata; if both are given, typed_metadata takes precedence for
+    # shared keys. A listed field that is unset is cleared.
     update_mask: FieldMask | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
-    # If set, the document's revision must still be this one.
+    # Optimistic concurrency control: if set, it must equal the document's current revision.
     revision: int = 0
 
 
 class UpdateDocumentResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     document: Document | None = None
 
 
 class DeleteDocumentRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class BatchDeleteDocumentsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
-    # knowledgeBases/{kb}/documents/{doc}, all of the parent.
+    # The documents, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent.
     names: list[str] = []
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class BatchDeleteDocumentsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Names of documents that were not there; the others are deleted.
+    # Names of the documents that did not exist. All others were deleted.
     missing: list[str] = []
 
 
 class DocumentFilter(Message):
-    """Documents that match all of this. An empty filter matches every document."""
+    """Selects the documents that match all conditions. An empty filter matches every document."""
 
-    # Both as in ListDocumentsRequest.
+    # This field and name_contains work as in ListDocumentsRequest.
     states: list[DocumentState] = []
     name_contains: str = ""
-    # If set, only those that were there at this revision, such as that of a list which
-    # somebody has looked at.
+    # If set, matches only documents that existed at this revision, such as the revision of a list
+    # that a user reviewed.
     revision: int = 0
-    # Not these: knowledgeBases/{kb}/documents/{doc}, all of the parent.
+    # Documents to exclude, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent.
     except_names: list[str] = []
 
 
 class BatchChangeDocumentsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
-    # knowledgeBases/{kb}/documents/{doc}, all of the parent. One that is not there is no error.
+    # The documents, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent. Documents
+    # that do not exist are ignored.
     names: list[str] = []
-    # In the place of names.
+    # Selects the documents by filter instead of by names.
     filter: DocumentFilter | None = None
     action: DocumentAction = DocumentAction.UNSPECIFIED
-    # With EDIT_METADATA: values that each document gets.
+    # With EDIT_METADATA: the values to set on each document.
     set_metadata: dict[str, MetadataValue] = {}
-    # With EDIT_METADATA: keys that each document loses, unless they are set.
+    # With EDIT_METADATA: the keys to remove from each document, unless they are also in
+    # set_metadata.
     remove_metadata: list[str] = []
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Another for each page.
+    # Idempotency key. Use a different one for each page.
     request_id: str = ""
 
 
 class BatchChangeDocumentsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     changed_count: int = 0
-    # Documents that the action is not for, or that were so already.
+    # Number of documents that the action does not apply to or would not change.
     skipped_count: int = 0
-    # Empty when all are done.
+    # Token for the next call. Empty when all documents are done.
     next_page_token: str = ""
 
 
 class CancelDocumentRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class CancelDocumentResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     document: Document | None = None
 
 
 class ReprocessDocumentRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
     # Overrides the knowledge base's chunking for this document.
     chunking: ChunkingConfig | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class ReprocessDocumentResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     document: Document | None = None
 
@@ -467,64 +487,67 @@ class Chunk(Message):
     """A chunk of a document."""
 
     ordinal: int = 0
-    # Ends with the extracted text from start to end. Before that, a later part of
-    # a long table repeats the table's header.
+    # The chunk's text, which ends with the extracted text from start to end. A chunk that continues
+    # a long table begins with the repeated table header.
     text: str = ""
-    # Byte offsets into the document's extracted text.
+    # Start and end of the chunk, as byte offsets into the document's extracted text.
     start: int = 0
     end: int = 0
-    # 1-based page, slide or sheet; 0 when the format has none.
+    # Page, slide or sheet number, starting at 1. 0 if the format has no pages.
     page: int = 0
     headings: list[str] = []
     language: str = ""
-    # Its vectors are there.
+    # Whether the chunk has been embedded.
     embedded: bool = False
 
 
 class ListChunksRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     parent: str = ""
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # With this chunk.
+    # Starts at the chunk with this ordinal.
     from_ordinal: int | None = None
-    # With the first chunk that ends after this byte offset of the extracted text.
+    # Starts at the first chunk that ends after this byte offset in the extracted text.
     from_offset: int | None = None
-    # With the first chunk of this page, slide or sheet, or of a later one.
+    # Starts at the first chunk on or after this page, slide or sheet.
     from_page: int | None = None
 
 
 class ListChunksResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     chunks: list[Chunk] = []
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
-    # Version of the document the chunks belong to.
+    # The document version that the chunks belong to.
     version: int = 0
-    # How many chunks that version has.
+    # Total number of chunks in that version.
     total_size: int = 0
 
 
 class GetDocumentTextRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
     # Byte offset to start from.
     offset: int = 0
-    # Most bytes returned; 0 means 64 KiB.
+    # Maximum number of bytes to return. Default: 64 KiB.
     max_bytes: int = 0
-    # The version that is wanted. One that was replaced can be had for some minutes more; after
-    # that the text is that of the newest version, as the answer says. 0: the newest.
+    # The version to read. Default: the latest. A replaced version stays available for a few minutes;
+    # after that the latest is returned, as the response's version shows.
     version: int = 0
 
 
 class GetDocumentTextResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # White space between chunks is not kept to the letter; offsets are.
+    # The extracted text. Whitespace between chunks may differ from the original, but offsets are
+    # exact.
     text: str = ""
     offset: int = 0
     # Length of the whole text in bytes.
@@ -533,21 +556,21 @@ class GetDocumentTextResponse(Message):
 
 
 class DownloadDocumentRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     name: str = ""
-    # The newest version, or the one that searches see. 0: the newest.
+    # The version to download: the latest or the searchable one. Default: the latest.
     version: int = 0
 
 
 class DownloadDocumentResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The next bytes.
+    # The next part of the content.
     data: bytes = b""
-    # The rest is in the first message only.
+    # The version. This field, size_bytes and media_type are set in the first message only.
     version: int = 0
     size_bytes: int = 0
-    # Empty when it is not known.
+    # The media type. Empty if unknown.
     media_type: str = ""

@@ -10,249 +10,256 @@ from .document import Chunk, Document, DocumentError, DocumentSpec
 
 
 class DraftEffect(Enum):
-    """What committing a source would do."""
+    """The effect that committing a source would have."""
 
     UNSPECIFIED = "DRAFT_EFFECT_UNSPECIFIED"
-    # Make a new document.
+    # Creates a new document.
     NEW = "DRAFT_EFFECT_NEW"
-    # Make the next version of a document.
+    # Creates a new version of an existing document.
     CHANGED = "DRAFT_EFFECT_CHANGED"
-    # Process nothing: the document is there with the same bytes.
+    # Processes nothing: the document exists with identical content.
     UNCHANGED = "DRAFT_EFFECT_UNCHANGED"
 
 
 class Draft(Message):
-    """Sources that are put together for a knowledge base."""
+    """A set of sources staged for a knowledge base."""
 
-    # knowledgeBases/{kb}/drafts/{draft}
+    # Format: knowledgeBases/{kb}/drafts/{draft}.
     name: str = ""
     display_name: str = ""
     create_time: datetime.datetime | None = None
-    # When its time is over.
+    # When the draft expires.
     expire_time: datetime.datetime | None = None
     source_count: int = 0
-    # Bytes of all sources, as far as they are known: those of a URL are once it was fetched.
+    # Total size of the sources, in bytes. A URL counts only after it has been fetched.
     size_bytes: int = 0
-    # In the order they were added. Not in lists of drafts.
+    # The sources, in the order they were added. Omitted by ListDrafts.
     sources: list[DraftSource] = []
 
 
 class DraftSource(Message):
-    """A source of a draft."""
+    """A source in a draft."""
 
-    # knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+    # Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
     name: str = ""
     display_name: str = ""
-    # As it was given; that of a URL is its address.
+    # The origin, as given in the request. For URL sources, the URL.
     origin: str = ""
-    # As it was given.
+    # The document id, as given in the request.
     document_id: str = ""
     size_bytes: int = 0
-    # SHA-256 of the source in hex.
+    # SHA-256 hash of the source, in hex.
     sha256: str = ""
-    # Set for URL sources.
+    # The URL of the source. Set for URL sources only.
     source_url: str = ""
-    # It was read: what follows is known.
+    # Whether the source has been parsed. The following fields are set only then.
     read: bool = False
     media_type: str = ""
-    # ISO 639-1, when known.
+    # The language as an ISO 639-1 code, if known.
     language: str = ""
     title: str = ""
     pages: int = 0
     warnings: list[str] = []
     # Length of the extracted text in bytes.
     text_bytes: int = 0
-    # Why it cannot be read. Committed, its document would fail with this.
+    # Why the source cannot be parsed. If committed, its document would fail with this error.
     error: DocumentError | None = None
-    # In answers of EstimateDraft: chunks that it would be cut into, and what would become of it.
+    # Number of chunks that the source would produce. This field and effect are set by EstimateDraft
+    # only.
     chunk_count: int = 0
     effect: DraftEffect = DraftEffect.UNSPECIFIED
 
 
 class CreateDraftRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
-    # Assigned when empty.
+    # Id of the draft. Generated if empty.
     draft_id: str = ""
     display_name: str = ""
-    # How long it is kept: a minute to 23 hours. Unset: 20 hours.
+    # Time to live: 1 minute to 23 hours. Default: 20 hours.
     ttl: datetime.timedelta | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class CreateDraftResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     draft: Draft | None = None
 
 
 class GetDraftRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/drafts/{draft}
+    # Format: knowledgeBases/{kb}/drafts/{draft}.
     name: str = ""
 
 
 class GetDraftResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     draft: Draft | None = None
 
 
 class ListDraftsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
 
 
 class ListDraftsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # All of them: there are 100 at most.
+    # All drafts, at most 100. The list is not paginated.
     drafts: list[Draft] = []
 
 
 class AddDraftSourceRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/drafts/{draft}
+    # Format: knowledgeBases/{kb}/drafts/{draft}.
     parent: str = ""
-    # As for CreateDocument; the knowledge base is the draft's. A ttl counts from the commit.
+    # As in CreateDocument; the knowledge base is that of the draft. A ttl starts at the commit.
     spec: DocumentSpec | None = None
-    # Inline text, treated as text/plain unless media_type says otherwise.
+    # Inline text. Treated as text/plain unless media_type is set.
     text: str | None = None
     # Inline bytes.
     data: bytes | None = None
-    # http or https; fetched when the draft is previewed or estimated, else after the commit.
+    # An http or https URL. It is fetched when the draft is previewed or estimated, otherwise after
+    # the commit.
     url: str | None = None
-    # Token of the last DocumentService.AppendUpload.
+    # The token returned by the last DocumentService.AppendUpload call.
     upload_token: str | None = None
 
 
 class AddDraftSourceResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     source: DraftSource | None = None
-    # It took the place of a source that would be the same document.
+    # The source replaced an existing source for the same document.
     replaced: bool = False
 
 
 class RemoveDraftSourceRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+    # Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
     name: str = ""
 
 
 class PreviewDraftRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+    # Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
     name: str = ""
-    # Settings to try. An unset one is that of the source, else of the knowledge base.
+    # Chunking settings to try. An unset field falls back to the source's setting, then to the
+    # knowledge base's.
     chunking: ChunkingConfig | None = None
-    # Most chunks of a page; 0 means 50.
+    # Maximum number of chunks per page. Default: 50.
     page_size: int = 0
-    # To be sent with the same settings as before.
+    # The next_page_token of the previous page. Send it with the same chunking settings.
     page_token: str = ""
-    # Most bytes of the extracted text to return; 0: none.
+    # Maximum number of bytes of extracted text to return. Default: no text.
     text_bytes: int = 0
-    # Byte offset of the text to start from.
+    # Byte offset at which the returned text starts.
     text_offset: int = 0
 
 
 class PreviewDraftResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     source: DraftSource | None = None
-    # As the document would have them, but for vectors.
+    # The chunks that the document would have, without embeddings.
     chunks: list[Chunk] = []
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
-    # All of the source.
+    # Total number of chunks in the source.
     chunk_count: int = 0
-    # Settings that the chunks were made with.
+    # The chunking settings that were applied.
     chunking: ChunkingConfig | None = None
-    # The extracted text from text_offset on.
+    # The extracted text, starting at text_offset.
     text: str = ""
-    # Size of each of these chunks, in words as ChunkingConfig counts them.
+    # Size of each returned chunk, in words as defined by ChunkingConfig.
     word_counts: list[int] = []
 
 
 class EstimateDraftRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/drafts/{draft}
+    # Format: knowledgeBases/{kb}/drafts/{draft}.
     name: str = ""
-    # Settings to try, as in PreviewDraftRequest.
+    # Chunking settings to try, as in PreviewDraftRequest.
     chunking: ChunkingConfig | None = None
 
 
 class EstimateDraftResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Sources that are still being read. The numbers below are without them: ask again.
+    # Number of sources still being parsed. They are excluded from the other figures; call again for
+    # a complete estimate.
     pending_count: int = 0
     new_count: int = 0
     changed_count: int = 0
     unchanged_count: int = 0
-    # Sources that cannot be read. Their documents would fail.
+    # Number of sources that cannot be parsed. Their documents would fail.
     failed_count: int = 0
-    # Chunks of new documents and new versions.
+    # Number of chunks in new documents and new versions.
     chunk_count: int = 0
-    # Words that would be embedded: those of the chunks with the titles and headings before
-    # them, without texts that are embedded already.
+    # Number of words that would be embedded: the chunks with their title and heading prefixes,
+    # excluding text that is already embedded.
     word_count: int = 0
-    # Bytes by which the stored sources grow; below 0 when they shrink.
+    # Change in source storage, in bytes. Negative if storage would shrink.
     storage_bytes: int = 0
-    # Out of the tenant's limit of vector operations.
+    # Number of vector operations that would count against the tenant's rate limit.
     vector_operations: int = 0
-    # Time until all documents are ready, if nobody else has work for this server: from the time
-    # that reading the sources took, and the pace at which it has embedded texts lately. Unset
-    # while that is not known.
+    # Estimated time until all documents are ready on an otherwise idle server. Based on the measured
+    # parsing time and recent embedding throughput. Unset if unknown.
     processing_time: datetime.timedelta | None = None
-    # The pace was measured with a few chunks only.
+    # The estimate is rough because throughput was measured on only a few chunks.
     processing_time_guessed: bool = False
-    # CommitDraft would be refused, by the limits of the tenant or for another reason.
+    # CommitDraft would be rejected, for example because of a tenant limit.
     refused: bool = False
-    # With refused: the reason, such as DOCUMENT_LIMIT or STORAGE_LIMIT, and what it means.
+    # With refused: the error reason, such as DOCUMENT_LIMIT or STORAGE_LIMIT. refusal_message
+    # explains it.
     refusal_reason: str = ""
     refusal_message: str = ""
-    # Sources of the draft, with chunk_count and effect.
+    # The draft's sources, with chunk_count and effect set.
     sources: list[DraftSource] = []
 
 
 class CommitDraftRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/drafts/{draft}
+    # Format: knowledgeBases/{kb}/drafts/{draft}.
     name: str = ""
-    # As in PreviewDraftRequest: the documents are cut as they were shown with it.
+    # Chunking settings, as in PreviewDraftRequest. The same settings produce the chunks that the
+    # preview showed.
     chunking: ChunkingConfig | None = None
-    # Makes a retry safe for 72 hours; the Idempotency-Key header does the same.
+    # Idempotency key: makes retries safe for 72 hours. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class CommitDraftResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # One for each source, in their order.
+    # One result per source, in the order of the sources.
     documents: list[CommittedSource] = []
 
 
 class CommittedSource(Message):
-    """What became of a source."""
+    """The result of committing one source."""
 
     document: Document | None = None
-    # As in CreateDocumentResponse.
+    # This field and updated are the same as in CreateDocumentResponse.
     duplicate: bool = False
     updated: bool = False
 
 
 class DeleteDraftRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/drafts/{draft}
+    # Format: knowledgeBases/{kb}/drafts/{draft}.
     name: str = ""

@@ -8,96 +8,96 @@ from .._message import Message
 
 
 class TenantKeys(Message):
-    """What may be known of the keys of a tenant."""
+    """Metadata about a tenant's encryption keys."""
 
-    # tenants/{tenant}; empty for the store's own.
+    # Format: tenants/{tenant}. Empty for the store's own keys.
     tenant: str = ""
-    # Rises with each change.
+    # Incremented on every change.
     version: int = 0
-    # Names the key that seals.
+    # Id of the current data key, which encrypts new writes.
     key_id: str = ""
-    # Names the master key that wraps them.
+    # Id of the master key that wraps the tenant's keys.
     master_key_id: str = ""
-    # When the tenant got keys.
+    # When the tenant's first key was created.
     create_time: datetime.datetime | None = None
-    # When the key that seals was made.
+    # When the current data key was created.
     rotate_time: datetime.datetime | None = None
-    # The keys are gone for good, and with them what was stored under them.
+    # The keys were permanently destroyed, so the data encrypted with them is unrecoverable.
     destroyed: bool = False
 
 
 class ListKeysRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
-    # next_page_token of the page before.
+    # The next_page_token of the previous page.
     page_token: str = ""
 
 
 class ListKeysResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     keys: list[TenantKeys] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class RotateKeyRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}
+    # Format: tenants/{tenant} or {tenant}.
     tenant: str = ""
 
 
 class RotateKeyResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     keys: TenantKeys | None = None
 
 
 class RotateMasterKeyRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class RotateMasterKeyResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Names the master key that wraps now.
+    # Id of the current master key.
     master_key_id: str = ""
-    # Tenants whose keys this call has wrapped.
+    # Number of tenants whose keys this call rewrapped.
     wrapped_count: int = 0
-    # All keys are wrapped under it.
+    # All keys are now wrapped by the current master key.
     complete: bool = False
 
 
 class ReencryptTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{tenant} or {tenant}
+    # Format: tenants/{tenant} or {tenant}.
     tenant: str = ""
-    # next_page_token of the call before; empty for a new pass. A position of before the
-    # last rotation begins a new pass.
+    # The next_page_token of the previous call. Leave empty to start a new pass. A token from before
+    # the last rotation also starts a new pass.
     page_token: str = ""
 
 
 class ReencryptTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Values this call looked at.
+    # Number of values that this call scanned.
     seen_count: int = 0
-    # Of them, those it wrote again, and search indexes it forgot.
+    # Number of scanned values that were re-encrypted, plus search indexes that were discarded.
     sealed_count: int = 0
-    # Of them, those that do not open, and stay as they are.
+    # Number of scanned values that could not be decrypted. They are left unchanged.
     broken_count: int = 0
-    # What is looked at next: events, snapshots, idempotency, dead_letters, chunks, vectors,
+    # The data to be scanned next: events, snapshots, idempotency, dead_letters, chunks, vectors,
     # blobs or indexes. Empty at the end of a pass.
     stage: str = ""
-    # Empty at the end of a pass.
+    # Token for the next call. Empty at the end of a pass.
     next_page_token: str = ""
-    # Earlier keys that were destroyed.
+    # Number of old keys that were destroyed.
     destroyed_count: int = 0
-    # There are no earlier keys any more.
+    # No old keys remain.
     complete: bool = False
-    # At the end of a pass that is not complete: when one may begin that can be.
+    # Set at the end of an incomplete pass: the earliest start of a pass that can complete.
     not_before: datetime.datetime | None = None

@@ -8,106 +8,111 @@ from .._message import Message
 
 
 class ErasureCounts(Message):
-    """How much was erased."""
+    """The number of erased items by type."""
 
     knowledge_bases: int = 0
     documents: int = 0
     chunks: int = 0
     # Stored embeddings, one per distinct chunk text and model.
     vectors: int = 0
-    # Sources.
+    # Source files.
     blobs: int = 0
-    # Entries of journals. Of a document that is erased alone none: see docs/concepts/data-lifecycle.md.
+    # Journal events. 0 if a single document was erased; see docs/concepts/data-lifecycle.md.
     events: int = 0
-    # Chunks taken out of the search index in the memory of the node that owned it.
+    # Chunks removed from the in-memory search index of the owning node.
     cached_chunks: int = 0
-    # Roles, keys and workspaces of a tenant.
+    # Role bindings, API keys and workspaces of a tenant.
     access_entries: int = 0
 
 
 class ErasureReceipt(Message):
-    """A receipt. It holds ids and counts only."""
+    """An erasure receipt. It contains only ids and counts."""
 
-    # erasureReceipts/{id}
+    # Format: erasureReceipts/{id}.
     name: str = ""
-    # knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or tenants/{tenant}
+    # The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or
+    # tenants/{tenant}.
     target: str = ""
-    # Uid of the knowledge base.
+    # The uid of the knowledge base.
     uid: str = ""
     tenant: str = ""
-    # Who asked; "system" when a document's time was over.
+    # The subject that requested the erasure, or "system" if a document expired.
     requested_by: str = ""
     request_time: datetime.datetime | None = None
     complete_time: datetime.datetime | None = None
-    # REQUESTED or EXPIRED.
+    # Why the data was erased: REQUESTED or EXPIRED.
     reason: str = ""
     counts: ErasureCounts | None = None
-    # The key that everything of the tenant was encrypted with is gone for good.
+    # The key that encrypted all of the tenant's data was permanently destroyed (crypto-shredding).
     key_destroyed: bool = False
-    # The node that erased.
+    # The node that performed the erasure.
     node: str = ""
-    # What is signed, as it is kept: a DSSE envelope (JSON). All else here is what it says.
+    # The signed receipt as stored: a DSSE envelope in JSON. All other fields are read from it.
     envelope: bytes = b""
 
 
 class GetErasureReceiptRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # erasureReceipts/{id}
+    # Format: erasureReceipts/{id}.
     name: str = ""
 
 
 class GetErasureReceiptResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     receipt: ErasureReceipt | None = None
 
 
 class ListErasureReceiptsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Only receipts of this knowledge base and its documents: knowledgeBases/{id}; all when empty.
+    # Returns only receipts of this knowledge base and its documents: knowledgeBases/{id}.
     knowledge_base: str = ""
-    # Only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Those that the first
-    # release wrote are found by knowledge_base only.
+    # Returns only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Receipts written
+    # by the first release can be found only by knowledge_base.
     document: str = ""
 
 
 class ListErasureReceiptsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     receipts: list[ErasureReceipt] = []
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class GetReceiptKeyRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class GetReceiptKeyResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Id of the key, as in the signatures of envelopes.
+    # Id of the key, as it appears in envelope signatures.
     key_id: str = ""
-    # Ed25519, PEM (PKIX).
+    # The Ed25519 public key in PEM (PKIX) format.
     public_key: str = ""
 
 
 class ListTenantErasuresRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Only receipts of this tenant; all when empty.
+    # Returns only receipts of this tenant.
     tenant: str = ""
 
 
 class ListTenantErasuresResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     receipts: list[ErasureReceipt] = []
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""

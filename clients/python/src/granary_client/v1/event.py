@@ -9,85 +9,85 @@ from .document import DocumentError, DocumentState
 
 
 class WatchEventsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
-    # Token of the last message received. Empty: from now on, or from the start of
-    # the journal if from_start is set.
+    # The resume_token of the last message received. If empty, the stream starts now, or at the first
+    # event if from_start is set.
     resume_token: str = ""
     from_start: bool = False
-    # Also send progress, which is not durable.
+    # Also streams processing progress, which is not persisted.
     include_progress: bool = False
-    # A heartbeat is sent after this long without another message. Default 15 s.
+    # Idle time after which a heartbeat is sent. Default: 15 seconds.
     heartbeat: datetime.timedelta | None = None
 
 
 class WatchEventsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     event: Event | None = None
     progress: Progress | None = None
     heartbeat: Heartbeat | None = None
-    # Resumes after this message.
+    # Pass this token to WatchEvents to resume after this message.
     resume_token: str = ""
 
 
 class Event(Message):
-    """An entry of the journal."""
+    """An event in the journal (change log) of a knowledge base."""
 
-    # Revision of the knowledge base after this event: 1, 2, 3 … without gaps.
+    # The knowledge base revision after this event. Revisions start at 1 and have no gaps.
     revision: int = 0
     time: datetime.datetime | None = None
-    # For example document.added, document.indexed, document.failed.
+    # The event type, for example document.added, document.indexed or document.failed.
     type: str = ""
     principal: str = ""
     request_id: str = ""
-    # knowledgeBases/{kb}/documents/{doc}, when it is about a document.
+    # The affected document, if any: knowledgeBases/{kb}/documents/{doc}.
     document: str = ""
     version: int = 0
     # State of the document after this event.
     state: DocumentState = DocumentState.UNSPECIFIED
     error: DocumentError | None = None
-    # What else the event says.
+    # Additional attributes, depending on the event type.
     details: dict[str, str] = {}
 
 
 class Progress(Message):
-    """Where the processing of a document stands."""
+    """The processing progress of a document."""
 
     document: str = ""
     display_name: str = ""
     version: int = 0
     state: DocumentState = DocumentState.UNSPECIFIED
-    # Share of the stage that is done, 0..1.
+    # Progress of the current stage, from 0 to 1.
     fraction: float = 0.0
-    # When the next try starts, if the document waits.
+    # When the next attempt starts, if a retry is scheduled.
     retry_time: datetime.datetime | None = None
-    # As in Document.
+    # Why processing is waiting, as in Document.
     wait_reason: str = ""
     wait_until: datetime.datetime | None = None
 
 
 class Heartbeat(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Revision of the knowledge base.
+    # The current revision of the knowledge base.
     revision: int = 0
     time: datetime.datetime | None = None
 
 
 class ListDocumentEventsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     name: str = ""
 
 
 class ListDocumentEventsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The oldest first.
+    # The events, oldest first.
     events: list[Event] = []
-    # There were earlier ones. WatchEvents has them all.
+    # Older events were omitted. Use WatchEvents to read all of them.
     truncated: bool = False

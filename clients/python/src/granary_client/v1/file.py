@@ -9,140 +9,145 @@ from .order import ListOrder
 
 
 class File(Message):
-    """A file."""
+    """A stored file."""
 
-    # files/{id}
+    # Format: files/{id}.
     name: str = ""
     # Usually the file name.
     display_name: str = ""
-    # What it is for, as its creator said.
+    # The purpose that the uploader specified.
     purpose: str = ""
-    # As its creator said; empty: documents tell it from name and content.
+    # The media type that the uploader specified. If empty, documents detect it from the name and
+    # content.
     media_type: str = ""
     size_bytes: int = 0
-    # SHA-256 in hex.
+    # SHA-256 hash of the content, in hex.
     sha256: str = ""
     create_time: datetime.datetime | None = None
-    # When its time is over: it is deleted then, with its documents. Unset: never.
+    # When the file expires and is deleted with its documents. Unset if it never expires.
     expire_time: datetime.datetime | None = None
-    # Who brought it.
+    # The subject that uploaded the file.
     creator: str = ""
 
 
 class FileSpec(Message):
-    """What a file needs beside its bytes."""
+    """The properties of a file to create, apart from its content."""
 
     display_name: str = ""
-    # Any word, for lists.
+    # A label of your choice, for filtering ListFiles.
     purpose: str = ""
-    # IANA media type; told from name and content when empty.
+    # IANA media type. Detected from the name and content if empty.
     media_type: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
-    # A time to come.
+    # The expiry time. Must be in the future.
     expire_time: datetime.datetime | None = None
-    # From now: one second to a hundred years.
+    # Time to live, from now: 1 second to 100 years.
     ttl: datetime.timedelta | None = None
 
 
 class CreateFileRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     spec: FileSpec | None = None
-    # Inline bytes; with upload_tokens there are none.
+    # Inline content. Leave empty if upload_tokens is set.
     data: bytes = b""
-    # Tokens of UploadPart, or of the last AppendUpload of an upload, in the order of the file.
+    # The parts in file order: tokens from UploadPart, or from the last AppendUpload call of an
+    # upload.
     upload_tokens: list[str] = []
 
 
 class CreateFileResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     file: File | None = None
 
 
 class UploadFileRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # One message.
+    # Sent in exactly one message.
     spec: FileSpec | None = None
-    # Every other message.
+    # The data, sent in all other messages.
     data: bytes | None = None
 
 
 class UploadFileResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     file: File | None = None
 
 
 class UploadPartRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     data: bytes = b""
 
 
 class UploadPartResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     upload_token: str = ""
     size_bytes: int = 0
 
 
 class GetFileRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # files/{id} or {id}
+    # Format: files/{id} or {id}.
     name: str = ""
 
 
 class GetFileResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     file: File | None = None
 
 
 class ListFilesRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Only those for this purpose.
+    # Returns only files with this purpose.
     purpose: str = ""
-    # OLDEST_FIRST unless it is set.
+    # The sort order. Default: OLDEST_FIRST.
     order: ListOrder = ListOrder.UNSPECIFIED
-    # Only files that come after this one in the list: files/{id} or {id}. It need not be there
-    # any more.
+    # A cursor: returns only files after this one, given as files/{id} or {id}. That file does not
+    # have to exist any more.
     after: str = ""
 
 
 class ListFilesResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     files: list[File] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class DownloadFileRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # files/{id} or {id}
+    # Format: files/{id} or {id}.
     name: str = ""
 
 
 class DownloadFileResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # In the first message only.
+    # The file's metadata. Set in the first message only.
     file: File | None = None
-    # The next bytes.
+    # The next part of the content.
     data: bytes = b""
 
 
 class DeleteFileRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # files/{id} or {id}
+    # Format: files/{id} or {id}.
     name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""

@@ -8,107 +8,110 @@ from .._message import Enum, Message
 
 
 class RestoreOutcome(Enum):
-    """What a restore does about a document."""
+    """The effect of a restore on one document."""
 
     UNSPECIFIED = "RESTORE_OUTCOME_UNSPECIFIED"
-    # It gets the content, name and metadata that it had.
+    # The document's content, name and metadata are restored.
     RESTORED = "RESTORE_OUTCOME_RESTORED"
-    # Searches did not see it at the revision. It stays as it is.
+    # The document was not searchable at the revision and is left unchanged.
     NEWER = "RESTORE_OUTCOME_NEWER"
-    # It was added after the revision, and is deleted.
+    # The document was added after the revision and is deleted.
     DELETED = "RESTORE_OUTCOME_DELETED"
-    # It was erased after the revision, and cannot be brought back.
+    # The document was erased after the revision and cannot be restored.
     ERASED = "RESTORE_OUTCOME_ERASED"
-    # The source that it had is not kept. It stays as it is.
+    # The document's previous source was not retained, so it is left unchanged.
     NOT_KEPT = "RESTORE_OUTCOME_NOT_KEPT"
 
 
 class History(Message):
-    """What a knowledge base has of its past."""
+    """The version history that a knowledge base retains."""
 
-    # Searches can be as of this revision and each later one.
+    # The oldest revision available to point-in-time search. All later revisions are available too.
     oldest_revision: int = 0
-    # Former versions that are kept; another name or other metadata counts as one.
+    # Number of previous versions retained. A change of name or metadata counts as a version.
     former_versions: int = 0
-    # Bytes of their sources. They count as storage.
+    # Size of the previous versions' sources, in bytes. It counts toward the storage quota.
     former_bytes: int = 0
 
 
 class Revision(Message):
-    """A change of what searches see."""
+    """A change to the searchable content of a knowledge base."""
 
     revision: int = 0
     time: datetime.datetime | None = None
-    # Of the event, for example document.indexed.
+    # The event type, for example document.indexed.
     type: str = ""
-    # knowledgeBases/{kb}/documents/{doc}, when it is about a document.
+    # The affected document, if any: knowledgeBases/{kb}/documents/{doc}.
     document: str = ""
-    # What that is called now; empty when it is erased.
+    # The document's current display name. Empty if it was erased.
     display_name: str = ""
-    # Of the document; 0 when the event names none.
+    # The document version. 0 if the event has none.
     version: int = 0
 
 
 class ListRevisionsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     name: str = ""
-    # Most entries of a page; 0 means 50. A page may have fewer, or none, and not be the last.
+    # Maximum number of results per page. Default: 50. A page can be short or empty even if more
+    # pages follow.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Only those of this document.
+    # Returns only revisions of this document.
     document_id: str = ""
-    # Only those up to this time: the first one is what searches saw then.
+    # Returns only revisions up to this time. The first result is the revision that was current then.
     until_time: datetime.datetime | None = None
 
 
 class ListRevisionsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The newest first.
+    # The revisions, newest first.
     revisions: list[Revision] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
     history: History | None = None
 
 
 class RestoreKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     name: str = ""
     revision: int = 0
-    # Only these documents; empty: all.
+    # The documents to restore. Default: all documents.
     document_ids: list[str] = []
-    # Deletes the documents that were added after the revision. That erases them, and no
-    # restore brings them back. Without it they stay.
+    # Deletes documents that were added after the revision. They are erased permanently and cannot be
+    # restored. By default they are kept.
     delete_newer: bool = False
-    # Tells what would be done, and changes nothing.
+    # Dry run: reports what would be restored without changing anything.
     validate_only: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class RestoredDocument(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     document: str = ""
-    # Empty for one that is erased.
+    # The display name. Empty if the document was erased.
     display_name: str = ""
     outcome: RestoreOutcome = RestoreOutcome.UNSPECIFIED
-    # The version that searches saw at the revision.
+    # The previous version: the one that was searchable at the revision.
     former_version: int = 0
-    # The version that has its content from now on.
+    # The version that now holds the restored content.
     version: int = 0
 
 
 class RestoreKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Those that are not as they were: up to 1,000, first those that cannot be brought back.
+    # Up to 1,000 documents that differ from the revision. Those that cannot be restored come first.
     documents: list[RestoredDocument] = []
-    # All of them by outcome, for example {"RESTORED": 12}.
+    # Number of documents by outcome, for example {"RESTORED": 12}.
     counts: dict[str, int] = {}
-    # Of the knowledge base before the restore. A restore to it takes this one back.
+    # The knowledge base revision before the restore. Restore to it to undo this restore.
     previous_revision: int = 0

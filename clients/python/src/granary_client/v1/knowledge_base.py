@@ -11,303 +11,317 @@ from .order import ListOrder
 
 
 class GenerationState(Enum):
-    """Where a generation stands."""
+    """The state of a generation (index version)."""
 
     UNSPECIFIED = "GENERATION_STATE_UNSPECIFIED"
-    # Searches see it.
+    # The generation serves searches.
     SERVING = "GENERATION_STATE_SERVING"
-    # It is being built beside that.
+    # The generation is being built in the background.
     BUILDING = "GENERATION_STATE_BUILDING"
-    # The same, but somebody has paused it.
+    # The build is paused.
     PAUSED = "GENERATION_STATE_PAUSED"
-    # It is whole and waits to be promoted.
+    # The generation is complete and waiting to be promoted.
     READY = "GENERATION_STATE_READY"
-    # It served before, and can be gone back to.
+    # The previous generation, kept for rollback.
     FORMER = "GENERATION_STATE_FORMER"
 
 
 class RetentionBasis(Enum):
-    """What a document's age is counted from."""
+    """The time from which a document's age is measured."""
 
-    # CREATION.
+    # Defaults to CREATION.
     UNSPECIFIED = "RETENTION_BASIS_UNSPECIFIED"
     CREATION = "RETENTION_BASIS_CREATION"
-    # The newest version: a document that is renewed stays.
+    # The latest version, so that updating a document extends its retention.
     LAST_VERSION = "RETENTION_BASIS_LAST_VERSION"
 
 
 class RebuildAction(Enum):
-    """What to do with that which is being built."""
+    """An action on a running reindex."""
 
     UNSPECIFIED = "REBUILD_ACTION_UNSPECIFIED"
     PAUSE = "REBUILD_ACTION_PAUSE"
     RESUME = "REBUILD_ACTION_RESUME"
-    # Gives it up. The server does not begin by itself again with this model.
+    # Cancels the reindex. The server does not restart it automatically for the same model.
     CANCEL = "REBUILD_ACTION_CANCEL"
 
 
 class Generation(Message):
-    """How that was made which searches see of a knowledge base, see RebuildKnowledgeBase. Output only."""
+    """A version of a knowledge base's search index; see RebuildKnowledgeBase. Output only."""
 
-    # From 1.
+    # The generation number, starting at 1.
     number: int = 0
     state: GenerationState = GenerationState.UNSPECIFIED
-    # Embedding model.
+    # The embedding model.
     model: str = ""
-    # Settings by which all documents were cut anew; unset: they have the chunks that they had.
+    # The settings that all documents were rechunked with. Unset if they kept their chunks.
     chunking: ChunkingConfig | None = None
-    # Documents that searches can find by meaning when it has all of them.
+    # Number of documents that semantic search covers once the generation is complete.
     document_count: int = 0
-    # Those that it has.
+    # Number of documents indexed so far.
     built_count: int = 0
-    # It waits for PromoteRebuild when it is whole.
+    # When complete, the generation waits for PromoteRebuild.
     hold: bool = False
     begin_time: datetime.datetime | None = None
-    # When searches began to see it.
+    # When the generation started serving searches.
     serve_time: datetime.datetime | None = None
-    # When a former one is given up.
+    # When a previous generation is discarded.
     expire_time: datetime.datetime | None = None
-    # Documents that could not be cut anew, and have the chunks that they had; the first 20.
+    # The first 20 documents that could not be rechunked and kept their old chunks.
     kept: list[KeptChunks] = []
-    # All of them.
+    # Total number of documents that kept their old chunks.
     kept_count: int = 0
-    # Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+    # Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
     wait_reason: str = ""
-    # Where its vectors are: embedded or qdrant.
+    # The vector store: embedded or qdrant.
     vectors: str = ""
 
 
 class KeptChunks(Message):
-    """A document that could not be cut anew."""
+    """A document that could not be rechunked."""
 
-    # knowledgeBases/{kb}/documents/{id}
+    # Format: knowledgeBases/{kb}/documents/{id}.
     document: str = ""
-    # A reason of documents.
+    # A stable code, as in DocumentError.
     reason: str = ""
     message: str = ""
 
 
 class Retention(Message):
-    """How long a knowledge base keeps documents. It holds for those that are there
-    too: a shorter one erases at once what is older, and there is no way back.
+    """The retention policy: how long a knowledge base keeps documents. It also applies to existing
+    documents: shortening it erases older documents immediately and irreversibly.
     """
 
-    # One second to a hundred years; unset: for ever.
+    # Maximum age of a document: 1 second to 100 years. Default: unlimited.
     max_age: datetime.timedelta | None = None
-    # Unspecified: as it is, and creation for a first retention.
+    # What the age is measured from. If unspecified, the current value is kept; a new policy uses
+    # CREATION.
     from_: RetentionBasis = RetentionBasis.UNSPECIFIED
 
 
 class KnowledgeBase(Message):
-    """A knowledge base."""
+    """A knowledge base: a collection of documents with its own search index and settings."""
 
-    # knowledgeBases/{id}
+    # Format: knowledgeBases/{id}.
     name: str = ""
-    # Unique over time: a recreated knowledge base has another.
+    # A unique id. A knowledge base that is recreated under the same name gets a new one.
     uid: str = ""
     display_name: str = ""
     description: str = ""
-    # Settings of this knowledge base alone.
+    # The settings set on this knowledge base itself.
     config: Config | None = None
-    # Settings in force, and where each came from. Output only.
+    # The effective settings and the layer that each comes from. Output only.
     effective_config: EffectiveConfig | None = None
-    # Documents by state, for example {"READY": 12}. Output only.
+    # Number of documents by state, for example {"READY": 12}. Output only.
     document_counts: dict[str, int] = {}
-    # Chunks that searches see. Output only.
+    # Number of searchable chunks. Output only.
     chunk_count: int = 0
-    # Bytes of all live sources. Output only.
+    # Total size of all current sources, in bytes. Output only.
     source_bytes: int = 0
     create_time: datetime.datetime | None = None
     update_time: datetime.datetime | None = None
     # Sequence number of the last committed change. Output only.
     revision: int = 0
-    # Changes with every change of display name, description or configuration.
+    # For optimistic concurrency control. Changes whenever the display name, description or
+    # configuration changes.
     etag: str = ""
-    # Most documents this knowledge base may hold under the tenant's tier. Output only.
+    # Maximum number of documents allowed by the tenant's tier. Output only.
     document_limit: int = 0
-    # Id of the workspace it is in; "default" when it was put into no other. Who
-    # moves it (update_mask "workspace") must be an admin of both.
+    # Id of the workspace. Default: "default". Moving a knowledge base (update_mask "workspace")
+    # requires the admin role in both workspaces.
     workspace: str = ""
-    # How long documents are kept; unset: for ever. Needs an update_mask with
-    # "retention" to change.
+    # The retention policy. If unset, documents are kept indefinitely. To change it, include
+    # "retention" in update_mask.
     retention: Retention | None = None
-    # The generation that searches see, and those that are being built or kept. Output only.
+    # The serving generation (index version), and any that are being built or kept for rollback.
+    # Output only.
     generations: list[Generation] = []
-    # What the caller wants to note of it.
+    # Key-value labels for your own use.
     labels: dict[str, str] = {}
-    # It is deleted after so long without use, a minute at least; unset: never. Searches are use,
-    # and so is adding, changing, deleting and reading documents.
+    # Deletes the knowledge base after it has been idle for this long, at least 1 minute. Default:
+    # never. Searching and adding, changing, deleting or reading documents count as use.
     expire_after_idle: datetime.timedelta | None = None
-    # When it is deleted unless it is used before: up to an hour later than its last use says.
-    # Output only.
+    # When the knowledge base will be deleted unless it is used. Can be up to an hour later than its
+    # last use implies. Output only.
     expire_time: datetime.datetime | None = None
-    # Last use, to the hour; only with expire_after_idle. Output only.
-    last_use_time: datetime.datetime | None = None
-    # Last change of it or of one of its documents; update_time is that of name and settings. Output only.
-    change_time: datetime.datetime | None = None
-    # How long a version is kept after another has replaced it, for searches as of a revision and
-    # for restores; unset: not at all. A shorter time removes at once what is older.
-    keep_versions: datetime.timedelta | None = None
+    # When the knowledge base was last used, accurate to an hour. Set only with expire_after_idle.
     # Output only.
+    last_use_time: datetime.datetime | None = None
+    # When the knowledge base or any of its documents last changed. update_time covers only its name
+    # and settings. Output only.
+    change_time: datetime.datetime | None = None
+    # How long previous document versions are retained for point-in-time search and restore. By
+    # default none are retained. Shortening it removes older versions immediately.
+    keep_versions: datetime.timedelta | None = None
+    # The retained version history. Output only.
     history: History | None = None
 
 
 class CreateKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # The id, chosen by the caller: lower-case letters, digits and hyphens.
+    # Id of the new knowledge base: lowercase letters, digits and hyphens.
     knowledge_base_id: str = ""
     display_name: str = ""
     description: str = ""
     config: Config | None = None
-    # Checks everything and changes nothing.
+    # Dry run: validates the request without changing anything.
     validate_only: bool = False
-    # Makes a retry safe for 72 hours; the Idempotency-Key header does the same.
+    # Idempotency key: makes retries safe for 72 hours. Equivalent to the Idempotency-Key header.
     request_id: str = ""
-    # Id of the workspace to put it into, where the caller must be an editor. Default: "default".
+    # Id of the workspace, in which the caller needs the editor role. Default: "default".
     workspace: str = ""
-    # How long documents are kept; unset: for ever.
+    # The retention policy. By default, documents are kept indefinitely.
     retention: Retention | None = None
-    # Both as in KnowledgeBase.
+    # Key-value labels. This field and expire_after_idle work as in KnowledgeBase.
     labels: dict[str, str] = {}
     expire_after_idle: datetime.timedelta | None = None
-    # As in KnowledgeBase.
+    # How long previous document versions are retained, as in KnowledgeBase.
     keep_versions: datetime.timedelta | None = None
 
 
 class CreateKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     knowledge_base: KnowledgeBase | None = None
 
 
 class GetKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     name: str = ""
 
 
 class GetKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     knowledge_base: KnowledgeBase | None = None
 
 
 class ListKnowledgeBasesRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Only those of this workspace.
+    # Returns only knowledge bases in this workspace.
     workspace: str = ""
-    # By name unless it is set.
+    # The sort order. Default: by name.
     order: ListOrder = ListOrder.UNSPECIFIED
-    # Only those that come after this one in the list: knowledgeBases/{id} or {id}. It may have
-    # been deleted some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is
-    # not known.
+    # A cursor: returns only knowledge bases after this one, given as knowledgeBases/{id} or {id}. It
+    # may have been deleted in the last few minutes. An unknown name fails with INVALID_ARGUMENT
+    # (PAGE_TOKEN_INVALID).
     after: str = ""
-    # Entries have all that GetKnowledgeBase tells, and a page at most 100 of them.
+    # Returns all fields, as GetKnowledgeBase does. Limits the page size to 100.
     full: bool = False
 
 
 class ListKnowledgeBasesResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Those the caller may view. Name, uid, display name, workspace and create time
-    # only, unless the request asks for full ones.
+    # The knowledge bases that the caller can view. Unless full is set, only name, uid, display_name,
+    # workspace and create_time are returned.
     knowledge_bases: list[KnowledgeBase] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class UpdateKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # name says which; etag, if set, must match.
+    # The knowledge base to update, identified by name. If its etag is set, it must match the current
+    # one.
     knowledge_base: KnowledgeBase | None = None
-    # Paths among display_name, description, labels, expire_after_idle, keep_versions, workspace, retention,
-    # retention.max_age, retention.from, config, config.chunking, config.embedding, config.retrieval and
-    # single settings such as config.retrieval.top_n. A path whose field is unset clears
-    # the setting.
+    # The fields to update: display_name, description, labels, expire_after_idle, keep_versions,
+    # workspace, retention, retention.max_age, retention.from, config, config.chunking,
+    # config.embedding, config.retrieval, or a single setting such as config.retrieval.top_n. A
+    # listed field that is unset is cleared.
     update_mask: FieldMask | None = None
     validate_only: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class UpdateKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     knowledge_base: KnowledgeBase | None = None
 
 
 class DeleteKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
-    # If set, must match.
+    # If set, it must match the current etag.
     etag: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class RebuildKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
-    # Embedding model, which becomes the knowledge base's own setting. Empty: the one that it has.
+    # The new embedding model, which is saved in the knowledge base's settings. Default: the current
+    # model.
     model: str = ""
-    # Reads all stored sources again and cuts them by the settings in force. Without a model
-    # and vectors that is done in any case; else documents keep their chunks unless this is set.
+    # Parses all stored sources again and rechunks them with the current settings. Implied if neither
+    # model nor vectors is set; otherwise documents keep their chunks by default.
     rechunk: bool = False
-    # Waits for PromoteRebuild when all is built.
+    # Waits for PromoteRebuild instead of switching automatically when the reindex completes.
     hold: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
-    # Where the vectors are to be: embedded or qdrant. Empty: where they are.
+    # The target vector store: embedded or qdrant. Default: the current one.
     vectors: str = ""
 
 
 class RebuildKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     knowledge_base: KnowledgeBase | None = None
 
 
 class ControlRebuildRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
     action: RebuildAction = RebuildAction.UNSPECIFIED
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class ControlRebuildResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     knowledge_base: KnowledgeBase | None = None
 
 
 class PromoteRebuildRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class PromoteRebuildResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     knowledge_base: KnowledgeBase | None = None
 
 
 class RollBackKnowledgeBaseRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class RollBackKnowledgeBaseResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     knowledge_base: KnowledgeBase | None = None

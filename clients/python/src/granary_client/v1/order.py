@@ -6,10 +6,10 @@ from .._message import Enum
 
 
 class ListOrder(Enum):
-    """In which order a list is."""
+    """The sort order of a list."""
 
-    # Each list says what it is in then.
+    # The default order of the list method.
     UNSPECIFIED = "LIST_ORDER_UNSPECIFIED"
-    # In order of creation.
+    # By creation time, ascending.
     OLDEST_FIRST = "LIST_ORDER_OLDEST_FIRST"
     NEWEST_FIRST = "LIST_ORDER_NEWEST_FIRST"

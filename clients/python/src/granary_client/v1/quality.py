@@ -10,265 +10,276 @@ from .document import DocumentState
 
 
 class GetAnalyticsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
 
 
 class GetAnalyticsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The states that documents are in.
+    # Counts for each state that has documents.
     states: list[StateCount] = []
     index: IndexHealth | None = None
-    # Each of the last 48 hours, the oldest first.
+    # Searches in each of the last 48 hours, oldest first.
     hours: list[SearchCount] = []
-    # Each of the last 30 days of UTC, the oldest first.
+    # Searches on each of the last 30 days (UTC), oldest first.
     days: list[SearchCount] = []
-    # How often the ratings 1 to 5 are among the last 10,000 pieces of feedback.
+    # Number of ratings with each value from 1 to 5, among the last 10,000 feedback entries.
     ratings: list[int] = []
 
 
 class StateCount(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     state: DocumentState = DocumentState.UNSPECIFIED
     documents: int = 0
-    # What searches see of them, which may be of former versions.
+    # Number of searchable chunks of these documents. They can belong to previous versions.
     chunks: int = 0
     source_bytes: int = 0
 
 
 class IndexHealth(Message):
-    """How much of a knowledge base searches can find."""
+    """The coverage and size of a knowledge base's search index."""
 
-    # Found by words and by meaning.
+    # Number of chunks available to both keyword search and semantic search.
     embedded_chunks: int = 0
-    # Found by words only: they have no vectors of the model that serves.
+    # Number of chunks available to keyword search only, because they have no embeddings from the
+    # serving model.
     keyword_only_chunks: int = 0
-    # Documents of which nothing is found, those being deleted aside.
+    # Number of documents that are not indexed, excluding those being deleted.
     unsearchable_documents: int = 0
-    # Embedding model that serves.
+    # The embedding model that serves searches.
     model: str = ""
-    # The index is in memory. If not, the next search loads it, and the fields below are 0.
+    # Whether the index is in memory. If not, the next search loads it, and the fields below are 0.
     loaded: bool = False
     memory_bytes: int = 0
     segments: int = 0
-    # Deleted or replaced, never found, and in memory until segments are merged.
+    # Number of deleted or replaced chunks. They are never returned, but use memory until segments
+    # are merged.
     dead_chunks: int = 0
 
 
 class SearchCount(Message):
-    """The searches that were answered in an hour or on a day."""
+    """The searches served in one hour or one day."""
 
     start_time: datetime.datetime | None = None
     searches: int = 0
-    # Those without hits, or with doubtful ones.
+    # Number of searches with no hits or with low confidence (doubtful).
     unanswered: int = 0
-    # On the node that has the knowledge base.
+    # Mean latency, measured on the node that owns the knowledge base.
     mean_latency: datetime.timedelta | None = None
 
 
 class UnansweredQuestion(Message):
-    """Queries that differ only in case, spaces or the marks at their end are one question."""
+    """A query that found no good result. Queries that differ only in case, whitespace or trailing
+    punctuation are grouped.
+    """
 
-    # Its first 512 bytes.
+    # The query, truncated to 512 bytes.
     query: str = ""
-    # Searches for it without hits, or with doubtful ones.
+    # Number of searches for this query with no hits or with low confidence (doubtful).
     searches: int = 0
-    # Feedback that its answer is missing, or that rates the whole answer 1 or 2.
+    # Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
     reports: int = 0
     last_time: datetime.datetime | None = None
 
 
 class ListUnansweredQuestionsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
 
 
 class ListUnansweredQuestionsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     questions: list[UnansweredQuestion] = []
 
 
 class DeleteUnansweredQuestionsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
     queries: list[str] = []
 
 
 class DeleteUnansweredQuestionsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
 
 class TestQuestion(Message):
-    """A question whose answer is known. A knowledge base has up to 200."""
+    """A query with a known correct result, used for evaluation. A knowledge base can have up to 200."""
 
-    # Set by the server.
+    # The id, assigned by the server.
     id: str = ""
     query: str = ""
-    # A hit answers if it is of one of these. There must be a document, a phrase, or both.
+    # The expected documents: a relevant hit must come from one of them. Set documents, phrase or
+    # both.
     documents: list[ExpectedDocument] = []
-    # A hit answers only if its text has this, whatever the case and the spaces.
+    # The expected phrase: a relevant hit must contain it, ignoring case and whitespace.
     phrase: str = ""
 
 
 class ExpectedDocument(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The last part of the document's name.
+    # The document id, which is the last segment of its name.
     id: str = ""
-    # Output only.
+    # The retained version history. Output only.
     display_name: str = ""
-    # The document is not there any more. Output only.
+    # The document has been deleted. Output only.
     deleted: bool = False
 
 
 class ListTestQuestionsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
 
 
 class ListTestQuestionsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     questions: list[TestQuestion] = []
-    # Both as a TestRun would have them now.
+    # The revision that a TestRun would record now. The same holds for questions_hash.
     revision: int = 0
     questions_hash: str = ""
 
 
 class SuggestTestQuestionsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
 
 
 class SuggestTestQuestionsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # The newest first, and no more than the set has room for.
+    # The suggestions, newest first, limited to the remaining capacity of the evaluation set.
     questions: list[TestQuestion] = []
 
 
 class SetTestQuestionsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
     questions: list[TestQuestion] = []
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class SetTestQuestionsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Those of the request, with their ids.
+    # The saved questions, with their ids.
     questions: list[TestQuestion] = []
 
 
 class DeleteTestQuestionsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
     ids: list[str] = []
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class DeleteTestQuestionsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
 
 class TestRun(Message):
-    """How the test questions were answered at one revision, with one setting."""
+    """The results of evaluating the test questions at one revision with one set of retrieval settings."""
 
-    # From 1.
+    # The run number, starting at 1.
     number: int = 0
     label: str = ""
     create_time: datetime.datetime | None = None
-    # Of the last change before the run. Feedback, test questions and runs are no changes here,
-    # so that runs over the same content have the same revision.
+    # The revision of the last change before the run. Feedback, test questions and runs do not count
+    # as changes, so runs over the same content have the same revision.
     revision: int = 0
-    # The settings that applied; keyword_weight only if somebody set it.
+    # The retrieval settings that were applied. keyword_weight is present only if it was set
+    # explicitly.
     retrieval: RetrievalConfig | None = None
-    # Embedding model.
+    # The embedding model.
     model: str = ""
-    # Runs with the same hash had the same questions and expected the same answers.
+    # Hash of the evaluation set. Runs with the same hash used the same questions and expected
+    # results.
     questions_hash: str = ""
     question_count: int = 0
-    # Share of the questions whose answer is among the top_n hits, 0..1.
+    # Hit rate at top_n: the share of questions with a relevant hit, from 0 to 1.
     hit_rate: float = 0.0
-    # Share of those whose answer is the first hit.
+    # Hit rate at 1: the share of questions whose first hit is relevant.
     first_hit_rate: float = 0.0
-    # Of the answers that were found; 0 without any.
+    # Mean rank of the first relevant hit, over the questions that had one. 0 if none had.
     mean_rank: float = 0.0
-    # Mean of 1/rank over all questions, 0 for one whose answer was not found.
+    # Mean reciprocal rank (MRR) over all questions. A question without a relevant hit counts as 0.
     mean_reciprocal_rank: float = 0.0
-    # Questions that a weaker method had to answer, see SearchResponse.fallback_used.
+    # Number of questions that used a fallback method; see SearchResponse.fallback_used.
     fallback_count: int = 0
-    # The knowledge base changed during the run, or documents were on their way.
+    # The results may be unstable: the knowledge base changed during the run, or documents were still
+    # being processed.
     unsettled: bool = False
     results: list[TestResult] = []
 
 
 class TestResult(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     question_id: str = ""
-    # Of the first hit that answers, from 1; 0: none does.
+    # Rank of the first relevant hit, starting at 1. 0 if there was none.
     rank: int = 0
 
 
 class CreateTestRunRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
-    # Overrides of the retrieval settings for this run.
+    # Overrides the retrieval settings for this run.
     retrieval: RetrievalConfig | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
-    # What is being tried, for people.
+    # A human-readable label for the run.
     label: str = ""
 
 
 class CreateTestRunResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     run: TestRun | None = None
 
 
 class ListTestRunsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
 
 
 class ListTestRunsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     runs: list[TestRun] = []
 
 
 class GetTestRunRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
     number: int = 0
 
 
 class GetTestRunResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     run: TestRun | None = None

@@ -8,88 +8,93 @@ from .._message import Enum, Message
 
 
 class ScalingGroup(Enum):
-    """A part of a cluster that grows and shrinks by itself."""
+    """A group of instances that scales independently."""
 
     UNSPECIFIED = "SCALING_GROUP_UNSPECIFIED"
-    # Nodes that serve clients.
+    # Nodes that serve the API.
     API = "SCALING_GROUP_API"
     # Nodes that own knowledge bases and process their documents.
     PROCESSING = "SCALING_GROUP_PROCESSING"
-    # Whoever searches vectors: Qdrant, or else the nodes of PROCESSING.
+    # The instances that run vector search: Qdrant if it is used, otherwise the PROCESSING nodes.
     VECTOR_SEARCH = "SCALING_GROUP_VECTOR_SEARCH"
 
 
 class ForecastMethod(Enum):
-    """How a forecast was made."""
+    """The method used to forecast load."""
 
-    # There is none.
+    # No forecast is available.
     UNSPECIFIED = "FORECAST_METHOD_UNSPECIFIED"
-    # By what is usual at that time of the day, on that weekday and on that day of the year.
+    # Seasonal: based on typical load for the time of day, the weekday and the day of the year.
     CALENDAR = "FORECAST_METHOD_CALENDAR"
-    # By the last hour: too little is known of other days, or it said less yesterday.
+    # Based on the trend of the last hour. Used if there is too little history, or if the seasonal
+    # forecast was less accurate yesterday.
     TREND = "FORECAST_METHOD_TREND"
 
 
 class ScalingSize(Message):
-    """What whoever runs a group knows of it, and the nodes do not."""
+    """The size and bounds of a scaling group, as known to its orchestrator."""
 
     group: ScalingGroup = ScalingGroup.UNSPECIFIED
-    # Instances that were asked for, those that are starting among them; 0: those that serve.
+    # The requested number of instances, including those still starting. Default: the number of ready
+    # instances.
     instances: int = 0
-    # Fewest instances; 0 means 3.
+    # Minimum number of instances. Default: 3.
     min_instances: int = 0
-    # Most instances; 0, or more than that, means 50 for API, 100 for PROCESSING and 20 for VECTOR_SEARCH.
+    # Maximum number of instances. The default and upper limit is 50 for API, 100 for PROCESSING and
+    # 20 for VECTOR_SEARCH.
     max_instances: int = 0
-    # Time since that number was changed; unset: since the nodes have seen it change.
+    # Time since the requested number last changed. Default: the time since the nodes observed a
+    # change.
     unchanged_for: datetime.timedelta | None = None
 
 
 class GetScalingPlanRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # At most one for each group; none are needed.
+    # Optional. At most one entry per group.
     sizes: list[ScalingSize] = []
 
 
 class ScalingReason(Message):
-    """Why a group should have so many instances."""
+    """A reason for a scaling recommendation."""
 
-    # Stable: CPU_HIGH, LATENCY_HIGH, QUEUE_LONG, FORECAST_HIGH, FORECAST_LOW, SPARE, ENOUGH, STARTING,
-    # COOL_DOWN, UNSETTLED, MORE_DID_NOT_HELP, MEMORY_NEEDED, AT_BOUND or UNKNOWN. Newer servers may know more.
+    # A stable code: CPU_HIGH, LATENCY_HIGH, QUEUE_LONG, FORECAST_HIGH, FORECAST_LOW, SPARE, ENOUGH,
+    # STARTING, COOL_DOWN, UNSETTLED, MORE_DID_NOT_HELP, MEMORY_NEEDED, AT_BOUND or UNKNOWN. Later
+    # versions may add values.
     reason: str = ""
-    # In words, with the figures.
+    # Human-readable explanation, including the measurements.
     message: str = ""
 
 
 class ScalingDecision(Message):
-    """How many instances a group should have."""
+    """The recommended number of instances for a group."""
 
     group: ScalingGroup = ScalingGroup.UNSPECIFIED
-    # Those that were asked for.
+    # The requested number of instances.
     instances: int = 0
-    # Those that serve.
+    # Number of instances that are serving.
     ready_instances: int = 0
-    # Those that there should be. Equal to instances when nothing is to be done.
+    # The recommended number of instances. Equal to instances if no change is needed.
     target_instances: int = 0
     reasons: list[ScalingReason] = []
-    # The group whose nodes these are, too: it needs the larger of both targets. Unset when
-    # these nodes do nothing else.
+    # Another group that runs on the same nodes, which then need the larger of the two targets. Unset
+    # if the nodes are dedicated.
     shared_with: ScalingGroup = ScalingGroup.UNSPECIFIED
-    # Instances whose processors would be fully used, in the last five minutes; 0 when unknown.
+    # CPU load over the last five minutes, in fully used instances. 0 if unknown.
     load: float = 0.0
-    # The same, a quarter of an hour from now.
+    # Forecast CPU load 15 minutes from now, in fully used instances.
     expected_load: float = 0.0
     forecast: ForecastMethod = ForecastMethod.UNSPECIFIED
-    # Mean time to an answer in the last minute; unset when nobody asked.
+    # Mean response time over the last minute. Unset if there were no requests.
     latency: datetime.timedelta | None = None
-    # Documents that wait to be processed.
+    # Number of documents waiting to be processed.
     queue_length: int = 0
 
 
 class GetScalingPlanResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # One for each group.
+    # One decision per group.
     decisions: list[ScalingDecision] = []
-    # Nodes that did not answer: nodes/{node}. Nothing leaves until they do.
+    # Nodes that did not respond, as nodes/{node}. No group scales in until they do.
     unreachable_nodes: list[str] = []

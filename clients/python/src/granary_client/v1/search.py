@@ -11,128 +11,139 @@ from .document import Chunk, MetadataValue
 
 
 class FeedbackKind(Enum):
-    """What somebody says of an answer."""
+    """A user's verdict on a search result."""
 
     UNSPECIFIED = "FEEDBACK_KIND_UNSPECIFIED"
     RIGHT = "FEEDBACK_KIND_RIGHT"
     WRONG = "FEEDBACK_KIND_WRONG"
-    # The knowledge base has no answer, or did not find it.
+    # The answer is not in the knowledge base, or the search did not find it.
     MISSING = "FEEDBACK_KIND_MISSING"
 
 
 class Feedback(Message):
-    """How good an answer was. It is about a search (query or search_id), a document, or both."""
+    """Relevance feedback on a search (identified by query or search_id), a document, or both."""
 
-    # Set by the server.
+    # The id, assigned by the server.
     id: str = ""
-    # 1 (bad) to 5 (good). Without it RIGHT counts as 5, WRONG and MISSING as 1.
+    # The rating, from 1 (bad) to 5 (good). If unset, RIGHT counts as 5, and WRONG and MISSING count
+    # as 1.
     rating: int = 0
     kind: FeedbackKind = FeedbackKind.UNSPECIFIED
     comment: str = ""
     query: str = ""
-    # X-Request-Id of the search's answer.
+    # The X-Request-Id header of the search response.
     search_id: str = ""
-    # knowledgeBases/{kb}/documents/{doc} or {doc}
+    # Format: knowledgeBases/{kb}/documents/{doc} or {doc}.
     document: str = ""
-    # Of the document.
+    # Ordinal of the chunk within the document.
     chunk: int | None = None
-    # Who gave it. Set by the server.
+    # The subject that gave the feedback. Output only.
     principal: str = ""
-    # Set by the server.
+    # When the feedback was given. Output only.
     create_time: datetime.datetime | None = None
 
 
 class GiveFeedbackRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
     feedback: Feedback | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class GiveFeedbackResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     feedback: Feedback | None = None
 
 
 class ListFeedbackRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
-    # At most 200; 0 is 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
-    # Only of this kind.
+    # Returns only feedback of this kind.
     kind: FeedbackKind = FeedbackKind.UNSPECIFIED
 
 
 class ListFeedbackResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     feedback: list[Feedback] = []
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class SearchRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
+    # The search query: a question or keywords.
     query: str = ""
-    # Overrides of the retrieval settings for this call.
+    # Overrides the retrieval settings for this call.
     retrieval: RetrievalConfig | None = None
-    # For example: metadata.team = "search" AND metadata."due date" < 2027-01-01 AND page >= 3.
+    # A filter expression, for example: metadata.team = "search" AND metadata."due date" < 2027-01-01
+    # AND page >= 3.
     filter: str = ""
-    # Answer from at least this revision of the knowledge base; waits within the deadline.
+    # For read-your-writes consistency: waits, up to the call's deadline, until the knowledge base
+    # has reached this revision.
     min_revision: int = 0
-    # Also say how the answer was made.
+    # Includes the query plan in the response.
     explain: bool = False
-    # ISO 639-1 of the query; told from the texts that have its words when empty.
+    # The query language as an ISO 639-1 code. If empty, it is detected from the documents that
+    # contain the query's words.
     language: str = ""
-    # Answer from memory when it cannot be made sure that this is the newest state,
-    # for example while the store is down. The response says so.
+    # Allows a stale read from memory if the node cannot confirm that its state is current, for
+    # example while the store is unavailable. The response then sets stale.
     allow_stale: bool = False
-    # How many chunks of the same document come with each hit from before it, and as many
-    # from behind it: Hit.before and Hit.after.
+    # Number of adjacent chunks to return on each side of every hit, in Hit.before and Hit.after.
     neighbours: int = 0
-    # Searches the documents as they were at this revision, but for those that were erased since;
-    # 0: as they are. KnowledgeBase.history tells how far back that goes.
+    # Point-in-time search: searches the documents as they were at this revision, except those erased
+    # since. Default: the current state. KnowledgeBase.history gives the oldest available revision.
     as_of_revision: int = 0
-    # Searches the generation with this number, which waits to be promoted or served before;
-    # 0: the one that serves. Not together with as_of_revision.
+    # Searches this generation (index version), which is waiting to be promoted or served previously.
+    # Default: the serving generation. Cannot be combined with as_of_revision.
     generation: int = 0
-    # A test: it is left out of the knowledge base's analytics and unanswered questions.
+    # Marks a test search, which is excluded from the knowledge base's analytics and unanswered
+    # questions.
     trial: bool = False
 
 
 class SearchResponse(Hits, Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
+    # The matching chunks, best first.
     hits: list[Hit] = []
-    # Revision of the knowledge base that was searched.
+    # The knowledge base revision that was searched.
     revision: int = 0
-    # Settings that applied, and which layer each came from.
+    # The settings that were applied and the layer that each comes from.
     applied: EffectiveConfig | None = None
-    # Set when a weaker method had to answer, for example keyword_search.
+    # The fallback method that was used, for example keyword_search. Empty if the search ran as
+    # requested.
     fallback_used: str = ""
     message: str = ""
+    # The query plan. Set only if the request sets explain.
     explain: Explain | None = None
-    # With allow_stale only: newer changes may be missing. Hits have no text when
-    # that could not be read either.
+    # With allow_stale only: the results may miss recent changes. Hits have no text if it could not
+    # be read either.
     stale: bool = False
-    # Documents that are still on their way; unset when there are none.
+    # Pending documents, which are not fully indexed yet. Unset if there are none.
     on_the_way: DocumentsOnTheWay | None = None
-    # Nothing seems to answer the query; the hits are what comes nearest.
+    # Low confidence: no hit appears to answer the query. The hits are the closest matches.
     doubtful: bool = False
-    # With as_of_revision or generation only: the revision that the knowledge base has now.
+    # The current revision of the knowledge base. Set only with as_of_revision or generation.
     current_revision: int = 0
 
 
 class ExplainSearchResponse(Message):
-    """All fields but hit_count are those of SearchResponse."""
+    """The query plan of a search. All fields except hit_count are the same as in SearchResponse."""
 
     explain: Explain | None = None
     revision: int = 0
@@ -141,101 +152,109 @@ class ExplainSearchResponse(Message):
     message: str = ""
     stale: bool = False
     doubtful: bool = False
-    # How many hits Search would answer with.
+    # Number of hits that Search would return.
     hit_count: int = 0
 
 
 class DocumentsOnTheWay(Message):
-    """How many documents are being processed or wait for it. One that failed does not count."""
+    """Counts of pending documents: those that are queued or being processed. Failed documents are not
+    counted.
+    """
 
-    # Nothing of their newest version is found yet; a former version may be.
+    # Number of documents whose latest version is not indexed yet. A previous version may be
+    # searchable.
     not_found: int = 0
-    # Found by words, not yet by meaning.
+    # Number of documents available to keyword search but not yet to semantic search.
     found_by_words: int = 0
 
 
 class Hit(Cited, Message):
-    """A chunk that answers the query."""
+    """A search result: a chunk that matches the query."""
 
-    # knowledgeBases/{kb}/documents/{doc}
+    # Format: knowledgeBases/{kb}/documents/{doc}.
     document: str = ""
     display_name: str = ""
     version: int = 0
     title: str = ""
+    # Ordinal of the chunk within the document.
     chunk: int = 0
-    # As in Chunk.
+    # The chunk's text, as in Chunk.
     text: str = ""
+    # The relevance score. Higher is better.
     score: float = 0.0
+    # The keyword and semantic components of the score.
     parts: ScoreParts | None = None
+    # The section headings that the chunk appears under.
     headings: list[str] = []
-    # Byte offsets of the chunk in the document's extracted text.
+    # Start and end of the chunk, as byte offsets into the document's extracted text.
     start: int = 0
     end: int = 0
-    # 1-based page, slide or sheet; 0 when the format has none.
+    # Page, slide or sheet number, starting at 1. 0 if the format has no pages.
     page: int = 0
-    # Byte ranges inside text that matched.
+    # The byte ranges in text that match the query.
     highlights: list[Range] = []
     language: str = ""
     media_type: str = ""
     metadata: dict[str, str] = {}
     source_url: str = ""
-    # As in Document.
+    # Typed metadata, as in Document.
     typed_metadata: dict[str, MetadataValue] = {}
     origin: str = ""
-    # The sentences of text that have the most of the query, three lines or so, as HTML:
-    # <mark> stands around what matched, and whatever looks like HTML in text is escaped.
+    # An HTML snippet of about three lines: the sentences of text that best match the query. Matches
+    # are wrapped in <mark>, and all other HTML is escaped.
     snippet_html: str = ""
-    # With neighbours only: the chunks around this one, in the order of the document.
+    # With neighbours only: the chunks before this one, in document order. The field after holds
+    # those that follow it.
     before: list[Chunk] = []
     after: list[Chunk] = []
 
 
 class ScoreParts(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Raw BM25.
+    # The raw BM25 score.
     bm25: float = 0.0
-    # BM25 over its upper bound for this query, 0..1.
+    # The BM25 score normalized by its upper bound for this query, from 0 to 1.
     keyword: float = 0.0
-    # Cosine of the best window, 0..1; 0 when has_vector is false.
+    # Cosine similarity of the chunk's best-matching window, from 0 to 1. 0 if has_vector is false.
     vector: float = 0.0
     has_vector: bool = False
 
 
 class Range(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     start: int = 0
     end: int = 0
 
 
 class Explain(Message):
-    """How an answer was made."""
+    """The query plan and timings of a search."""
 
-    # For example: "hybrid: exact int8 scan + bm25, convex fusion w=0.50".
+    # The plan, for example "hybrid: exact int8 scan + bm25, convex fusion w=0.50".
     plan: str = ""
-    # Why this plan.
+    # Why this plan was chosen.
     reason: str = ""
     steps: list[ExplainStep] = []
     chunks: int = 0
     documents: int = 0
-    # Chunks left after the filter.
+    # Number of chunks that pass the filter.
     eligible_chunks: int = 0
     candidates: int = 0
-    # Terms the query was analysed into.
+    # The query terms after text analysis.
     terms: list[str] = []
-    # Node that answered.
+    # The node that ran the search.
     node: str = ""
-    # ISO 639-1 of the query, as given or as told from it; empty when that is not clear.
+    # The given or detected query language, as an ISO 639-1 code. Empty if it is ambiguous.
     language: str = ""
-    # Which way was taken: words, exact (all vectors were compared), filtered_exact (all that the
-    # filter lets through), approximate, or vector_store (vectors are in a store of their own).
-    # Newer servers may know more.
+    # The search strategy: words (keyword search), exact (exhaustive vector scan), filtered_exact
+    # (exhaustive scan of the chunks that pass the filter), approximate (approximate nearest neighbor
+    # search) or vector_store (external vector store). Later versions may add values.
     way: str = ""
 
 
 class ExplainStep(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     name: str = ""
     took: datetime.timedelta | None = None

@@ -9,197 +9,204 @@ from .document import DocumentError
 
 
 class Site(Message):
-    """A web site that a knowledge base follows."""
+    """A website that is synced into a knowledge base."""
 
-    # knowledgeBases/{kb}/sites/{site}
+    # Format: knowledgeBases/{kb}/sites/{site}.
     name: str = ""
-    # Of the site, of a folder of it, or of a sitemap. Only pages on its host and below its
-    # folder are taken.
+    # The URL of the website, of a path within it, or of a sitemap. Only pages on the same host and
+    # under that path are synced.
     address: str = ""
-    # Most pages that are taken; 0 means 10,000.
+    # Maximum number of pages to sync. Default: 10,000.
     max_pages: int = 0
-    # Time between the beginnings of two runs; none: only when RunSite is called.
+    # Time between the starts of two scheduled runs. If unset, runs start only through RunSite.
     interval: datetime.timedelta | None = None
-    # The schedule begins no run.
+    # Pauses scheduled runs.
     paused: bool = False
     create_time: datetime.datetime | None = None
     update_time: datetime.datetime | None = None
-    # When the schedule begins the next run.
+    # When the next scheduled run starts.
     next_run_time: datetime.datetime | None = None
-    # The newest run, which may be under way.
+    # The latest run, which may still be in progress.
     last_run: SiteRun | None = None
-    # Documents that the site brought, by state.
+    # Number of documents from this website, by state.
     document_counts: dict[str, int] = {}
 
 
 class SiteRun(Message):
-    """One comparison of a site with the knowledge base."""
+    """One sync run of a website."""
 
-    # 1 for the first.
+    # The run number, starting at 1.
     number: int = 0
     begin_time: datetime.datetime | None = None
-    # Unset while it is under way.
+    # When the run ended. Unset while it is in progress.
     end_time: datetime.datetime | None = None
-    # Pages that became documents.
+    # Number of pages added as new documents.
     new_count: int = 0
-    # Pages that became the next version of their document.
+    # Number of pages added as new versions of their documents.
     changed_count: int = 0
     unchanged_count: int = 0
-    # Documents that were deleted, since their page is gone.
+    # Number of documents deleted because their page was removed.
     gone_count: int = 0
-    # Pages that could not be fetched or added. Their documents stay.
+    # Number of pages that could not be fetched or added. Their documents are kept.
     failed_count: int = 0
-    # Pages that robots.txt asks not to fetch. Their documents stay.
+    # Number of pages disallowed by robots.txt. Their documents are kept.
     forbidden_count: int = 0
-    # Why the run did not do all there was to do.
+    # Why the run did not complete.
     error: DocumentError | None = None
-    # What else there is to say, such as that the site has no sitemap.
+    # Informational messages, for example that the website has no sitemap.
     notes: list[str] = []
     # The first 20 pages that failed.
     failures: list[SitePageFailure] = []
-    # Who asked for it; empty for the schedule.
+    # The subject that started the run. Empty for a scheduled run.
     principal: str = ""
-    # Pages listed, and how many of them are done. Not durable: 0 when the run is over.
+    # Number of pages discovered; done_count is how many of them are finished. Neither is persisted:
+    # both are 0 after the run.
     listed_count: int = 0
     done_count: int = 0
-    # Documents that followed their page to another address.
+    # Number of documents whose page moved to a new URL.
     moved_count: int = 0
 
 
 class SitePageFailure(Message):
-    """Why a page was not fetched or added."""
+    """A page that could not be fetched or added."""
 
     address: str = ""
-    # As in DocumentError.
+    # A stable code, as in DocumentError.
     reason: str = ""
     message: str = ""
 
 
 class CreateSiteRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
-    # Made of the address when empty.
+    # Id of the website. Derived from the address if empty.
     site_id: str = ""
-    # address, max_pages, interval and paused count.
+    # The website. Only address, max_pages, interval and paused are used.
     site: Site | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class CreateSiteResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     site: Site | None = None
 
 
 class GetSiteRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/sites/{site}
+    # Format: knowledgeBases/{kb}/sites/{site}.
     name: str = ""
 
 
 class GetSiteResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     site: Site | None = None
 
 
 class ListSitesRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
 
 
 class ListSitesResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # All of them: there are 100 at most.
+    # All websites, at most 100. The list is not paginated.
     sites: list[Site] = []
 
 
 class UpdateSiteRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Its name says which.
+    # The website to update, identified by name.
     site: Site | None = None
-    # Of max_pages, interval and paused.
+    # The fields to update: max_pages, interval and paused.
     update_mask: FieldMask | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class UpdateSiteResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     site: Site | None = None
 
 
 class DeleteSiteRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/sites/{site}
+    # Format: knowledgeBases/{kb}/sites/{site}.
     name: str = ""
-    # Also delete the documents that it brought.
+    # Also deletes the documents that were synced from the website.
     delete_documents: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class RunSiteRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/sites/{site}
+    # Format: knowledgeBases/{kb}/sites/{site}.
     name: str = ""
-    # Delete the documents of pages that are gone also if none of several would stay.
+    # Deletes the documents of removed pages even if the website has several documents and none would
+    # remain.
     force: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class RunSiteResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     run: SiteRun | None = None
 
 
 class ListSiteRunsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{kb}/sites/{site}
+    # Format: knowledgeBases/{kb}/sites/{site}.
     parent: str = ""
 
 
 class ListSiteRunsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     runs: list[SiteRun] = []
 
 
 class PreviewSiteRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # knowledgeBases/{id} or {id}
+    # Format: knowledgeBases/{id} or {id}.
     parent: str = ""
     address: str = ""
-    # As in Site.
+    # Maximum number of pages, as in Site.
     max_pages: int = 0
 
 
 class PreviewSiteResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # Pages that would become documents.
+    # Number of pages that would be added as new documents.
     new_count: int = 0
-    # Pages with a document, which would be asked whether they changed.
+    # Number of pages that already have a document and would be checked for changes.
     known_count: int = 0
-    # Documents whose page is not listed. They would be deleted, unless the page leads to its
-    # new address.
+    # Number of documents whose page is no longer listed. They would be deleted unless the page
+    # redirects to a new URL.
     gone_count: int = 0
-    # Pages that robots.txt asks not to fetch.
+    # Number of pages disallowed by robots.txt.
     forbidden_count: int = 0
-    # Nothing would be deleted without force: none of several documents would stay.
+    # The run would delete all of the website's several documents, so it deletes nothing without
+    # force.
     needs_force: bool = False
     notes: list[str] = []
-    # The first 1,000 addresses of each kind.
+    # The first 1,000 URLs of new pages. gone_pages lists up to 1,000 removed ones.
     new_pages: list[str] = []
     gone_pages: list[str] = []

@@ -9,143 +9,144 @@ from .config import Config
 
 
 class TenantState(Enum):
-    """Where a tenant is in its life."""
+    """The lifecycle state of a tenant."""
 
     UNSPECIFIED = "TENANT_STATE_UNSPECIFIED"
     ACTIVE = "TENANT_STATE_ACTIVE"
-    # Nobody gets in and nothing is processed; nothing is lost.
+    # Access is blocked and processing is paused. All data is kept.
     SUSPENDED = "TENANT_STATE_SUSPENDED"
-    # As suspended, until it is undeleted or its time is over.
+    # Soft-deleted: like SUSPENDED, until the tenant is undeleted or its grace period ends.
     DELETED = "TENANT_STATE_DELETED"
-    # Being erased; there is no way back.
+    # The tenant is being erased. This cannot be undone.
     PURGING = "TENANT_STATE_PURGING"
 
 
 class TenantLimits(Message):
-    """Limits of a tier."""
+    """The quotas and rate limits of a tenant."""
 
     concurrent_processing: int = 0
     documents_per_knowledge_base: int = 0
     storage_bytes: int = 0
     api_calls_per_hour: int = 0
     vector_operations_per_minute: int = 0
-    # Of one document or file.
+    # Maximum size of one document or file, in bytes.
     file_bytes: int = 0
 
 
 class Tenant(Message):
-    """A tenant."""
+    """A tenant: an isolated customer account with its own data, keys and limits."""
 
-    # tenants/{id}
+    # Format: tenants/{id}.
     name: str = ""
-    # starter, professional or enterprise.
+    # The tier: starter, professional or enterprise.
     tier: str = ""
     limits: TenantLimits | None = None
-    # Defaults for all knowledge bases.
+    # Default settings for all of the tenant's knowledge bases.
     default_config: Config | None = None
-    # Rises with each change of default_config.
+    # Incremented whenever default_config changes.
     config_version: int = 0
     etag: str = ""
     state: TenantState = TenantState.UNSPECIFIED
     display_name: str = ""
-    # Limits an operator set for this tenant alone; 0 is the tier's. limits has what holds.
+    # Limits that an operator set for this tenant. 0 means the tier's limit. The effective values are
+    # in limits.
     limit_overrides: TenantLimits | None = None
-    # Why it is suspended. For operators only.
+    # Why the tenant is suspended. Returned to operators only.
     suspend_reason: str = ""
-    # When a deleted tenant is erased.
+    # When a deleted tenant will be erased.
     purge_time: datetime.datetime | None = None
-    # An operator created it; else it came to be by its first use.
+    # True if an operator created the tenant, false if it was created automatically on first use.
     created_by_operator: bool = False
 
 
 class Quota(Message):
-    """What is used of one limit."""
+    """The usage of one quota or rate limit."""
 
-    # api_calls_per_hour, vector_operations_per_minute, storage_bytes,
+    # The limit's name: api_calls_per_hour, vector_operations_per_minute, storage_bytes,
     # documents_per_knowledge_base or concurrent_processing.
     metric: str = ""
-    # What may be used now: base and, of a limit in windows of time, the burst this
-    # window began with.
+    # The current limit: base, plus for a rate limit the burst allowance at the start of this window.
     limit: int = 0
-    # The limit of the tier, or the one set for this tenant.
+    # The tier's limit, or this tenant's override.
     base: int = 0
-    # Left of the burst above the base. It is saved from what earlier windows left unused
-    # (a quarter of it, up to half of the base), and used when the base is.
+    # The remaining burst allowance, which is used after base is exhausted. A quarter of each
+    # window's unused capacity is carried over, up to half of base.
     burst_available: int = 0
     used: int = 0
-    # Granted ahead to nodes and not used, as they told last.
+    # Capacity reserved by nodes but not yet used, as they last reported.
     granted_unused: int = 0
-    # Not granted to anybody yet.
+    # Capacity that is not yet reserved.
     remaining: int = 0
-    # Of a limit in windows of time.
+    # Start of the current window, which ends at reset_time. Rate limits only.
     window_start: datetime.datetime | None = None
     reset_time: datetime.datetime | None = None
-    # knowledgeBases/{kb}, of a limit that each knowledge base has for itself.
+    # For a per-knowledge-base quota, the knowledge base: knowledgeBases/{kb}.
     knowledge_base: str = ""
 
 
 class Usage(Message):
-    """What a tenant has used of its limits."""
+    """A tenant's usage of its quotas and rate limits."""
 
     quotas: list[Quota] = []
 
 
 class GetUsageRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class GetUsageResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     usage: Usage | None = None
 
 
 class RecountUsageRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class RecountUsageResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     recounts: list[Recount] = []
 
 
 class Recount(Message):
-    """One counter beside a recount of what it counts."""
+    """A usage counter compared with its recounted value."""
 
-    # storage_bytes, documents_per_knowledge_base or concurrent_processing.
+    # The counter's name: storage_bytes, documents_per_knowledge_base or concurrent_processing.
     metric: str = ""
-    # knowledgeBases/{kb}, or empty for the tenant.
+    # Format: knowledgeBases/{kb}. Empty for a tenant-wide counter.
     knowledge_base: str = ""
     counter: int = 0
     recount: int = 0
-    # counter - recount: 0 unless something is wrong.
+    # The difference counter - recount. Any value other than 0 indicates a problem.
     drift: int = 0
-    # Why this line says nothing: the knowledge base cannot be reached, or is being deleted.
+    # Why the entry has no valid result: the knowledge base is unreachable or being deleted.
     note: str = ""
 
 
 class GetTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class GetTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None
 
 
 class UpdateTenantConfigRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     default_config: Config | None = None
-    # If set, must match.
+    # If set, it must match the current etag.
     etag: str = ""
     validate_only: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class UpdateTenantConfigResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None

@@ -9,155 +9,163 @@ from .tenant import Recount, Tenant, TenantLimits, Usage
 
 
 class CreateTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # The id, chosen by the caller: lower-case letters, digits and hyphens.
+    # Id of the new tenant: lowercase letters, digits and hyphens.
     tenant_id: str = ""
     display_name: str = ""
-    # starter, professional or enterprise. Default: the server's.
+    # The tier: starter, professional or enterprise. Default: the server's default tier.
     tier: str = ""
-    # Limits of this tenant alone; 0 is the tier's.
+    # Limits for this tenant only. 0 means the tier's limit.
     limit_overrides: TenantLimits | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class CreateTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None
 
 
 class DescribeTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{id} or {id}
+    # Format: tenants/{id} or {id}.
     name: str = ""
 
 
 class DescribeTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None
 
 
 class DescribeTenantUsageRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{id} or {id}
+    # Format: tenants/{id} or {id}.
     name: str = ""
 
 
 class DescribeTenantUsageResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     usage: Usage | None = None
 
 
 class RecountTenantUsageRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # tenants/{id} or {id}
+    # Format: tenants/{id} or {id}.
     name: str = ""
 
 
 class RecountTenantUsageResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     recounts: list[Recount] = []
 
 
 class ListTenantsRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Most entries of a page; 0 means 50.
+    # Maximum number of results per page. Default: 50.
     page_size: int = 0
+    # The next_page_token of the previous page.
     page_token: str = ""
 
 
 class ListTenantsResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # May be fewer than page_size before the end.
+    # The tenants. A page can be short even if more pages follow.
     tenants: list[Tenant] = []
-    # Empty at the end.
+    # Token for the next page. Empty on the last page.
     next_page_token: str = ""
 
 
 class UpdateTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
-    # Unset fields stay as they are.
+    # The new display name. Unset fields of this request are left unchanged.
     display_name: str | None = None
     tier: str | None = None
-    # Replaces all overrides; 0 is the tier's.
+    # Replaces all limit overrides. 0 means the tier's limit.
     limit_overrides: TenantLimits | None = None
-    # If set, must match.
+    # If set, it must match the current etag.
     etag: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class UpdateTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None
 
 
 class SuspendTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
-    # For operators; the tenant's users are not told.
+    # A note for operators. It is not shown to the tenant's users.
     reason: str = ""
     etag: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class SuspendTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None
 
 
 class ResumeTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
     etag: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class ResumeTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None
 
 
 class DeleteTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
-    # How long the deletion can be taken back. Default: 30 days; 0 s erases at once.
+    # The grace period in which the deletion can be undone. Default: 30 days. 0 seconds erases the
+    # tenant immediately.
     undelete_for: datetime.timedelta | None = None
     etag: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class DeleteTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None
 
 
 class UndeleteTenantRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
     name: str = ""
     etag: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class UndeleteTenantResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     tenant: Tenant | None = None

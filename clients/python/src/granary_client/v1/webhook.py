@@ -8,183 +8,188 @@ from .._message import Enum, FieldMask, Message
 
 
 class WebhookDeliveryState(Enum):
-    """See where it is used."""
+    """An enum of the API."""
 
     UNSPECIFIED = "WEBHOOK_DELIVERY_STATE_UNSPECIFIED"
-    # The address answered with a status from 200 to 299.
+    # The endpoint returned a 2xx status.
     DELIVERED = "WEBHOOK_DELIVERY_STATE_DELIVERED"
-    # It did not, and is tried again.
+    # The delivery failed and will be retried.
     RETRYING = "WEBHOOK_DELIVERY_STATE_RETRYING"
-    # It did not, and is tried no more.
+    # The delivery failed and will not be retried.
     FAILED = "WEBHOOK_DELIVERY_STATE_FAILED"
 
 
 class Webhook(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # webhooks/{id}
+    # Format: webhooks/{id}.
     name: str = ""
-    # Where events are posted: judged as the URL of a document is.
+    # The endpoint that events are posted to. The same restrictions apply as to document URLs.
     url: str = ""
     display_name: str = ""
-    # Only events of these types, such as document.ready. Empty: all.
+    # The event types to deliver, such as document.ready. Default: all types.
     event_types: list[str] = []
-    # Only events of these, as knowledgeBases/{id}, or {id} in a request. They need not exist
-    # yet. Empty: all.
+    # The knowledge bases whose events are delivered, as knowledgeBases/{id}; requests also accept
+    # {id}. They do not have to exist yet. Default: all.
     knowledge_bases: list[str] = []
-    # Nothing is sent to it. When it is switched on again it hears of what happens from then on;
-    # ResendWebhookDeliveries brings what happened meanwhile.
+    # A disabled webhook receives no events. Once enabled again, it receives only new events; use
+    # ResendWebhookDeliveries for those it missed.
     disabled: bool = False
-    # Why it is disabled: REQUESTED, GONE (the address answered with 410), or FAILING (it took
-    # nothing for 5 days).
+    # Why the webhook is disabled: REQUESTED, GONE (the endpoint returned 410) or FAILING (no
+    # delivery succeeded for 5 days).
     disabled_reason: str = ""
     disabled_time: datetime.datetime | None = None
-    # Since when the address has taken nothing; unset when the last delivery went through.
+    # Since when all deliveries have failed. Unset if the last delivery succeeded.
     failing_since: datetime.datetime | None = None
     create_time: datetime.datetime | None = None
-    # Subject that made it.
+    # The subject that created the webhook.
     created_by: str = ""
 
 
 class CreateWebhookRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # url, display_name, event_types, knowledge_bases and disabled count.
+    # The webhook. Only url, display_name, event_types, knowledge_bases and disabled are used.
     webhook: Webhook | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class CreateWebhookResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     webhook: Webhook | None = None
-    # What requests are signed with: whsec_ and base64.
+    # The signing secret: whsec_ followed by base64.
     secret: str = ""
 
 
 class GetWebhookRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # webhooks/{id} or {id}
+    # Format: webhooks/{id} or {id}.
     name: str = ""
 
 
 class GetWebhookResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     webhook: Webhook | None = None
 
 
 class ListWebhooksRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
 
 class ListWebhooksResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
-    # All of them.
+    # All webhooks. The list is not paginated.
     webhooks: list[Webhook] = []
 
 
 class UpdateWebhookRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # Its name says which.
+    # The webhook to update, identified by name.
     webhook: Webhook | None = None
-    # Of url, display_name, event_types, knowledge_bases and disabled.
+    # The fields to update: url, display_name, event_types, knowledge_bases and disabled.
     update_mask: FieldMask | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class UpdateWebhookResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     webhook: Webhook | None = None
 
 
 class DeleteWebhookRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # webhooks/{id} or {id}
+    # Format: webhooks/{id} or {id}.
     name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class RotateWebhookSecretRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # webhooks/{id} or {id}
+    # Format: webhooks/{id} or {id}.
     name: str = ""
-    # Default: a day. 0 ends the former secret at once.
+    # The overlap period in which the previous secret stays valid. Default: 1 day. 0 revokes it
+    # immediately.
     keep_former: datetime.timedelta | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
 
 
 class RotateWebhookSecretResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     webhook: Webhook | None = None
     secret: str = ""
 
 
 class TestWebhookRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # webhooks/{id} or {id}
+    # Format: webhooks/{id} or {id}.
     name: str = ""
-    # Default: the first of those that the webhook hears of.
+    # The type of the test event. Default: the first type that the webhook subscribes to.
     event_type: str = ""
 
 
 class TestWebhookResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     delivery: WebhookDelivery | None = None
 
 
 class WebhookDelivery(Message):
-    """An event on its way to a webhook."""
+    """The delivery of one event to a webhook."""
 
-    # webhooks/{webhook}/deliveries/{id}. The id is the request's header webhook-id, the same
-    # in each try.
+    # Format: webhooks/{webhook}/deliveries/{id}. The id is sent in the webhook-id header and is the
+    # same for every attempt.
     name: str = ""
     event_type: str = ""
     event_time: datetime.datetime | None = None
-    # The document or the knowledge base that the event is about.
+    # The document or knowledge base that the event concerns.
     subject: str = ""
     state: WebhookDeliveryState = WebhookDeliveryState.UNSPECIFIED
-    # Tries so far.
+    # Number of attempts so far.
     attempts: int = 0
     last_attempt_time: datetime.datetime | None = None
     last_attempt_duration: datetime.timedelta | None = None
-    # HTTP status of the last answer; 0 when there was none.
+    # HTTP status of the last response. 0 if there was no response.
     status_code: int = 0
-    # Why there was none, as in DocumentError: TIMEOUT, DNS_FAILED, TLS_FAILED …
+    # Why there was no response, as in DocumentError: for example TIMEOUT, DNS_FAILED or TLS_FAILED.
     error_reason: str = ""
     error_message: str = ""
 
 
 class ListWebhookDeliveriesRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # webhooks/{id} or {id}
+    # Format: webhooks/{id} or {id}.
     parent: str = ""
-    # Only those in this state.
+    # Returns only deliveries in this state.
     state: WebhookDeliveryState = WebhookDeliveryState.UNSPECIFIED
 
 
 class ListWebhookDeliveriesResponse(Message):
-    """What the method of this name answers."""
+    """The response of the method with this name."""
 
     deliveries: list[WebhookDelivery] = []
 
 
 class ResendWebhookDeliveriesRequest(Message):
-    """What the method of this name takes."""
+    """The request of the method with this name."""
 
-    # webhooks/{id} or {id}
+    # Format: webhooks/{id} or {id}.
     name: str = ""
-    # Id of a delivery.
+    # Redelivers the delivery with this id.
     delivery: str | None = None
-    # All events since then that the webhook hears of.
+    # Redelivers all subscribed events since this time.
     since: datetime.datetime | None = None

@@ -167,40 +167,40 @@ var (
 
 // AccessServiceClient is a client for the granary.v1.AccessService service.
 type AccessServiceClient interface {
-	// Tells who the caller is and what they may do.
+	// Returns the caller's identity and permissions.
 	WhoAmI(context.Context, *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error)
-	// Makes an API key. Its text is in this answer and nowhere else; only a MAC is kept.
-	// The same request_id again makes no second key, and cannot tell the text of the
-	// first: it is answered with ALREADY_EXISTS (API_KEY_EXISTS) and the metadata api_key.
-	// Who lost the answer revokes that key and makes another.
-	// Errors: PERMISSION_DENIED, NOT_FOUND (WORKSPACE_NOT_FOUND), RESOURCE_EXHAUSTED
-	// (TOO_MANY), ALREADY_EXISTS (API_KEY_EXISTS).
+	// Creates an API key. The secret is returned only once; the server stores only a MAC of it. A
+	// retry with the same request_id creates no second key and cannot return the secret: it fails
+	// with ALREADY_EXISTS (API_KEY_EXISTS) and names the key in the metadata api_key. If you lost the
+	// response, revoke that key and create another. Errors: PERMISSION_DENIED, NOT_FOUND
+	// (WORKSPACE_NOT_FOUND), RESOURCE_EXHAUSTED (TOO_MANY), ALREADY_EXISTS (API_KEY_EXISTS).
 	CreateApiKey(context.Context, *v1.CreateApiKeyRequest) (*v1.CreateApiKeyResponse, error)
-	// Reads an API key, without its secret. Errors: NOT_FOUND (API_KEY_NOT_FOUND), also for a
-	// key that was revoked.
+	// Returns an API key without its secret. Errors: NOT_FOUND (API_KEY_NOT_FOUND), also for a
+	// revoked key.
 	GetApiKey(context.Context, *v1.GetApiKeyRequest) (*v1.GetApiKeyResponse, error)
-	// Lists keys that were not revoked, by id.
+	// Lists the API keys that have not been revoked, ordered by id.
 	ListApiKeys(context.Context, *v1.ListApiKeysRequest) (*v1.ListApiKeysResponse, error)
-	// Ends a key for good. A key that is not there is no error.
+	// Revokes an API key permanently. Succeeds if the key does not exist.
 	RevokeApiKey(context.Context, *v1.RevokeApiKeyRequest) (*emptypb.Empty, error)
-	// Gives a subject a role in the tenant, a workspace or a knowledge base, in the
-	// place of the one it has there; in addition to what its token says.
+	// Grants a subject a role in the tenant, a workspace or a knowledge base. Replaces the subject's
+	// existing binding in that scope. Bindings add to the roles in the subject's token.
 	SetRoleBinding(context.Context, *v1.SetRoleBindingRequest) (*v1.SetRoleBindingResponse, error)
-	// Takes a role away. One that is not there is no error.
+	// Removes a role binding. Succeeds if the binding does not exist.
 	RemoveRoleBinding(context.Context, *v1.RemoveRoleBindingRequest) (*emptypb.Empty, error)
-	// Lists role bindings by subject and place.
+	// Lists role bindings, ordered by subject and scope.
 	ListRoleBindings(context.Context, *v1.ListRoleBindingsRequest) (*v1.ListRoleBindingsResponse, error)
 	// Creates a workspace. Errors: ALREADY_EXISTS (WORKSPACE_EXISTS).
 	CreateWorkspace(context.Context, *v1.CreateWorkspaceRequest) (*v1.CreateWorkspaceResponse, error)
-	// Reads a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND), also for one the caller has
-	// no role in.
+	// Returns a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND), also if the caller has no role in
+	// it.
 	GetWorkspace(context.Context, *v1.GetWorkspaceRequest) (*v1.GetWorkspaceResponse, error)
-	// Lists workspaces the caller has a role in, by id; "default" is always there.
+	// Lists the workspaces in which the caller has a role, ordered by id. The workspace "default"
+	// always exists.
 	ListWorkspaces(context.Context, *v1.ListWorkspacesRequest) (*v1.ListWorkspacesResponse, error)
-	// Changes the display name. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND).
+	// Updates the display name of a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND).
 	UpdateWorkspace(context.Context, *v1.UpdateWorkspaceRequest) (*v1.UpdateWorkspaceResponse, error)
-	// Deletes an empty workspace with the roles in it. One that is not there is no
-	// error. Errors: FAILED_PRECONDITION (WORKSPACE_NOT_EMPTY).
+	// Deletes an empty workspace and its role bindings. Succeeds if the workspace does not exist.
+	// Errors: FAILED_PRECONDITION (WORKSPACE_NOT_EMPTY).
 	DeleteWorkspace(context.Context, *v1.DeleteWorkspaceRequest) (*emptypb.Empty, error)
 }
 
@@ -212,40 +212,40 @@ func NewAccessServiceClient(client *connect.Client) AccessServiceClient {
 
 // AccessServiceHandler is an implementation of the granary.v1.AccessService service.
 type AccessServiceHandler interface {
-	// Tells who the caller is and what they may do.
+	// Returns the caller's identity and permissions.
 	WhoAmI(context.Context, *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error)
-	// Makes an API key. Its text is in this answer and nowhere else; only a MAC is kept.
-	// The same request_id again makes no second key, and cannot tell the text of the
-	// first: it is answered with ALREADY_EXISTS (API_KEY_EXISTS) and the metadata api_key.
-	// Who lost the answer revokes that key and makes another.
-	// Errors: PERMISSION_DENIED, NOT_FOUND (WORKSPACE_NOT_FOUND), RESOURCE_EXHAUSTED
-	// (TOO_MANY), ALREADY_EXISTS (API_KEY_EXISTS).
+	// Creates an API key. The secret is returned only once; the server stores only a MAC of it. A
+	// retry with the same request_id creates no second key and cannot return the secret: it fails
+	// with ALREADY_EXISTS (API_KEY_EXISTS) and names the key in the metadata api_key. If you lost the
+	// response, revoke that key and create another. Errors: PERMISSION_DENIED, NOT_FOUND
+	// (WORKSPACE_NOT_FOUND), RESOURCE_EXHAUSTED (TOO_MANY), ALREADY_EXISTS (API_KEY_EXISTS).
 	CreateApiKey(context.Context, *v1.CreateApiKeyRequest) (*v1.CreateApiKeyResponse, error)
-	// Reads an API key, without its secret. Errors: NOT_FOUND (API_KEY_NOT_FOUND), also for a
-	// key that was revoked.
+	// Returns an API key without its secret. Errors: NOT_FOUND (API_KEY_NOT_FOUND), also for a
+	// revoked key.
 	GetApiKey(context.Context, *v1.GetApiKeyRequest) (*v1.GetApiKeyResponse, error)
-	// Lists keys that were not revoked, by id.
+	// Lists the API keys that have not been revoked, ordered by id.
 	ListApiKeys(context.Context, *v1.ListApiKeysRequest) (*v1.ListApiKeysResponse, error)
-	// Ends a key for good. A key that is not there is no error.
+	// Revokes an API key permanently. Succeeds if the key does not exist.
 	RevokeApiKey(context.Context, *v1.RevokeApiKeyRequest) (*emptypb.Empty, error)
-	// Gives a subject a role in the tenant, a workspace or a knowledge base, in the
-	// place of the one it has there; in addition to what its token says.
+	// Grants a subject a role in the tenant, a workspace or a knowledge base. Replaces the subject's
+	// existing binding in that scope. Bindings add to the roles in the subject's token.
 	SetRoleBinding(context.Context, *v1.SetRoleBindingRequest) (*v1.SetRoleBindingResponse, error)
-	// Takes a role away. One that is not there is no error.
+	// Removes a role binding. Succeeds if the binding does not exist.
 	RemoveRoleBinding(context.Context, *v1.RemoveRoleBindingRequest) (*emptypb.Empty, error)
-	// Lists role bindings by subject and place.
+	// Lists role bindings, ordered by subject and scope.
 	ListRoleBindings(context.Context, *v1.ListRoleBindingsRequest) (*v1.ListRoleBindingsResponse, error)
 	// Creates a workspace. Errors: ALREADY_EXISTS (WORKSPACE_EXISTS).
 	CreateWorkspace(context.Context, *v1.CreateWorkspaceRequest) (*v1.CreateWorkspaceResponse, error)
-	// Reads a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND), also for one the caller has
-	// no role in.
+	// Returns a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND), also if the caller has no role in
+	// it.
 	GetWorkspace(context.Context, *v1.GetWorkspaceRequest) (*v1.GetWorkspaceResponse, error)
-	// Lists workspaces the caller has a role in, by id; "default" is always there.
+	// Lists the workspaces in which the caller has a role, ordered by id. The workspace "default"
+	// always exists.
 	ListWorkspaces(context.Context, *v1.ListWorkspacesRequest) (*v1.ListWorkspacesResponse, error)
-	// Changes the display name. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND).
+	// Updates the display name of a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND).
 	UpdateWorkspace(context.Context, *v1.UpdateWorkspaceRequest) (*v1.UpdateWorkspaceResponse, error)
-	// Deletes an empty workspace with the roles in it. One that is not there is no
-	// error. Errors: FAILED_PRECONDITION (WORKSPACE_NOT_EMPTY).
+	// Deletes an empty workspace and its role bindings. Succeeds if the workspace does not exist.
+	// Errors: FAILED_PRECONDITION (WORKSPACE_NOT_EMPTY).
 	DeleteWorkspace(context.Context, *v1.DeleteWorkspaceRequest) (*emptypb.Empty, error)
 }
 

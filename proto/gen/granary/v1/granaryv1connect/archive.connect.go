@@ -71,31 +71,31 @@ var (
 
 // ArchiveServiceClient is a client for the granary.v1.ArchiveService service.
 type ArchiveServiceClient interface {
-	// Streams an archive of a knowledge base as it was when the call began, while
-	// writes go on. Documents that are deleted before their source was sent are left
-	// out, and the archive says how many. A stream that breaks off is started again.
+	// Streams an archive of a knowledge base. The archive is a snapshot from the start of the call;
+	// writes are not blocked. Documents that are deleted before their source is sent are omitted, and
+	// the archive records how many. An interrupted export cannot be resumed: start it again.
 	// Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
 	ExportKnowledgeBase(context.Context, *v1.ExportKnowledgeBaseRequest) (ArchiveServiceExportKnowledgeBaseClientStream, error)
-	// Makes a new knowledge base of an archive: the first message says which, all
-	// others bring bytes. Documents are processed as if they were added one by one,
-	// under the tenant's limits. Answers when all of them are queued; when it fails,
-	// nothing is left. The same request_id with the same archive goes on with an
-	// import that was cut off, and answers again with one that was done.
-	// Errors: ALREADY_EXISTS (KNOWLEDGE_BASE_EXISTS), INVALID_ARGUMENT
+	// Creates a knowledge base from an archive. The first message carries the spec and all others
+	// carry data. Documents are processed as if they were added one by one, within the tenant's
+	// limits. The call returns when all documents are queued; a failed import leaves nothing behind.
+	// A retry with the same request_id and archive resumes an interrupted import, or returns the
+	// result of a completed one. Errors: ALREADY_EXISTS (KNOWLEDGE_BASE_EXISTS), INVALID_ARGUMENT
 	// (ARCHIVE_INVALID), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT, STORAGE_LIMIT).
 	ImportKnowledgeBase(context.Context) (ArchiveServiceImportKnowledgeBaseClientStream, error)
-	// Streams an archive of everything the tenant has: its settings, workspaces, role
-	// bindings and all of its knowledge bases, each as it was when its part began. No
-	// secrets: of API keys it says that they are there.
+	// Streams an archive of the whole tenant. It contains the settings, workspaces, role bindings and
+	// all knowledge bases. Each knowledge base is a snapshot from the start of its part. API keys are
+	// listed without their secrets.
 	ExportTenant(context.Context, *v1.ExportTenantRequest) (ArchiveServiceExportTenantClientStream, error)
-	// Brings what a tenant's archive holds into the caller's tenant, which keeps what it
-	// has: first the default configuration and the workspaces, then each knowledge base
-	// under its id, as ImportKnowledgeBase does, and at the end, when the whole archive
-	// proved good, the role bindings, each in the place of the one its subject has there.
-	// Tier, limits, display name and state are the operator's, API keys are made again.
-	// When it fails, no role was given, and knowledge bases that were whole stay; the
-	// same request_id with the same archive goes on.
-	// Errors: those of ImportKnowledgeBase, RESOURCE_EXHAUSTED (TOO_MANY).
+	// Imports a tenant archive into the caller's tenant, keeping its existing data. The default
+	// configuration and workspaces are imported first, then each knowledge base under its id, as by
+	// ImportKnowledgeBase. Role bindings are imported last, after the whole archive has been
+	// validated; each replaces the subject's binding in the same scope. Tier, limits, display name
+	// and state are managed by the operator and are not imported. API keys must be created again.
+	//
+	// If the import fails, no role is granted and fully imported knowledge bases remain. Retry with
+	// the same request_id and archive to resume. Errors: those of ImportKnowledgeBase,
+	// RESOURCE_EXHAUSTED (TOO_MANY).
 	ImportTenant(context.Context) (ArchiveServiceImportTenantClientStream, error)
 }
 
@@ -209,31 +209,31 @@ func (s ArchiveServiceImportTenantClientStream) CloseAndReceive() (*v1.ImportTen
 
 // ArchiveServiceHandler is an implementation of the granary.v1.ArchiveService service.
 type ArchiveServiceHandler interface {
-	// Streams an archive of a knowledge base as it was when the call began, while
-	// writes go on. Documents that are deleted before their source was sent are left
-	// out, and the archive says how many. A stream that breaks off is started again.
+	// Streams an archive of a knowledge base. The archive is a snapshot from the start of the call;
+	// writes are not blocked. Documents that are deleted before their source is sent are omitted, and
+	// the archive records how many. An interrupted export cannot be resumed: start it again.
 	// Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
 	ExportKnowledgeBase(context.Context, *v1.ExportKnowledgeBaseRequest, ArchiveServiceExportKnowledgeBaseServerStream) error
-	// Makes a new knowledge base of an archive: the first message says which, all
-	// others bring bytes. Documents are processed as if they were added one by one,
-	// under the tenant's limits. Answers when all of them are queued; when it fails,
-	// nothing is left. The same request_id with the same archive goes on with an
-	// import that was cut off, and answers again with one that was done.
-	// Errors: ALREADY_EXISTS (KNOWLEDGE_BASE_EXISTS), INVALID_ARGUMENT
+	// Creates a knowledge base from an archive. The first message carries the spec and all others
+	// carry data. Documents are processed as if they were added one by one, within the tenant's
+	// limits. The call returns when all documents are queued; a failed import leaves nothing behind.
+	// A retry with the same request_id and archive resumes an interrupted import, or returns the
+	// result of a completed one. Errors: ALREADY_EXISTS (KNOWLEDGE_BASE_EXISTS), INVALID_ARGUMENT
 	// (ARCHIVE_INVALID), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT, STORAGE_LIMIT).
 	ImportKnowledgeBase(context.Context, ArchiveServiceImportKnowledgeBaseServerStream) (*v1.ImportKnowledgeBaseResponse, error)
-	// Streams an archive of everything the tenant has: its settings, workspaces, role
-	// bindings and all of its knowledge bases, each as it was when its part began. No
-	// secrets: of API keys it says that they are there.
+	// Streams an archive of the whole tenant. It contains the settings, workspaces, role bindings and
+	// all knowledge bases. Each knowledge base is a snapshot from the start of its part. API keys are
+	// listed without their secrets.
 	ExportTenant(context.Context, *v1.ExportTenantRequest, ArchiveServiceExportTenantServerStream) error
-	// Brings what a tenant's archive holds into the caller's tenant, which keeps what it
-	// has: first the default configuration and the workspaces, then each knowledge base
-	// under its id, as ImportKnowledgeBase does, and at the end, when the whole archive
-	// proved good, the role bindings, each in the place of the one its subject has there.
-	// Tier, limits, display name and state are the operator's, API keys are made again.
-	// When it fails, no role was given, and knowledge bases that were whole stay; the
-	// same request_id with the same archive goes on.
-	// Errors: those of ImportKnowledgeBase, RESOURCE_EXHAUSTED (TOO_MANY).
+	// Imports a tenant archive into the caller's tenant, keeping its existing data. The default
+	// configuration and workspaces are imported first, then each knowledge base under its id, as by
+	// ImportKnowledgeBase. Role bindings are imported last, after the whole archive has been
+	// validated; each replaces the subject's binding in the same scope. Tier, limits, display name
+	// and state are managed by the operator and are not imported. API keys must be created again.
+	//
+	// If the import fails, no role is granted and fully imported knowledge bases remain. Retry with
+	// the same request_id and archive to resume. Errors: those of ImportKnowledgeBase,
+	// RESOURCE_EXHAUSTED (TOO_MANY).
 	ImportTenant(context.Context, ArchiveServiceImportTenantServerStream) (*v1.ImportTenantResponse, error)
 }
 

@@ -40,11 +40,11 @@ var (
 
 // AskServiceClient is a client for the granary.v1.AskService service.
 type AskServiceClient interface {
-	// Searches, and has the model answer from what was found. The stream has `found` first, then each
-	// statement of the answer as soon as it is whole, and `end` last. Errors: those of Search;
-	// FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if the server has no model; RESOURCE_EXHAUSTED
-	// (ANSWERS_BUSY) while too many answers are being written; UNAVAILABLE (ANSWERS_UNAVAILABLE) if
-	// the model fails, also in the middle of an answer.
+	// Searches a knowledge base and streams an LLM's answer based on the hits. The stream starts with
+	// `found`, continues with each statement as soon as it is complete, and closes with `end`.
+	// Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
+	// RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
+	// (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer.
 	Ask(context.Context, *v1.AskRequest) (AskServiceAskClientStream, error)
 }
 
@@ -76,11 +76,11 @@ func (s AskServiceAskClientStream) Close() error {
 
 // AskServiceHandler is an implementation of the granary.v1.AskService service.
 type AskServiceHandler interface {
-	// Searches, and has the model answer from what was found. The stream has `found` first, then each
-	// statement of the answer as soon as it is whole, and `end` last. Errors: those of Search;
-	// FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if the server has no model; RESOURCE_EXHAUSTED
-	// (ANSWERS_BUSY) while too many answers are being written; UNAVAILABLE (ANSWERS_UNAVAILABLE) if
-	// the model fails, also in the middle of an answer.
+	// Searches a knowledge base and streams an LLM's answer based on the hits. The stream starts with
+	// `found`, continues with each statement as soon as it is complete, and closes with `end`.
+	// Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
+	// RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
+	// (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer.
 	Ask(context.Context, *v1.AskRequest, AskServiceAskServerStream) error
 }
 

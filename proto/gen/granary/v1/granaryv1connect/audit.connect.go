@@ -83,17 +83,18 @@ var (
 
 // AuditServiceClient is a client for the granary.v1.AuditService service.
 type AuditServiceClient interface {
-	// Lists who called what and what came of it, by time. Records reach the list some
-	// seconds after the call.
+	// Lists API calls with their caller and result, ordered by time. A record appears a few seconds
+	// after the call.
 	ListAuditEvents(context.Context, *v1.ListAuditEventsRequest) (*v1.ListAuditEventsResponse, error)
-	// Exports the whole audit: checkpoints, journals, accesses, as lines of JSON that
-	// `granary audit verify --from-export` takes.
+	// Exports the whole audit log as JSON Lines. The export contains checkpoints, journals and access
+	// records. Verify it offline with `granary audit verify --from-export`.
 	ExportAudit(context.Context, *v1.ExportAuditRequest) (AuditServiceExportAuditClientStream, error)
-	// Gives the last signed checkpoint and the keys to check it with. Errors: NOT_FOUND
-	// (CHECKPOINT_NOT_FOUND) while there is none, FAILED_PRECONDITION (AUDIT_BROKEN) when
-	// the audit contradicts its last checkpoint, so that no new one is made.
+	// Returns the latest signed checkpoint and the public keys that verify it. Errors: NOT_FOUND
+	// (CHECKPOINT_NOT_FOUND) if there is none yet; FAILED_PRECONDITION (AUDIT_BROKEN) if the audit
+	// log contradicts its latest checkpoint, which blocks new checkpoints.
 	GetCheckpoint(context.Context, *v1.GetCheckpointRequest) (*v1.GetCheckpointResponse, error)
-	// Verifies the whole audit. Messages tell how far it is; the last has the report.
+	// Verifies the integrity of the whole audit log. The stream reports progress, and its last
+	// message contains the report.
 	VerifyAudit(context.Context, *v1.VerifyAuditRequest) (AuditServiceVerifyAuditClientStream, error)
 }
 
@@ -145,17 +146,18 @@ func (s AuditServiceVerifyAuditClientStream) Close() error {
 
 // AuditServiceHandler is an implementation of the granary.v1.AuditService service.
 type AuditServiceHandler interface {
-	// Lists who called what and what came of it, by time. Records reach the list some
-	// seconds after the call.
+	// Lists API calls with their caller and result, ordered by time. A record appears a few seconds
+	// after the call.
 	ListAuditEvents(context.Context, *v1.ListAuditEventsRequest) (*v1.ListAuditEventsResponse, error)
-	// Exports the whole audit: checkpoints, journals, accesses, as lines of JSON that
-	// `granary audit verify --from-export` takes.
+	// Exports the whole audit log as JSON Lines. The export contains checkpoints, journals and access
+	// records. Verify it offline with `granary audit verify --from-export`.
 	ExportAudit(context.Context, *v1.ExportAuditRequest, AuditServiceExportAuditServerStream) error
-	// Gives the last signed checkpoint and the keys to check it with. Errors: NOT_FOUND
-	// (CHECKPOINT_NOT_FOUND) while there is none, FAILED_PRECONDITION (AUDIT_BROKEN) when
-	// the audit contradicts its last checkpoint, so that no new one is made.
+	// Returns the latest signed checkpoint and the public keys that verify it. Errors: NOT_FOUND
+	// (CHECKPOINT_NOT_FOUND) if there is none yet; FAILED_PRECONDITION (AUDIT_BROKEN) if the audit
+	// log contradicts its latest checkpoint, which blocks new checkpoints.
 	GetCheckpoint(context.Context, *v1.GetCheckpointRequest) (*v1.GetCheckpointResponse, error)
-	// Verifies the whole audit. Messages tell how far it is; the last has the report.
+	// Verifies the integrity of the whole audit log. The stream reports progress, and its last
+	// message contains the report.
 	VerifyAudit(context.Context, *v1.VerifyAuditRequest, AuditServiceVerifyAuditServerStream) error
 }
 
@@ -332,13 +334,13 @@ var (
 
 // AuditAdminServiceClient is a client for the granary.v1.AuditAdminService service.
 type AuditAdminServiceClient interface {
-	// Like AuditService.ListAuditEvents.
+	// Lists a tenant's API calls, like AuditService.ListAuditEvents.
 	ListTenantAuditEvents(context.Context, *v1.ListTenantAuditEventsRequest) (*v1.ListAuditEventsResponse, error)
-	// Like AuditService.ExportAudit, without the data of events.
+	// Exports a tenant's audit log without event payloads, like AuditService.ExportAudit.
 	ExportTenantAudit(context.Context, *v1.ExportTenantAuditRequest) (AuditAdminServiceExportTenantAuditClientStream, error)
-	// Like AuditService.GetCheckpoint.
+	// Returns a tenant's latest checkpoint, like AuditService.GetCheckpoint.
 	GetTenantCheckpoint(context.Context, *v1.GetTenantCheckpointRequest) (*v1.GetCheckpointResponse, error)
-	// Like AuditService.VerifyAudit.
+	// Verifies a tenant's audit log, like AuditService.VerifyAudit.
 	VerifyTenantAudit(context.Context, *v1.VerifyTenantAuditRequest) (AuditAdminServiceVerifyTenantAuditClientStream, error)
 }
 
@@ -392,13 +394,13 @@ func (s AuditAdminServiceVerifyTenantAuditClientStream) Close() error {
 
 // AuditAdminServiceHandler is an implementation of the granary.v1.AuditAdminService service.
 type AuditAdminServiceHandler interface {
-	// Like AuditService.ListAuditEvents.
+	// Lists a tenant's API calls, like AuditService.ListAuditEvents.
 	ListTenantAuditEvents(context.Context, *v1.ListTenantAuditEventsRequest) (*v1.ListAuditEventsResponse, error)
-	// Like AuditService.ExportAudit, without the data of events.
+	// Exports a tenant's audit log without event payloads, like AuditService.ExportAudit.
 	ExportTenantAudit(context.Context, *v1.ExportTenantAuditRequest, AuditAdminServiceExportTenantAuditServerStream) error
-	// Like AuditService.GetCheckpoint.
+	// Returns a tenant's latest checkpoint, like AuditService.GetCheckpoint.
 	GetTenantCheckpoint(context.Context, *v1.GetTenantCheckpointRequest) (*v1.GetCheckpointResponse, error)
-	// Like AuditService.VerifyAudit.
+	// Verifies a tenant's audit log, like AuditService.VerifyAudit.
 	VerifyTenantAudit(context.Context, *v1.VerifyTenantAuditRequest, AuditAdminServiceVerifyTenantAuditServerStream) error
 }
 

@@ -202,59 +202,60 @@ var (
 
 // ClusterServiceClient is a client for the granary.v1.ClusterService service.
 type ClusterServiceClient interface {
-	// Lists the nodes of the view and those only gossip knows, by name.
+	// Lists the nodes, ordered by name. Includes nodes that are known only through gossip.
 	ListNodes(context.Context, *v1.ListNodesRequest) (*v1.ListNodesResponse, error)
-	// Reads the view: who takes part, and what decides where grains live.
+	// Returns the cluster view: the membership and the state that determines where grains (virtual
+	// actors) are placed.
 	GetView(context.Context, *v1.GetViewRequest) (*v1.GetViewResponse, error)
-	// Tells where a knowledge base, or a tenant, belongs and where it is. It
-	// answers for names nobody uses too. Errors: UNAVAILABLE (NODE_UNREACHABLE)
-	// while the cluster has no member to place anything on.
+	// Returns the assigned node and the current owner of a knowledge base or tenant. The name does
+	// not have to exist. Errors: UNAVAILABLE (NODE_UNREACHABLE) if the cluster has no member that can
+	// host it.
 	GetPlacement(context.Context, *v1.GetPlacementRequest) (*v1.GetPlacementResponse, error)
-	// Lists the active grains by node, kind, tenant and id. Nodes change while they
-	// are read: an entry may be missing or outdated, never invented. Errors:
-	// NOT_FOUND (NODE_NOT_FOUND), UNAVAILABLE (NODE_UNREACHABLE) for the one node asked for.
+	// Lists the active grains, ordered by node, kind, tenant and id. The list is not a snapshot: an
+	// entry can be missing or stale, but was always real. Errors: NOT_FOUND (NODE_NOT_FOUND);
+	// UNAVAILABLE (NODE_UNREACHABLE) if the request names one node and it does not respond.
 	ListActivations(context.Context, *v1.ListActivationsRequest) (*v1.ListActivationsResponse, error)
-	// Tells whether something is wrong with the cluster, and what.
+	// Returns the health of the cluster and its current problems.
 	GetClusterHealth(context.Context, *v1.GetClusterHealthRequest) (*v1.GetClusterHealthResponse, error)
-	// Tells in one answer how the cluster is: its health, its view, and for each node what it has
-	// in memory and which generations it builds. A node that does not answer in a second has a
-	// problem that says so, and nothing in its lists.
+	// Returns an overview of the cluster: its health, its view, and each node's active grains and
+	// running reindexes. A node that does not respond within one second is reported with a problem
+	// and empty lists.
 	GetClusterMap(context.Context, *v1.GetClusterMapRequest) (*v1.GetClusterMapResponse, error)
-	// Tells what would make the cluster faster or cheaper, by what the database and the nodes have
-	// counted. Errors: UNAVAILABLE while the database does not answer.
+	// Returns performance and cost recommendations, based on database and node statistics.
+	// Errors: UNAVAILABLE if the database does not respond.
 	GetAdvice(context.Context, *v1.GetAdviceRequest) (*v1.GetAdviceResponse, error)
-	// Tells how many instances each part of the cluster should have, by its load and by what is
-	// expected in a quarter of an hour. It changes nothing.
+	// Recommends a number of instances for each scaling group, based on current load and a 15-minute
+	// forecast. Changes nothing.
 	GetScalingPlan(context.Context, *v1.GetScalingPlanRequest) (*v1.GetScalingPlanResponse, error)
-	// Tells what the service was used for, day by day (UTC): sums that nothing is lost from or
-	// counted twice in, whatever happens to nodes. On a lone server, too. Errors: UNAVAILABLE while
-	// the store does not answer.
+	// Returns daily usage figures (UTC). Node failures neither lose nor duplicate counts. Also works
+	// on a standalone server. Errors: UNAVAILABLE if the store does not respond.
 	GetUsageReport(context.Context, *v1.GetUsageReportRequest) (*v1.GetUsageReportResponse, error)
-	// Makes a node give its share away and leave. Answers when it has begun; a node
-	// that drains or has left already is no error. Errors: NOT_FOUND (NODE_NOT_FOUND),
-	// FAILED_PRECONDITION (NODE_STATE) for a node that joins or is dead and for the last
-	// one, ABORTED (CLUSTER_MOVING) while partitions move, UNAVAILABLE (NODE_UNREACHABLE).
+	// Drains a node: it hands off its partitions and leaves the cluster. Returns when the drain has
+	// started. Succeeds if the node is already draining or has left. Errors: NOT_FOUND
+	// (NODE_NOT_FOUND); FAILED_PRECONDITION (NODE_STATE) if the node is joining, dead or the last
+	// one; ABORTED (CLUSTER_MOVING) while partitions are moving; UNAVAILABLE (NODE_UNREACHABLE).
 	DrainNode(context.Context, *v1.DrainNodeRequest) (*v1.DrainNodeResponse, error)
-	// Places all grains of a tenant on one node, or where the partition table has
-	// them. Answers when the view says so. Errors: NOT_FOUND (NODE_NOT_FOUND),
-	// FAILED_PRECONDITION (NODE_STATE) for a node that is not live, ABORTED (CLUSTER_MOVING).
+	// Pins all grains of a tenant to one node, or returns them to the partition table. Returns when
+	// the view has been updated. Errors: NOT_FOUND (NODE_NOT_FOUND), FAILED_PRECONDITION (NODE_STATE)
+	// if the node is not live, ABORTED (CLUSTER_MOVING).
 	RelocateTenant(context.Context, *v1.RelocateTenantRequest) (*v1.RelocateTenantResponse, error)
-	// Looks at once for tenants on overloaded or sick nodes that another node serves
-	// better, and for those that can go back, and moves them. Errors: ABORTED (CLUSTER_MOVING).
+	// Rebalances the cluster now. Moves tenants from overloaded or unhealthy nodes to better ones,
+	// and moves back those that can return. Errors: ABORTED (CLUSTER_MOVING).
 	Rebalance(context.Context, *v1.RebalanceRequest) (*v1.RebalanceResponse, error)
-	// Lists documents whose processing was given up because it took the node down
-	// too often, by tenant and name.
+	// Lists dead letters, ordered by tenant and name. These are documents that were quarantined
+	// because processing them repeatedly crashed a node.
 	ListDeadLetters(context.Context, *v1.ListDeadLettersRequest) (*v1.ListDeadLettersResponse, error)
-	// Processes a document again that was given up. Answers when it is durably
-	// queued. Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
+	// Retries processing of a dead letter. Returns when the document is durably queued.
+	// Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
 	RetryDeadLetter(context.Context, *v1.RetryDeadLetterRequest) (*v1.RetryDeadLetterResponse, error)
-	// Drops what is cached, in the memory of all nodes and in Redis. Answers when it
-	// is gone; what was being made meanwhile is not cached either.
+	// Invalidates cache entries on all nodes and in Redis. Returns when they are removed. Results
+	// that were being computed during the call are not cached.
 	InvalidateCache(context.Context, *v1.InvalidateCacheRequest) (*v1.InvalidateCacheResponse, error)
-	// Ends an upgrade, which takes some seconds: all that the new release can do works then, and
-	// nodes of the one before cannot start any more. It happens by itself a day after all nodes
-	// were replaced (`cluster.way_back`). Errors: FAILED_PRECONDITION (NODE_STATE) while a node of
-	// the release before runs.
+	// Finalizes a rolling upgrade, which takes a few seconds. This enables all features of the new
+	// release, and nodes of the previous release can no longer start. It happens automatically when
+	// the rollback window (`cluster.way_back`) ends, by default one day after the last node was
+	// replaced. Errors: FAILED_PRECONDITION (NODE_STATE) while a node of the previous release is
+	// running.
 	FinishUpgrade(context.Context, *v1.FinishUpgradeRequest) (*v1.FinishUpgradeResponse, error)
 }
 
@@ -266,59 +267,60 @@ func NewClusterServiceClient(client *connect.Client) ClusterServiceClient {
 
 // ClusterServiceHandler is an implementation of the granary.v1.ClusterService service.
 type ClusterServiceHandler interface {
-	// Lists the nodes of the view and those only gossip knows, by name.
+	// Lists the nodes, ordered by name. Includes nodes that are known only through gossip.
 	ListNodes(context.Context, *v1.ListNodesRequest) (*v1.ListNodesResponse, error)
-	// Reads the view: who takes part, and what decides where grains live.
+	// Returns the cluster view: the membership and the state that determines where grains (virtual
+	// actors) are placed.
 	GetView(context.Context, *v1.GetViewRequest) (*v1.GetViewResponse, error)
-	// Tells where a knowledge base, or a tenant, belongs and where it is. It
-	// answers for names nobody uses too. Errors: UNAVAILABLE (NODE_UNREACHABLE)
-	// while the cluster has no member to place anything on.
+	// Returns the assigned node and the current owner of a knowledge base or tenant. The name does
+	// not have to exist. Errors: UNAVAILABLE (NODE_UNREACHABLE) if the cluster has no member that can
+	// host it.
 	GetPlacement(context.Context, *v1.GetPlacementRequest) (*v1.GetPlacementResponse, error)
-	// Lists the active grains by node, kind, tenant and id. Nodes change while they
-	// are read: an entry may be missing or outdated, never invented. Errors:
-	// NOT_FOUND (NODE_NOT_FOUND), UNAVAILABLE (NODE_UNREACHABLE) for the one node asked for.
+	// Lists the active grains, ordered by node, kind, tenant and id. The list is not a snapshot: an
+	// entry can be missing or stale, but was always real. Errors: NOT_FOUND (NODE_NOT_FOUND);
+	// UNAVAILABLE (NODE_UNREACHABLE) if the request names one node and it does not respond.
 	ListActivations(context.Context, *v1.ListActivationsRequest) (*v1.ListActivationsResponse, error)
-	// Tells whether something is wrong with the cluster, and what.
+	// Returns the health of the cluster and its current problems.
 	GetClusterHealth(context.Context, *v1.GetClusterHealthRequest) (*v1.GetClusterHealthResponse, error)
-	// Tells in one answer how the cluster is: its health, its view, and for each node what it has
-	// in memory and which generations it builds. A node that does not answer in a second has a
-	// problem that says so, and nothing in its lists.
+	// Returns an overview of the cluster: its health, its view, and each node's active grains and
+	// running reindexes. A node that does not respond within one second is reported with a problem
+	// and empty lists.
 	GetClusterMap(context.Context, *v1.GetClusterMapRequest) (*v1.GetClusterMapResponse, error)
-	// Tells what would make the cluster faster or cheaper, by what the database and the nodes have
-	// counted. Errors: UNAVAILABLE while the database does not answer.
+	// Returns performance and cost recommendations, based on database and node statistics.
+	// Errors: UNAVAILABLE if the database does not respond.
 	GetAdvice(context.Context, *v1.GetAdviceRequest) (*v1.GetAdviceResponse, error)
-	// Tells how many instances each part of the cluster should have, by its load and by what is
-	// expected in a quarter of an hour. It changes nothing.
+	// Recommends a number of instances for each scaling group, based on current load and a 15-minute
+	// forecast. Changes nothing.
 	GetScalingPlan(context.Context, *v1.GetScalingPlanRequest) (*v1.GetScalingPlanResponse, error)
-	// Tells what the service was used for, day by day (UTC): sums that nothing is lost from or
-	// counted twice in, whatever happens to nodes. On a lone server, too. Errors: UNAVAILABLE while
-	// the store does not answer.
+	// Returns daily usage figures (UTC). Node failures neither lose nor duplicate counts. Also works
+	// on a standalone server. Errors: UNAVAILABLE if the store does not respond.
 	GetUsageReport(context.Context, *v1.GetUsageReportRequest) (*v1.GetUsageReportResponse, error)
-	// Makes a node give its share away and leave. Answers when it has begun; a node
-	// that drains or has left already is no error. Errors: NOT_FOUND (NODE_NOT_FOUND),
-	// FAILED_PRECONDITION (NODE_STATE) for a node that joins or is dead and for the last
-	// one, ABORTED (CLUSTER_MOVING) while partitions move, UNAVAILABLE (NODE_UNREACHABLE).
+	// Drains a node: it hands off its partitions and leaves the cluster. Returns when the drain has
+	// started. Succeeds if the node is already draining or has left. Errors: NOT_FOUND
+	// (NODE_NOT_FOUND); FAILED_PRECONDITION (NODE_STATE) if the node is joining, dead or the last
+	// one; ABORTED (CLUSTER_MOVING) while partitions are moving; UNAVAILABLE (NODE_UNREACHABLE).
 	DrainNode(context.Context, *v1.DrainNodeRequest) (*v1.DrainNodeResponse, error)
-	// Places all grains of a tenant on one node, or where the partition table has
-	// them. Answers when the view says so. Errors: NOT_FOUND (NODE_NOT_FOUND),
-	// FAILED_PRECONDITION (NODE_STATE) for a node that is not live, ABORTED (CLUSTER_MOVING).
+	// Pins all grains of a tenant to one node, or returns them to the partition table. Returns when
+	// the view has been updated. Errors: NOT_FOUND (NODE_NOT_FOUND), FAILED_PRECONDITION (NODE_STATE)
+	// if the node is not live, ABORTED (CLUSTER_MOVING).
 	RelocateTenant(context.Context, *v1.RelocateTenantRequest) (*v1.RelocateTenantResponse, error)
-	// Looks at once for tenants on overloaded or sick nodes that another node serves
-	// better, and for those that can go back, and moves them. Errors: ABORTED (CLUSTER_MOVING).
+	// Rebalances the cluster now. Moves tenants from overloaded or unhealthy nodes to better ones,
+	// and moves back those that can return. Errors: ABORTED (CLUSTER_MOVING).
 	Rebalance(context.Context, *v1.RebalanceRequest) (*v1.RebalanceResponse, error)
-	// Lists documents whose processing was given up because it took the node down
-	// too often, by tenant and name.
+	// Lists dead letters, ordered by tenant and name. These are documents that were quarantined
+	// because processing them repeatedly crashed a node.
 	ListDeadLetters(context.Context, *v1.ListDeadLettersRequest) (*v1.ListDeadLettersResponse, error)
-	// Processes a document again that was given up. Answers when it is durably
-	// queued. Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
+	// Retries processing of a dead letter. Returns when the document is durably queued.
+	// Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
 	RetryDeadLetter(context.Context, *v1.RetryDeadLetterRequest) (*v1.RetryDeadLetterResponse, error)
-	// Drops what is cached, in the memory of all nodes and in Redis. Answers when it
-	// is gone; what was being made meanwhile is not cached either.
+	// Invalidates cache entries on all nodes and in Redis. Returns when they are removed. Results
+	// that were being computed during the call are not cached.
 	InvalidateCache(context.Context, *v1.InvalidateCacheRequest) (*v1.InvalidateCacheResponse, error)
-	// Ends an upgrade, which takes some seconds: all that the new release can do works then, and
-	// nodes of the one before cannot start any more. It happens by itself a day after all nodes
-	// were replaced (`cluster.way_back`). Errors: FAILED_PRECONDITION (NODE_STATE) while a node of
-	// the release before runs.
+	// Finalizes a rolling upgrade, which takes a few seconds. This enables all features of the new
+	// release, and nodes of the previous release can no longer start. It happens automatically when
+	// the rollback window (`cluster.way_back`) ends, by default one day after the last node was
+	// replaced. Errors: FAILED_PRECONDITION (NODE_STATE) while a node of the previous release is
+	// running.
 	FinishUpgrade(context.Context, *v1.FinishUpgradeRequest) (*v1.FinishUpgradeResponse, error)
 }
 

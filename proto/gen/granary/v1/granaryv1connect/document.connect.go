@@ -205,73 +205,74 @@ var (
 
 // DocumentServiceClient is a client for the granary.v1.DocumentService service.
 type DocumentServiceClient interface {
-	// Adds a document from inline text or bytes, a URL, or a finished upload, and
-	// answers when it is durably queued. Which document it is, new or known:
+	// Adds or updates a document from inline text, inline bytes, a URL or a completed upload. Returns
+	// when the document is durably queued for processing. The request is matched to an existing
+	// document as follows:
 	//
-	//  1. With an origin: the one with this origin. If there is none, the one with
-	//     this document_id, provided that it has no origin yet: it gets this one.
-	//     Else a new one, with an id made of document_id and origin if another
-	//     document has the document_id.
-	//  2. With a document_id only: the one with this id.
-	//  3. With neither: the one with the same bytes and display name.
+	//  1. With an origin: the document with that origin. Otherwise the document with that
+	//     document_id, if it has no origin yet; it then takes this origin. Otherwise a new document
+	//     is created; if the document_id is taken, its id is derived from document_id and origin.
+	//  2. With only a document_id: the document with that id.
+	//  3. With neither: the document with the same content and display name.
 	//
-	// Other bytes make the next version of a known document. The same bytes change its
-	// display name, metadata and expiry if the request has others, and nothing is
-	// processed again. A URL without an origin is its own origin, unless document_id
-	// names a document that is there. It is fetched again each time it is added; when
-	// the page is the same, the new version keeps what is there.
+	// Changed content creates a new version of the matched document. Identical content is not
+	// processed again, but the display name, metadata and expiry are updated from the request. A URL
+	// without an origin serves as its own origin, unless document_id names an existing document. A
+	// URL is fetched each time it is added; if the page is unchanged, the new version reuses the
+	// indexed content.
 	//
 	// Errors: ALREADY_EXISTS (DOCUMENT_DUPLICATE), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT,
-	// STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
-	// (UPLOAD_INVALID, URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
+	// STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (UPLOAD_INVALID,
+	// URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
 	CreateDocument(context.Context, *v1.CreateDocumentRequest) (*v1.CreateDocumentResponse, error)
-	// CreateDocument for many files of the tenant at once: all or none. The documents form a
-	// batch, which ListDocuments and BatchCancelDocuments know by its id. Errors: as
-	// CreateDocument; metadata of the error names the file.
+	// Creates documents from several files of the tenant, atomically. The documents form a batch,
+	// whose id you can pass to ListDocuments and BatchCancelDocuments. Errors: those of
+	// CreateDocument; the error metadata names the file.
 	BatchCreateDocuments(context.Context, *v1.BatchCreateDocumentsRequest) (*v1.BatchCreateDocumentsResponse, error)
-	// CreateDocument with the bytes streamed: first the header, then data of at
-	// most 1 MiB a message, 64 to 512 MiB in total. Errors: as CreateDocument, and
-	// INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
+	// Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
+	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
+	// Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
 	UploadDocument(context.Context) (DocumentServiceUploadDocumentClientStream, error)
-	// Appends a part of an upload for clients that cannot stream. The first call
-	// has no token; each answer brings the token of the next call. Nothing of it
-	// is kept longer than 24 hours unless CreateDocument uses it.
-	// Errors: INVALID_ARGUMENT (UPLOAD_TOO_LARGE, UPLOAD_INVALID).
+	// Uploads a document in parts, for clients that cannot stream. Omit the token in the first call;
+	// each response returns the token for the next call. An upload that CreateDocument does not use
+	// is deleted within 24 hours. Errors: INVALID_ARGUMENT (UPLOAD_TOO_LARGE, UPLOAD_INVALID).
 	AppendUpload(context.Context, *v1.AppendUploadRequest) (*v1.AppendUploadResponse, error)
-	// Reads a document. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+	// Returns a document and its processing state. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
 	GetDocument(context.Context, *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error)
 	// Lists documents in order of creation.
 	ListDocuments(context.Context, *v1.ListDocumentsRequest) (*v1.ListDocumentsResponse, error)
-	// Changes display name, metadata, expiry or origin of a document. Nothing is
-	// processed again; searches and filters see the change at once. Errors: NOT_FOUND
-	// (DOCUMENT_NOT_FOUND), ALREADY_EXISTS (DOCUMENT_DUPLICATE) when another document has
-	// the origin, ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (FIELD_MASK_INVALID).
+	// Updates the display name, metadata, expiry or origin of a document. The document is not
+	// processed again, and the change is visible to searches and filters immediately.
+	// Errors: NOT_FOUND (DOCUMENT_NOT_FOUND), ALREADY_EXISTS (DOCUMENT_DUPLICATE) if another document
+	// has that origin, ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (FIELD_MASK_INVALID).
 	UpdateDocument(context.Context, *v1.UpdateDocumentRequest) (*v1.UpdateDocumentResponse, error)
-	// Deletes a document in any state. Searches find nothing of it from the
-	// acknowledgement on.
+	// Deletes a document in any state. It is excluded from search results as soon as the call
+	// returns.
 	DeleteDocument(context.Context, *v1.DeleteDocumentRequest) (*emptypb.Empty, error)
-	// DeleteDocument for many documents at once: all or none.
+	// Deletes several documents atomically.
 	BatchDeleteDocuments(context.Context, *v1.BatchDeleteDocumentsRequest) (*v1.BatchDeleteDocumentsResponse, error)
-	// Processes again, cancels, deletes or changes the metadata of many documents: those that
-	// are named, or all that match a filter. One call does so for up to 500 of them, all or
-	// none; call again with its token for the rest. Errors: INVALID_ARGUMENT when a document
-	// would have more than 64 metadata values; metadata of the error names it.
+	// Reprocesses, cancels, deletes or edits the metadata of documents in bulk. Select the documents
+	// by name or by filter. One call changes up to 500 documents atomically; call again with
+	// next_page_token for the rest. Errors: INVALID_ARGUMENT if a document would have more than 64
+	// metadata values; the error metadata names the document.
 	BatchChangeDocuments(context.Context, *v1.BatchChangeDocumentsRequest) (*v1.BatchChangeDocumentsResponse, error)
-	// Stops processing. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) when there is nothing to stop.
+	// Cancels the processing of a document. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) if it is not
+	// being processed.
 	CancelDocument(context.Context, *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error)
-	// CancelDocument for all documents of a batch that are not done.
+	// Cancels all unfinished documents of a batch.
 	BatchCancelDocuments(context.Context, *v1.BatchCancelDocumentsRequest) (*v1.BatchCancelDocumentsResponse, error)
-	// Processes a document again from its stored source, as a new version, with
-	// the configuration now in force. What is searchable stays so meanwhile.
-	// Errors: FAILED_PRECONDITION (DOCUMENT_STATE) while it is being processed.
+	// Reprocesses a document from its stored source with the current configuration. This creates a
+	// new version; the previous one stays searchable in the meantime. Errors: FAILED_PRECONDITION
+	// (DOCUMENT_STATE) if the document is being processed.
 	ReprocessDocument(context.Context, *v1.ReprocessDocumentRequest) (*v1.ReprocessDocumentResponse, error)
-	// Lists the chunks searches see, in order.
+	// Lists the chunks of a document's searchable version, in document order.
 	ListChunks(context.Context, *v1.ListChunksRequest) (*v1.ListChunksResponse, error)
-	// Reads extracted text, the text that byte offsets of chunks and hits point into.
+	// Returns the extracted text of a document. The byte offsets of chunks and hits refer to this
+	// text.
 	GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error)
-	// Streams the source of a document: the bytes that were added or fetched. Errors: NOT_FOUND
-	// (DOCUMENT_NOT_FOUND), FAILED_PRECONDITION (DOCUMENT_STATE) when the version was replaced,
-	// or its URL has not been fetched.
+	// Downloads the source of a document, as it was uploaded or fetched. Errors: NOT_FOUND
+	// (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
+	// URL has not been fetched.
 	DownloadDocument(context.Context, *v1.DownloadDocumentRequest) (DocumentServiceDownloadDocumentClientStream, error)
 }
 
@@ -334,73 +335,74 @@ func (s DocumentServiceDownloadDocumentClientStream) Close() error {
 
 // DocumentServiceHandler is an implementation of the granary.v1.DocumentService service.
 type DocumentServiceHandler interface {
-	// Adds a document from inline text or bytes, a URL, or a finished upload, and
-	// answers when it is durably queued. Which document it is, new or known:
+	// Adds or updates a document from inline text, inline bytes, a URL or a completed upload. Returns
+	// when the document is durably queued for processing. The request is matched to an existing
+	// document as follows:
 	//
-	//  1. With an origin: the one with this origin. If there is none, the one with
-	//     this document_id, provided that it has no origin yet: it gets this one.
-	//     Else a new one, with an id made of document_id and origin if another
-	//     document has the document_id.
-	//  2. With a document_id only: the one with this id.
-	//  3. With neither: the one with the same bytes and display name.
+	//  1. With an origin: the document with that origin. Otherwise the document with that
+	//     document_id, if it has no origin yet; it then takes this origin. Otherwise a new document
+	//     is created; if the document_id is taken, its id is derived from document_id and origin.
+	//  2. With only a document_id: the document with that id.
+	//  3. With neither: the document with the same content and display name.
 	//
-	// Other bytes make the next version of a known document. The same bytes change its
-	// display name, metadata and expiry if the request has others, and nothing is
-	// processed again. A URL without an origin is its own origin, unless document_id
-	// names a document that is there. It is fetched again each time it is added; when
-	// the page is the same, the new version keeps what is there.
+	// Changed content creates a new version of the matched document. Identical content is not
+	// processed again, but the display name, metadata and expiry are updated from the request. A URL
+	// without an origin serves as its own origin, unless document_id names an existing document. A
+	// URL is fetched each time it is added; if the page is unchanged, the new version reuses the
+	// indexed content.
 	//
 	// Errors: ALREADY_EXISTS (DOCUMENT_DUPLICATE), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT,
-	// STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
-	// (UPLOAD_INVALID, URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
+	// STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (UPLOAD_INVALID,
+	// URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
 	CreateDocument(context.Context, *v1.CreateDocumentRequest) (*v1.CreateDocumentResponse, error)
-	// CreateDocument for many files of the tenant at once: all or none. The documents form a
-	// batch, which ListDocuments and BatchCancelDocuments know by its id. Errors: as
-	// CreateDocument; metadata of the error names the file.
+	// Creates documents from several files of the tenant, atomically. The documents form a batch,
+	// whose id you can pass to ListDocuments and BatchCancelDocuments. Errors: those of
+	// CreateDocument; the error metadata names the file.
 	BatchCreateDocuments(context.Context, *v1.BatchCreateDocumentsRequest) (*v1.BatchCreateDocumentsResponse, error)
-	// CreateDocument with the bytes streamed: first the header, then data of at
-	// most 1 MiB a message, 64 to 512 MiB in total. Errors: as CreateDocument, and
-	// INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
+	// Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
+	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
+	// Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
 	UploadDocument(context.Context, DocumentServiceUploadDocumentServerStream) (*v1.UploadDocumentResponse, error)
-	// Appends a part of an upload for clients that cannot stream. The first call
-	// has no token; each answer brings the token of the next call. Nothing of it
-	// is kept longer than 24 hours unless CreateDocument uses it.
-	// Errors: INVALID_ARGUMENT (UPLOAD_TOO_LARGE, UPLOAD_INVALID).
+	// Uploads a document in parts, for clients that cannot stream. Omit the token in the first call;
+	// each response returns the token for the next call. An upload that CreateDocument does not use
+	// is deleted within 24 hours. Errors: INVALID_ARGUMENT (UPLOAD_TOO_LARGE, UPLOAD_INVALID).
 	AppendUpload(context.Context, *v1.AppendUploadRequest) (*v1.AppendUploadResponse, error)
-	// Reads a document. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+	// Returns a document and its processing state. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
 	GetDocument(context.Context, *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error)
 	// Lists documents in order of creation.
 	ListDocuments(context.Context, *v1.ListDocumentsRequest) (*v1.ListDocumentsResponse, error)
-	// Changes display name, metadata, expiry or origin of a document. Nothing is
-	// processed again; searches and filters see the change at once. Errors: NOT_FOUND
-	// (DOCUMENT_NOT_FOUND), ALREADY_EXISTS (DOCUMENT_DUPLICATE) when another document has
-	// the origin, ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (FIELD_MASK_INVALID).
+	// Updates the display name, metadata, expiry or origin of a document. The document is not
+	// processed again, and the change is visible to searches and filters immediately.
+	// Errors: NOT_FOUND (DOCUMENT_NOT_FOUND), ALREADY_EXISTS (DOCUMENT_DUPLICATE) if another document
+	// has that origin, ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (FIELD_MASK_INVALID).
 	UpdateDocument(context.Context, *v1.UpdateDocumentRequest) (*v1.UpdateDocumentResponse, error)
-	// Deletes a document in any state. Searches find nothing of it from the
-	// acknowledgement on.
+	// Deletes a document in any state. It is excluded from search results as soon as the call
+	// returns.
 	DeleteDocument(context.Context, *v1.DeleteDocumentRequest) (*emptypb.Empty, error)
-	// DeleteDocument for many documents at once: all or none.
+	// Deletes several documents atomically.
 	BatchDeleteDocuments(context.Context, *v1.BatchDeleteDocumentsRequest) (*v1.BatchDeleteDocumentsResponse, error)
-	// Processes again, cancels, deletes or changes the metadata of many documents: those that
-	// are named, or all that match a filter. One call does so for up to 500 of them, all or
-	// none; call again with its token for the rest. Errors: INVALID_ARGUMENT when a document
-	// would have more than 64 metadata values; metadata of the error names it.
+	// Reprocesses, cancels, deletes or edits the metadata of documents in bulk. Select the documents
+	// by name or by filter. One call changes up to 500 documents atomically; call again with
+	// next_page_token for the rest. Errors: INVALID_ARGUMENT if a document would have more than 64
+	// metadata values; the error metadata names the document.
 	BatchChangeDocuments(context.Context, *v1.BatchChangeDocumentsRequest) (*v1.BatchChangeDocumentsResponse, error)
-	// Stops processing. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) when there is nothing to stop.
+	// Cancels the processing of a document. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) if it is not
+	// being processed.
 	CancelDocument(context.Context, *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error)
-	// CancelDocument for all documents of a batch that are not done.
+	// Cancels all unfinished documents of a batch.
 	BatchCancelDocuments(context.Context, *v1.BatchCancelDocumentsRequest) (*v1.BatchCancelDocumentsResponse, error)
-	// Processes a document again from its stored source, as a new version, with
-	// the configuration now in force. What is searchable stays so meanwhile.
-	// Errors: FAILED_PRECONDITION (DOCUMENT_STATE) while it is being processed.
+	// Reprocesses a document from its stored source with the current configuration. This creates a
+	// new version; the previous one stays searchable in the meantime. Errors: FAILED_PRECONDITION
+	// (DOCUMENT_STATE) if the document is being processed.
 	ReprocessDocument(context.Context, *v1.ReprocessDocumentRequest) (*v1.ReprocessDocumentResponse, error)
-	// Lists the chunks searches see, in order.
+	// Lists the chunks of a document's searchable version, in document order.
 	ListChunks(context.Context, *v1.ListChunksRequest) (*v1.ListChunksResponse, error)
-	// Reads extracted text, the text that byte offsets of chunks and hits point into.
+	// Returns the extracted text of a document. The byte offsets of chunks and hits refer to this
+	// text.
 	GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error)
-	// Streams the source of a document: the bytes that were added or fetched. Errors: NOT_FOUND
-	// (DOCUMENT_NOT_FOUND), FAILED_PRECONDITION (DOCUMENT_STATE) when the version was replaced,
-	// or its URL has not been fetched.
+	// Downloads the source of a document, as it was uploaded or fetched. Errors: NOT_FOUND
+	// (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
+	// URL has not been fetched.
 	DownloadDocument(context.Context, *v1.DownloadDocumentRequest, DocumentServiceDownloadDocumentServerStream) error
 }
 

@@ -124,37 +124,36 @@ var (
 
 // DraftServiceClient is a client for the granary.v1.DraftService service.
 type DraftServiceClient interface {
-	// Begins a draft. Errors: ALREADY_EXISTS (DRAFT_EXISTS), RESOURCE_EXHAUSTED (TOO_MANY)
-	// when the tenant has 100 drafts.
+	// Creates a draft. Errors: ALREADY_EXISTS (DRAFT_EXISTS), RESOURCE_EXHAUSTED (TOO_MANY) if the
+	// tenant already has 100 drafts.
 	CreateDraft(context.Context, *v1.CreateDraftRequest) (*v1.CreateDraftResponse, error)
-	// Reads a draft with its sources. Errors: NOT_FOUND (DRAFT_NOT_FOUND), also when its time
-	// is over.
+	// Returns a draft and its sources. Errors: NOT_FOUND (DRAFT_NOT_FOUND), also if it has expired.
 	GetDraft(context.Context, *v1.GetDraftRequest) (*v1.GetDraftResponse, error)
-	// Lists the drafts of a knowledge base, the oldest first, without their sources.
+	// Lists the drafts of a knowledge base, oldest first, without their sources.
 	ListDrafts(context.Context, *v1.ListDraftsRequest) (*v1.ListDraftsResponse, error)
-	// Adds a source to a draft, as CreateDocument takes it. One that would be the same document
-	// as a source of the draft (same origin; else same document_id; else same bytes and display
-	// name) takes that one's place. Errors: RESOURCE_EXHAUSTED (TOO_MANY) beyond 1,000 sources
-	// or 4 GiB, and those of CreateDocument.
+	// Adds a source to a draft, with the same inputs as CreateDocument. It replaces an existing
+	// source for the same document, matched by origin, then by document_id, then by content and
+	// display name. Errors: RESOURCE_EXHAUSTED (TOO_MANY) above 1,000 sources or 4 GiB, and those of
+	// CreateDocument.
 	AddDraftSource(context.Context, *v1.AddDraftSourceRequest) (*v1.AddDraftSourceResponse, error)
-	// Takes a source out of a draft. Errors: NOT_FOUND (DRAFT_NOT_FOUND).
+	// Removes a source from a draft. Errors: NOT_FOUND (DRAFT_NOT_FOUND).
 	RemoveDraftSource(context.Context, *v1.RemoveDraftSourceRequest) (*emptypb.Empty, error)
-	// Shows the text of a source and the chunks it would be cut into, by the settings of the
-	// knowledge base or those given here. A URL is fetched the first time. What takes longer
-	// than the call goes on behind it: the error is UNAVAILABLE (DRAFT_READING) then, and the
-	// same call finds the result later. Errors: FAILED_PRECONDITION (DRAFT_SOURCE_UNREADABLE)
-	// with the cause, as in DocumentError.
+	// Previews the extracted text and chunks of a source. Uses the knowledge base's chunking settings
+	// unless the request overrides them. A URL is fetched on first use. If parsing outlasts the call,
+	// it continues in the background and the call fails with UNAVAILABLE (DRAFT_READING); retry to
+	// get the result. Errors: FAILED_PRECONDITION (DRAFT_SOURCE_UNREADABLE) with the cause, as in
+	// DocumentError.
 	PreviewDraft(context.Context, *v1.PreviewDraftRequest) (*v1.PreviewDraftResponse, error)
-	// Tells what committing the draft would come to. All sources are read and cut for it; what
-	// is not read when the call must answer is counted as pending, and reading goes on.
+	// Estimates the result and cost of committing a draft. All sources are parsed and chunked. Those
+	// that are unfinished when the call returns are counted as pending and continue in the
+	// background.
 	EstimateDraft(context.Context, *v1.EstimateDraftRequest) (*v1.EstimateDraftResponse, error)
-	// Adds all sources of a draft to the knowledge base, as CreateDocument would one after the
-	// other, and ends the draft. All documents are added or none. A page that was fetched for
-	// the draft is added as it was then. Errors: as CreateDocument; FAILED_PRECONDITION
-	// (DRAFT_EMPTY).
+	// Adds all sources of a draft to the knowledge base atomically, and deletes the draft. Each
+	// source is added in order, as by CreateDocument. A page that was fetched for the draft is not
+	// fetched again. Errors: those of CreateDocument; FAILED_PRECONDITION (DRAFT_EMPTY).
 	CommitDraft(context.Context, *v1.CommitDraftRequest) (*v1.CommitDraftResponse, error)
-	// Deletes a draft with its sources. Nothing of the knowledge base changes. Errors:
-	// NOT_FOUND (DRAFT_NOT_FOUND).
+	// Deletes a draft and its sources. The knowledge base is unchanged. Errors: NOT_FOUND
+	// (DRAFT_NOT_FOUND).
 	DeleteDraft(context.Context, *v1.DeleteDraftRequest) (*emptypb.Empty, error)
 }
 
@@ -166,37 +165,36 @@ func NewDraftServiceClient(client *connect.Client) DraftServiceClient {
 
 // DraftServiceHandler is an implementation of the granary.v1.DraftService service.
 type DraftServiceHandler interface {
-	// Begins a draft. Errors: ALREADY_EXISTS (DRAFT_EXISTS), RESOURCE_EXHAUSTED (TOO_MANY)
-	// when the tenant has 100 drafts.
+	// Creates a draft. Errors: ALREADY_EXISTS (DRAFT_EXISTS), RESOURCE_EXHAUSTED (TOO_MANY) if the
+	// tenant already has 100 drafts.
 	CreateDraft(context.Context, *v1.CreateDraftRequest) (*v1.CreateDraftResponse, error)
-	// Reads a draft with its sources. Errors: NOT_FOUND (DRAFT_NOT_FOUND), also when its time
-	// is over.
+	// Returns a draft and its sources. Errors: NOT_FOUND (DRAFT_NOT_FOUND), also if it has expired.
 	GetDraft(context.Context, *v1.GetDraftRequest) (*v1.GetDraftResponse, error)
-	// Lists the drafts of a knowledge base, the oldest first, without their sources.
+	// Lists the drafts of a knowledge base, oldest first, without their sources.
 	ListDrafts(context.Context, *v1.ListDraftsRequest) (*v1.ListDraftsResponse, error)
-	// Adds a source to a draft, as CreateDocument takes it. One that would be the same document
-	// as a source of the draft (same origin; else same document_id; else same bytes and display
-	// name) takes that one's place. Errors: RESOURCE_EXHAUSTED (TOO_MANY) beyond 1,000 sources
-	// or 4 GiB, and those of CreateDocument.
+	// Adds a source to a draft, with the same inputs as CreateDocument. It replaces an existing
+	// source for the same document, matched by origin, then by document_id, then by content and
+	// display name. Errors: RESOURCE_EXHAUSTED (TOO_MANY) above 1,000 sources or 4 GiB, and those of
+	// CreateDocument.
 	AddDraftSource(context.Context, *v1.AddDraftSourceRequest) (*v1.AddDraftSourceResponse, error)
-	// Takes a source out of a draft. Errors: NOT_FOUND (DRAFT_NOT_FOUND).
+	// Removes a source from a draft. Errors: NOT_FOUND (DRAFT_NOT_FOUND).
 	RemoveDraftSource(context.Context, *v1.RemoveDraftSourceRequest) (*emptypb.Empty, error)
-	// Shows the text of a source and the chunks it would be cut into, by the settings of the
-	// knowledge base or those given here. A URL is fetched the first time. What takes longer
-	// than the call goes on behind it: the error is UNAVAILABLE (DRAFT_READING) then, and the
-	// same call finds the result later. Errors: FAILED_PRECONDITION (DRAFT_SOURCE_UNREADABLE)
-	// with the cause, as in DocumentError.
+	// Previews the extracted text and chunks of a source. Uses the knowledge base's chunking settings
+	// unless the request overrides them. A URL is fetched on first use. If parsing outlasts the call,
+	// it continues in the background and the call fails with UNAVAILABLE (DRAFT_READING); retry to
+	// get the result. Errors: FAILED_PRECONDITION (DRAFT_SOURCE_UNREADABLE) with the cause, as in
+	// DocumentError.
 	PreviewDraft(context.Context, *v1.PreviewDraftRequest) (*v1.PreviewDraftResponse, error)
-	// Tells what committing the draft would come to. All sources are read and cut for it; what
-	// is not read when the call must answer is counted as pending, and reading goes on.
+	// Estimates the result and cost of committing a draft. All sources are parsed and chunked. Those
+	// that are unfinished when the call returns are counted as pending and continue in the
+	// background.
 	EstimateDraft(context.Context, *v1.EstimateDraftRequest) (*v1.EstimateDraftResponse, error)
-	// Adds all sources of a draft to the knowledge base, as CreateDocument would one after the
-	// other, and ends the draft. All documents are added or none. A page that was fetched for
-	// the draft is added as it was then. Errors: as CreateDocument; FAILED_PRECONDITION
-	// (DRAFT_EMPTY).
+	// Adds all sources of a draft to the knowledge base atomically, and deletes the draft. Each
+	// source is added in order, as by CreateDocument. A page that was fetched for the draft is not
+	// fetched again. Errors: those of CreateDocument; FAILED_PRECONDITION (DRAFT_EMPTY).
 	CommitDraft(context.Context, *v1.CommitDraftRequest) (*v1.CommitDraftResponse, error)
-	// Deletes a draft with its sources. Nothing of the knowledge base changes. Errors:
-	// NOT_FOUND (DRAFT_NOT_FOUND).
+	// Deletes a draft and its sources. The knowledge base is unchanged. Errors: NOT_FOUND
+	// (DRAFT_NOT_FOUND).
 	DeleteDraft(context.Context, *v1.DeleteDraftRequest) (*emptypb.Empty, error)
 }
 

@@ -73,25 +73,22 @@ var (
 
 // EncryptionServiceClient is a client for the granary.v1.EncryptionService service.
 type EncryptionServiceClient interface {
-	// Lists the keys of all tenants and the store's own, by tenant.
+	// Lists the key metadata of all tenants and of the store itself, ordered by tenant.
 	ListKeys(context.Context, *v1.ListKeysRequest) (*v1.ListKeysResponse, error)
-	// Gives a tenant a new key, which seals what is written from now on; what was
-	// written before stays readable. Answers when it is stored; all nodes use it within
-	// seconds. Errors: NOT_FOUND (KEYS_NOT_FOUND) for a tenant that never stored anything
-	// or whose keys are destroyed.
+	// Rotates a tenant's data key. New writes are encrypted with the new key, and existing data stays
+	// readable. Returns when the key is stored; all nodes use it within seconds. Errors: NOT_FOUND
+	// (KEYS_NOT_FOUND) if the tenant has never stored data or its keys were destroyed.
 	RotateKey(context.Context, *v1.RotateKeyRequest) (*v1.RotateKeyResponse, error)
-	// Wraps the keys of all tenants under the first of the master keys. With a key
-	// service it makes a new master key first. It works for some seconds: repeat it until
-	// the answer says that it is complete. Errors: FAILED_PRECONDITION
-	// (MASTER_KEY_MISSING) when keys are wrapped by a master key that this node does
-	// not have.
+	// Rewraps all tenant keys with the first configured master key. With a key management service
+	// (KMS), it creates a new master key first. Each call works for a few seconds: repeat it until
+	// complete is true. Errors: FAILED_PRECONDITION (MASTER_KEY_MISSING) if keys are wrapped by a
+	// master key that this node does not have.
 	RotateMasterKey(context.Context, *v1.RotateMasterKeyRequest) (*v1.RotateMasterKeyResponse, error)
-	// Encrypts again, with the key that seals now, what a tenant stored under earlier ones,
-	// while all nodes serve. It works for some seconds, at half of what it could: repeat it
-	// with next_page_token until there is none. When that pass began ten minutes after the
-	// last rotation, which earlier uploads have to end, the earlier keys are destroyed.
-	// Search indexes are forgotten, and built again when they are needed. Errors: NOT_FOUND
-	// (KEYS_NOT_FOUND) as for RotateKey, INVALID_ARGUMENT (PAGE_TOKEN_INVALID).
+	// Re-encrypts a tenant's data with its current key, without downtime. Each call works for a few
+	// seconds, throttled to half speed: repeat it with next_page_token until that is empty. The old
+	// keys are destroyed after a pass that started at least ten minutes after the last rotation,
+	// which gives earlier uploads time to finish. Search indexes are discarded and rebuilt on demand.
+	// Errors: NOT_FOUND (KEYS_NOT_FOUND) as for RotateKey, INVALID_ARGUMENT (PAGE_TOKEN_INVALID).
 	ReencryptTenant(context.Context, *v1.ReencryptTenantRequest) (*v1.ReencryptTenantResponse, error)
 }
 
@@ -103,25 +100,22 @@ func NewEncryptionServiceClient(client *connect.Client) EncryptionServiceClient 
 
 // EncryptionServiceHandler is an implementation of the granary.v1.EncryptionService service.
 type EncryptionServiceHandler interface {
-	// Lists the keys of all tenants and the store's own, by tenant.
+	// Lists the key metadata of all tenants and of the store itself, ordered by tenant.
 	ListKeys(context.Context, *v1.ListKeysRequest) (*v1.ListKeysResponse, error)
-	// Gives a tenant a new key, which seals what is written from now on; what was
-	// written before stays readable. Answers when it is stored; all nodes use it within
-	// seconds. Errors: NOT_FOUND (KEYS_NOT_FOUND) for a tenant that never stored anything
-	// or whose keys are destroyed.
+	// Rotates a tenant's data key. New writes are encrypted with the new key, and existing data stays
+	// readable. Returns when the key is stored; all nodes use it within seconds. Errors: NOT_FOUND
+	// (KEYS_NOT_FOUND) if the tenant has never stored data or its keys were destroyed.
 	RotateKey(context.Context, *v1.RotateKeyRequest) (*v1.RotateKeyResponse, error)
-	// Wraps the keys of all tenants under the first of the master keys. With a key
-	// service it makes a new master key first. It works for some seconds: repeat it until
-	// the answer says that it is complete. Errors: FAILED_PRECONDITION
-	// (MASTER_KEY_MISSING) when keys are wrapped by a master key that this node does
-	// not have.
+	// Rewraps all tenant keys with the first configured master key. With a key management service
+	// (KMS), it creates a new master key first. Each call works for a few seconds: repeat it until
+	// complete is true. Errors: FAILED_PRECONDITION (MASTER_KEY_MISSING) if keys are wrapped by a
+	// master key that this node does not have.
 	RotateMasterKey(context.Context, *v1.RotateMasterKeyRequest) (*v1.RotateMasterKeyResponse, error)
-	// Encrypts again, with the key that seals now, what a tenant stored under earlier ones,
-	// while all nodes serve. It works for some seconds, at half of what it could: repeat it
-	// with next_page_token until there is none. When that pass began ten minutes after the
-	// last rotation, which earlier uploads have to end, the earlier keys are destroyed.
-	// Search indexes are forgotten, and built again when they are needed. Errors: NOT_FOUND
-	// (KEYS_NOT_FOUND) as for RotateKey, INVALID_ARGUMENT (PAGE_TOKEN_INVALID).
+	// Re-encrypts a tenant's data with its current key, without downtime. Each call works for a few
+	// seconds, throttled to half speed: repeat it with next_page_token until that is empty. The old
+	// keys are destroyed after a pass that started at least ten minutes after the last rotation,
+	// which gives earlier uploads time to finish. Search indexes are discarded and rebuilt on demand.
+	// Errors: NOT_FOUND (KEYS_NOT_FOUND) as for RotateKey, INVALID_ARGUMENT (PAGE_TOKEN_INVALID).
 	ReencryptTenant(context.Context, *v1.ReencryptTenantRequest) (*v1.ReencryptTenantResponse, error)
 }
 

@@ -69,11 +69,12 @@ var (
 
 // ErasureServiceClient is a client for the granary.v1.ErasureService service.
 type ErasureServiceClient interface {
-	// Reads a receipt. Errors: NOT_FOUND (RECEIPT_NOT_FOUND), also while the erasure is under way.
+	// Returns an erasure receipt. Errors: NOT_FOUND (RECEIPT_NOT_FOUND), also while the erasure is in
+	// progress.
 	GetErasureReceipt(context.Context, *v1.GetErasureReceiptRequest) (*v1.GetErasureReceiptResponse, error)
-	// Lists receipts, the oldest first.
+	// Lists erasure receipts, oldest first.
 	ListErasureReceipts(context.Context, *v1.ListErasureReceiptsRequest) (*v1.ListErasureReceiptsResponse, error)
-	// Reads the public key that receipts are checked with.
+	// Returns the public key that verifies erasure receipts.
 	GetReceiptKey(context.Context, *v1.GetReceiptKeyRequest) (*v1.GetReceiptKeyResponse, error)
 }
 
@@ -85,11 +86,12 @@ func NewErasureServiceClient(client *connect.Client) ErasureServiceClient {
 
 // ErasureServiceHandler is an implementation of the granary.v1.ErasureService service.
 type ErasureServiceHandler interface {
-	// Reads a receipt. Errors: NOT_FOUND (RECEIPT_NOT_FOUND), also while the erasure is under way.
+	// Returns an erasure receipt. Errors: NOT_FOUND (RECEIPT_NOT_FOUND), also while the erasure is in
+	// progress.
 	GetErasureReceipt(context.Context, *v1.GetErasureReceiptRequest) (*v1.GetErasureReceiptResponse, error)
-	// Lists receipts, the oldest first.
+	// Lists erasure receipts, oldest first.
 	ListErasureReceipts(context.Context, *v1.ListErasureReceiptsRequest) (*v1.ListErasureReceiptsResponse, error)
-	// Reads the public key that receipts are checked with.
+	// Returns the public key that verifies erasure receipts.
 	GetReceiptKey(context.Context, *v1.GetReceiptKeyRequest) (*v1.GetReceiptKeyResponse, error)
 }
 
@@ -198,7 +200,7 @@ var (
 
 // ErasureAdminServiceClient is a client for the granary.v1.ErasureAdminService service.
 type ErasureAdminServiceClient interface {
-	// Lists receipts of erased tenants, the oldest first.
+	// Lists the receipts of erased tenants, oldest first.
 	ListTenantErasures(context.Context, *v1.ListTenantErasuresRequest) (*v1.ListTenantErasuresResponse, error)
 }
 
@@ -210,7 +212,7 @@ func NewErasureAdminServiceClient(client *connect.Client) ErasureAdminServiceCli
 
 // ErasureAdminServiceHandler is an implementation of the granary.v1.ErasureAdminService service.
 type ErasureAdminServiceHandler interface {
-	// Lists receipts of erased tenants, the oldest first.
+	// Lists the receipts of erased tenants, oldest first.
 	ListTenantErasures(context.Context, *v1.ListTenantErasuresRequest) (*v1.ListTenantErasuresResponse, error)
 }
 

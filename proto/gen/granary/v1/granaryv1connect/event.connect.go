@@ -51,11 +51,11 @@ var (
 
 // EventServiceClient is a client for the granary.v1.EventService service.
 type EventServiceClient interface {
-	// Streams the journal of a knowledge base from a point on, gapless, and the
-	// progress of processing. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND),
-	// INVALID_ARGUMENT (RESUME_TOKEN_INVALID).
+	// Streams the events of a knowledge base in order and without gaps. The stream is resumable and
+	// can include processing progress. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
+	// (RESUME_TOKEN_INVALID).
 	WatchEvents(context.Context, *v1.WatchEventsRequest) (EventServiceWatchEventsClientStream, error)
-	// Lists the last 64 events of one document: its versions, their stages and tries.
+	// Lists the last 64 events of a document: its versions, processing stages and attempts.
 	// Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
 	ListDocumentEvents(context.Context, *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error)
 }
@@ -88,11 +88,11 @@ func (s EventServiceWatchEventsClientStream) Close() error {
 
 // EventServiceHandler is an implementation of the granary.v1.EventService service.
 type EventServiceHandler interface {
-	// Streams the journal of a knowledge base from a point on, gapless, and the
-	// progress of processing. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND),
-	// INVALID_ARGUMENT (RESUME_TOKEN_INVALID).
+	// Streams the events of a knowledge base in order and without gaps. The stream is resumable and
+	// can include processing progress. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
+	// (RESUME_TOKEN_INVALID).
 	WatchEvents(context.Context, *v1.WatchEventsRequest, EventServiceWatchEventsServerStream) error
-	// Lists the last 64 events of one document: its versions, their stages and tries.
+	// Lists the last 64 events of a document: its versions, processing stages and attempts.
 	// Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
 	ListDocumentEvents(context.Context, *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error)
 }

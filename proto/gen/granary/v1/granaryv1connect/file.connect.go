@@ -99,24 +99,25 @@ var (
 
 // FileServiceClient is a client for the granary.v1.FileService service.
 type FileServiceClient interface {
-	// Keeps a file from inline bytes or finished uploads until it is deleted or its time is
-	// over. Errors: RESOURCE_EXHAUSTED (STORAGE_LIMIT), INVALID_ARGUMENT (UPLOAD_INVALID,
+	// Creates a file from inline bytes or completed uploads. The file is kept until it is deleted or
+	// expires. Errors: RESOURCE_EXHAUSTED (STORAGE_LIMIT), INVALID_ARGUMENT (UPLOAD_INVALID,
 	// UPLOAD_TOO_LARGE).
 	CreateFile(context.Context, *v1.CreateFileRequest) (*v1.CreateFileResponse, error)
-	// CreateFile with the bytes streamed, at most 1 MiB a message. One message, the first or any
-	// other, is the spec.
+	// Creates a file from a stream of bytes, at most 1 MiB per message. Exactly one message, at any
+	// position, carries the spec.
 	UploadFile(context.Context) (FileServiceUploadFileClientStream, error)
-	// Takes a part of a file, of any size that a file may have. CreateFile puts parts together.
-	// Nothing of one is kept longer than 24 hours unless CreateFile uses it.
+	// Uploads one part of a multipart upload. A part can be as large as a whole file. CreateFile
+	// assembles the parts; unused parts are deleted within 24 hours.
 	UploadPart(context.Context) (FileServiceUploadPartClientStream, error)
-	// Reads what is known of a file. Errors of this and all below: NOT_FOUND (FILE_NOT_FOUND).
+	// Returns the metadata of a file. Errors: NOT_FOUND (FILE_NOT_FOUND), here and in the methods
+	// below.
 	GetFile(context.Context, *v1.GetFileRequest) (*v1.GetFileResponse, error)
 	// Lists files in order of creation.
 	ListFiles(context.Context, *v1.ListFilesRequest) (*v1.ListFilesResponse, error)
-	// Streams the bytes of a file.
+	// Downloads the content of a file.
 	DownloadFile(context.Context, *v1.DownloadFileRequest) (FileServiceDownloadFileClientStream, error)
-	// Deletes a file and the documents that were made of it, in all knowledge bases. From the
-	// answer on none of them is found. When the answer does not come, the deletion goes on.
+	// Deletes a file and the documents created from it in all knowledge bases. They are excluded from
+	// search results as soon as the call returns. The deletion continues if the call is interrupted.
 	DeleteFile(context.Context, *v1.DeleteFileRequest) (*emptypb.Empty, error)
 }
 
@@ -206,24 +207,25 @@ func (s FileServiceDownloadFileClientStream) Close() error {
 
 // FileServiceHandler is an implementation of the granary.v1.FileService service.
 type FileServiceHandler interface {
-	// Keeps a file from inline bytes or finished uploads until it is deleted or its time is
-	// over. Errors: RESOURCE_EXHAUSTED (STORAGE_LIMIT), INVALID_ARGUMENT (UPLOAD_INVALID,
+	// Creates a file from inline bytes or completed uploads. The file is kept until it is deleted or
+	// expires. Errors: RESOURCE_EXHAUSTED (STORAGE_LIMIT), INVALID_ARGUMENT (UPLOAD_INVALID,
 	// UPLOAD_TOO_LARGE).
 	CreateFile(context.Context, *v1.CreateFileRequest) (*v1.CreateFileResponse, error)
-	// CreateFile with the bytes streamed, at most 1 MiB a message. One message, the first or any
-	// other, is the spec.
+	// Creates a file from a stream of bytes, at most 1 MiB per message. Exactly one message, at any
+	// position, carries the spec.
 	UploadFile(context.Context, FileServiceUploadFileServerStream) (*v1.UploadFileResponse, error)
-	// Takes a part of a file, of any size that a file may have. CreateFile puts parts together.
-	// Nothing of one is kept longer than 24 hours unless CreateFile uses it.
+	// Uploads one part of a multipart upload. A part can be as large as a whole file. CreateFile
+	// assembles the parts; unused parts are deleted within 24 hours.
 	UploadPart(context.Context, FileServiceUploadPartServerStream) (*v1.UploadPartResponse, error)
-	// Reads what is known of a file. Errors of this and all below: NOT_FOUND (FILE_NOT_FOUND).
+	// Returns the metadata of a file. Errors: NOT_FOUND (FILE_NOT_FOUND), here and in the methods
+	// below.
 	GetFile(context.Context, *v1.GetFileRequest) (*v1.GetFileResponse, error)
 	// Lists files in order of creation.
 	ListFiles(context.Context, *v1.ListFilesRequest) (*v1.ListFilesResponse, error)
-	// Streams the bytes of a file.
+	// Downloads the content of a file.
 	DownloadFile(context.Context, *v1.DownloadFileRequest, FileServiceDownloadFileServerStream) error
-	// Deletes a file and the documents that were made of it, in all knowledge bases. From the
-	// answer on none of them is found. When the answer does not come, the deletion goes on.
+	// Deletes a file and the documents created from it in all knowledge bases. They are excluded from
+	// search results as soon as the call returns. The deletion continues if the call is interrupted.
 	DeleteFile(context.Context, *v1.DeleteFileRequest) (*emptypb.Empty, error)
 }
 

@@ -167,36 +167,37 @@ type KnowledgeBaseServiceClient interface {
 	// Creates a knowledge base. Errors: ALREADY_EXISTS (KNOWLEDGE_BASE_EXISTS),
 	// INVALID_ARGUMENT (CONFIG_INVALID).
 	CreateKnowledgeBase(context.Context, *v1.CreateKnowledgeBaseRequest) (*v1.CreateKnowledgeBaseResponse, error)
-	// Reads a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
+	// Returns a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
 	GetKnowledgeBase(context.Context, *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error)
-	// Compares the vectors that are kept in Qdrant with what is in the knowledge base, and
-	// repairs them if asked to. Errors: UNAVAILABLE (UNAVAILABLE) without Qdrant.
+	// Checks the vectors in Qdrant against the knowledge base, and optionally repairs them.
+	// Errors: UNAVAILABLE (UNAVAILABLE) if Qdrant is unavailable.
 	CheckKnowledgeBase(context.Context, *v1.CheckKnowledgeBaseRequest) (*v1.CheckKnowledgeBaseResponse, error)
 	// Lists the tenant's knowledge bases.
 	ListKnowledgeBases(context.Context, *v1.ListKnowledgeBasesRequest) (*v1.ListKnowledgeBasesResponse, error)
-	// Changes display name, description or configuration.
-	// Errors: ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (CONFIG_INVALID, FIELD_MASK_INVALID).
+	// Updates the display name, description or settings of a knowledge base. Errors: ABORTED
+	// (ETAG_MISMATCH), INVALID_ARGUMENT (CONFIG_INVALID, FIELD_MASK_INVALID).
 	UpdateKnowledgeBase(context.Context, *v1.UpdateKnowledgeBaseRequest) (*v1.UpdateKnowledgeBaseResponse, error)
-	// Deletes a knowledge base with everything in it. Searches find nothing from
-	// the acknowledgement on; bulk data is erased behind it.
+	// Deletes a knowledge base and all its contents. It is unsearchable as soon as the call returns;
+	// its data is erased in the background.
 	DeleteKnowledgeBase(context.Context, *v1.DeleteKnowledgeBaseRequest) (*emptypb.Empty, error)
-	// Builds anew what searches see, by another embedding model or from the stored
-	// sources. Searches see what is there until all is built, and then all of it at
-	// once. What was being built is given up. Errors: INVALID_ARGUMENT (CONFIG_INVALID).
+	// Reindexes a knowledge base without downtime, with another embedding model or from the stored
+	// sources. Searches use the current index until the new generation (index version) is complete,
+	// and then switch atomically. A reindex that is already running is cancelled.
+	// Errors: INVALID_ARGUMENT (CONFIG_INVALID).
 	RebuildKnowledgeBase(context.Context, *v1.RebuildKnowledgeBaseRequest) (*v1.RebuildKnowledgeBaseResponse, error)
-	// Pauses, resumes or gives up what is being built.
-	// Errors: FAILED_PRECONDITION (GENERATION_STATE).
+	// Pauses, resumes or cancels a reindex. Errors: FAILED_PRECONDITION (GENERATION_STATE).
 	ControlRebuild(context.Context, *v1.ControlRebuildRequest) (*v1.ControlRebuildResponse, error)
-	// Has searches see what was built with hold, or what was rolled back.
+	// Switches searches to a generation that was built with hold or was rolled back.
 	// Errors: FAILED_PRECONDITION (GENERATION_STATE).
 	PromoteRebuild(context.Context, *v1.PromoteRebuildRequest) (*v1.PromoteRebuildResponse, error)
-	// Has searches see again what they saw before the last promotion. What they saw until now
-	// is kept up to date, and can be promoted again. Errors: FAILED_PRECONDITION (GENERATION_STATE).
+	// Switches searches back to the generation that served before the last promotion. The replaced
+	// generation is kept up to date and can be promoted again. Errors: FAILED_PRECONDITION
+	// (GENERATION_STATE).
 	RollBackKnowledgeBase(context.Context, *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error)
-	// Lists the revisions at which searches began to see something else, the newest first.
+	// Lists the revisions that changed the searchable content, newest first.
 	ListRevisions(context.Context, *v1.ListRevisionsRequest) (*v1.ListRevisionsResponse, error)
-	// Gives some or all documents the content, name and metadata that they had at a revision.
-	// Former content becomes a next version, which is processed as any other. Settings stay.
+	// Restores the content, name and metadata of some or all documents to an earlier revision.
+	// Restored content becomes a new version and is processed as usual. Settings are not restored.
 	// Errors: FAILED_PRECONDITION (REVISION_NOT_KEPT, REVISION_NOT_REACHED), NOT_FOUND
 	// (DOCUMENT_NOT_FOUND).
 	RestoreKnowledgeBase(context.Context, *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error)
@@ -213,36 +214,37 @@ type KnowledgeBaseServiceHandler interface {
 	// Creates a knowledge base. Errors: ALREADY_EXISTS (KNOWLEDGE_BASE_EXISTS),
 	// INVALID_ARGUMENT (CONFIG_INVALID).
 	CreateKnowledgeBase(context.Context, *v1.CreateKnowledgeBaseRequest) (*v1.CreateKnowledgeBaseResponse, error)
-	// Reads a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
+	// Returns a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
 	GetKnowledgeBase(context.Context, *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error)
-	// Compares the vectors that are kept in Qdrant with what is in the knowledge base, and
-	// repairs them if asked to. Errors: UNAVAILABLE (UNAVAILABLE) without Qdrant.
+	// Checks the vectors in Qdrant against the knowledge base, and optionally repairs them.
+	// Errors: UNAVAILABLE (UNAVAILABLE) if Qdrant is unavailable.
 	CheckKnowledgeBase(context.Context, *v1.CheckKnowledgeBaseRequest) (*v1.CheckKnowledgeBaseResponse, error)
 	// Lists the tenant's knowledge bases.
 	ListKnowledgeBases(context.Context, *v1.ListKnowledgeBasesRequest) (*v1.ListKnowledgeBasesResponse, error)
-	// Changes display name, description or configuration.
-	// Errors: ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (CONFIG_INVALID, FIELD_MASK_INVALID).
+	// Updates the display name, description or settings of a knowledge base. Errors: ABORTED
+	// (ETAG_MISMATCH), INVALID_ARGUMENT (CONFIG_INVALID, FIELD_MASK_INVALID).
 	UpdateKnowledgeBase(context.Context, *v1.UpdateKnowledgeBaseRequest) (*v1.UpdateKnowledgeBaseResponse, error)
-	// Deletes a knowledge base with everything in it. Searches find nothing from
-	// the acknowledgement on; bulk data is erased behind it.
+	// Deletes a knowledge base and all its contents. It is unsearchable as soon as the call returns;
+	// its data is erased in the background.
 	DeleteKnowledgeBase(context.Context, *v1.DeleteKnowledgeBaseRequest) (*emptypb.Empty, error)
-	// Builds anew what searches see, by another embedding model or from the stored
-	// sources. Searches see what is there until all is built, and then all of it at
-	// once. What was being built is given up. Errors: INVALID_ARGUMENT (CONFIG_INVALID).
+	// Reindexes a knowledge base without downtime, with another embedding model or from the stored
+	// sources. Searches use the current index until the new generation (index version) is complete,
+	// and then switch atomically. A reindex that is already running is cancelled.
+	// Errors: INVALID_ARGUMENT (CONFIG_INVALID).
 	RebuildKnowledgeBase(context.Context, *v1.RebuildKnowledgeBaseRequest) (*v1.RebuildKnowledgeBaseResponse, error)
-	// Pauses, resumes or gives up what is being built.
-	// Errors: FAILED_PRECONDITION (GENERATION_STATE).
+	// Pauses, resumes or cancels a reindex. Errors: FAILED_PRECONDITION (GENERATION_STATE).
 	ControlRebuild(context.Context, *v1.ControlRebuildRequest) (*v1.ControlRebuildResponse, error)
-	// Has searches see what was built with hold, or what was rolled back.
+	// Switches searches to a generation that was built with hold or was rolled back.
 	// Errors: FAILED_PRECONDITION (GENERATION_STATE).
 	PromoteRebuild(context.Context, *v1.PromoteRebuildRequest) (*v1.PromoteRebuildResponse, error)
-	// Has searches see again what they saw before the last promotion. What they saw until now
-	// is kept up to date, and can be promoted again. Errors: FAILED_PRECONDITION (GENERATION_STATE).
+	// Switches searches back to the generation that served before the last promotion. The replaced
+	// generation is kept up to date and can be promoted again. Errors: FAILED_PRECONDITION
+	// (GENERATION_STATE).
 	RollBackKnowledgeBase(context.Context, *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error)
-	// Lists the revisions at which searches began to see something else, the newest first.
+	// Lists the revisions that changed the searchable content, newest first.
 	ListRevisions(context.Context, *v1.ListRevisionsRequest) (*v1.ListRevisionsResponse, error)
-	// Gives some or all documents the content, name and metadata that they had at a revision.
-	// Former content becomes a next version, which is processed as any other. Settings stay.
+	// Restores the content, name and metadata of some or all documents to an earlier revision.
+	// Restored content becomes a new version and is processed as usual. Settings are not restored.
 	// Errors: FAILED_PRECONDITION (REVISION_NOT_KEPT, REVISION_NOT_REACHED), NOT_FOUND
 	// (DOCUMENT_NOT_FOUND).
 	RestoreKnowledgeBase(context.Context, *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error)

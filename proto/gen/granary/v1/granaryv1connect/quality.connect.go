@@ -140,31 +140,33 @@ var (
 
 // QualityServiceClient is a client for the granary.v1.QualityService service.
 type QualityServiceClient interface {
-	// Counts documents and chunks by state, searches over time and ratings, and tells how the
-	// index is.
+	// Returns document and chunk counts by state, search volume over time, ratings and index health.
 	GetAnalytics(context.Context, *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error)
-	// Lists what was asked in the last 30 days and found nothing good, the most frequent first:
-	// up to 200 questions.
+	// Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
+	// first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
-	// Forgets questions that found nothing good. Those that are not listed are no error.
+	// Removes queries from the list of unanswered questions. Queries that are not on the list are
+	// ignored.
 	DeleteUnansweredQuestions(context.Context, *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error)
-	// Lists all test questions, the oldest first.
+	// Lists all test questions (the evaluation set), oldest first.
 	ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error)
-	// Makes test questions of the newest 1,000 pieces of feedback: each query that is none yet,
-	// with the documents that were last rated 4 or 5 for it. SetTestQuestions keeps them.
+	// Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
+	// test question is paired with the documents last rated 4 or 5 for it. Save the suggestions with
+	// SetTestQuestions.
 	SuggestTestQuestions(context.Context, *v1.SuggestTestQuestionsRequest) (*v1.SuggestTestQuestionsResponse, error)
-	// Adds test questions, and replaces those that have an id: all or none. Errors: NOT_FOUND
-	// (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS (TEST_QUESTION_EXISTS),
-	// FAILED_PRECONDITION (TEST_SET_FULL).
+	// Adds or replaces test questions atomically. A question with an id replaces the existing one.
+	// Errors: NOT_FOUND (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS
+	// (TEST_QUESTION_EXISTS), FAILED_PRECONDITION (TEST_SET_FULL).
 	SetTestQuestions(context.Context, *v1.SetTestQuestionsRequest) (*v1.SetTestQuestionsResponse, error)
-	// Takes questions out of the set. Those that are not in it are no error.
+	// Deletes test questions. Unknown ids are ignored.
 	DeleteTestQuestions(context.Context, *v1.DeleteTestQuestionsRequest) (*v1.DeleteTestQuestionsResponse, error)
-	// Searches for each test question, and keeps at which rank its answer came. These searches
-	// are in no statistics of use. Errors: FAILED_PRECONDITION (TEST_SET_EMPTY), and those of Search.
+	// Runs an evaluation: searches for each test question and records the rank of the expected
+	// result. These searches are excluded from usage analytics. Errors: FAILED_PRECONDITION
+	// (TEST_SET_EMPTY), and those of Search.
 	CreateTestRun(context.Context, *v1.CreateTestRunRequest) (*v1.CreateTestRunResponse, error)
-	// Lists the last 100 runs without their results, the newest first.
+	// Lists the last 100 test runs, newest first, without their per-question results.
 	ListTestRuns(context.Context, *v1.ListTestRunsRequest) (*v1.ListTestRunsResponse, error)
-	// Reads a run with its results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
+	// Returns a test run with its per-question results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
 	GetTestRun(context.Context, *v1.GetTestRunRequest) (*v1.GetTestRunResponse, error)
 }
 
@@ -176,31 +178,33 @@ func NewQualityServiceClient(client *connect.Client) QualityServiceClient {
 
 // QualityServiceHandler is an implementation of the granary.v1.QualityService service.
 type QualityServiceHandler interface {
-	// Counts documents and chunks by state, searches over time and ratings, and tells how the
-	// index is.
+	// Returns document and chunk counts by state, search volume over time, ratings and index health.
 	GetAnalytics(context.Context, *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error)
-	// Lists what was asked in the last 30 days and found nothing good, the most frequent first:
-	// up to 200 questions.
+	// Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
+	// first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
-	// Forgets questions that found nothing good. Those that are not listed are no error.
+	// Removes queries from the list of unanswered questions. Queries that are not on the list are
+	// ignored.
 	DeleteUnansweredQuestions(context.Context, *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error)
-	// Lists all test questions, the oldest first.
+	// Lists all test questions (the evaluation set), oldest first.
 	ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error)
-	// Makes test questions of the newest 1,000 pieces of feedback: each query that is none yet,
-	// with the documents that were last rated 4 or 5 for it. SetTestQuestions keeps them.
+	// Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
+	// test question is paired with the documents last rated 4 or 5 for it. Save the suggestions with
+	// SetTestQuestions.
 	SuggestTestQuestions(context.Context, *v1.SuggestTestQuestionsRequest) (*v1.SuggestTestQuestionsResponse, error)
-	// Adds test questions, and replaces those that have an id: all or none. Errors: NOT_FOUND
-	// (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS (TEST_QUESTION_EXISTS),
-	// FAILED_PRECONDITION (TEST_SET_FULL).
+	// Adds or replaces test questions atomically. A question with an id replaces the existing one.
+	// Errors: NOT_FOUND (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS
+	// (TEST_QUESTION_EXISTS), FAILED_PRECONDITION (TEST_SET_FULL).
 	SetTestQuestions(context.Context, *v1.SetTestQuestionsRequest) (*v1.SetTestQuestionsResponse, error)
-	// Takes questions out of the set. Those that are not in it are no error.
+	// Deletes test questions. Unknown ids are ignored.
 	DeleteTestQuestions(context.Context, *v1.DeleteTestQuestionsRequest) (*v1.DeleteTestQuestionsResponse, error)
-	// Searches for each test question, and keeps at which rank its answer came. These searches
-	// are in no statistics of use. Errors: FAILED_PRECONDITION (TEST_SET_EMPTY), and those of Search.
+	// Runs an evaluation: searches for each test question and records the rank of the expected
+	// result. These searches are excluded from usage analytics. Errors: FAILED_PRECONDITION
+	// (TEST_SET_EMPTY), and those of Search.
 	CreateTestRun(context.Context, *v1.CreateTestRunRequest) (*v1.CreateTestRunResponse, error)
-	// Lists the last 100 runs without their results, the newest first.
+	// Lists the last 100 test runs, newest first, without their per-question results.
 	ListTestRuns(context.Context, *v1.ListTestRunsRequest) (*v1.ListTestRunsResponse, error)
-	// Reads a run with its results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
+	// Returns a test run with its per-question results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
 	GetTestRun(context.Context, *v1.GetTestRunRequest) (*v1.GetTestRunResponse, error)
 }
 

@@ -72,21 +72,19 @@ var (
 
 // SearchServiceClient is a client for the granary.v1.SearchService service.
 type SearchServiceClient interface {
-	// Finds chunks by meaning and by words. Errors: NOT_FOUND
-	// (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT,
-	// GENERATION_STATE).
+	// Searches a knowledge base with hybrid, semantic or keyword search. Returns the best-matching
+	// chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
+	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
 	Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error)
-	// Searches as Search does, and tells how instead of what was found: which way was taken, why,
-	// and how long each step took. It counts as a search, and is never answered from a cache.
-	// Errors: those of Search.
+	// Runs a search and returns its query plan and timings instead of its hits. It counts as a search
+	// and always bypasses the cache. Errors: those of Search.
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	ExplainSearch(context.Context, *v1.SearchRequest) (*v1.ExplainSearchResponse, error)
-	// Says how good an answer was. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND,
-	// DOCUMENT_NOT_FOUND), INVALID_ARGUMENT without a rating or a kind, or if it does not say
-	// what it is about.
+	// Records relevance feedback on a search or a document. Errors: NOT_FOUND
+	// (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
+	// rating nor a kind, or refers to neither a search nor a document.
 	GiveFeedback(context.Context, *v1.GiveFeedbackRequest) (*v1.GiveFeedbackResponse, error)
-	// Lists what was said of answers, the newest first: the last 10,000.
+	// Lists the latest 10,000 feedback entries, newest first.
 	ListFeedback(context.Context, *v1.ListFeedbackRequest) (*v1.ListFeedbackResponse, error)
 }
 
@@ -98,21 +96,19 @@ func NewSearchServiceClient(client *connect.Client) SearchServiceClient {
 
 // SearchServiceHandler is an implementation of the granary.v1.SearchService service.
 type SearchServiceHandler interface {
-	// Finds chunks by meaning and by words. Errors: NOT_FOUND
-	// (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT,
-	// GENERATION_STATE).
+	// Searches a knowledge base with hybrid, semantic or keyword search. Returns the best-matching
+	// chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
+	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
 	Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error)
-	// Searches as Search does, and tells how instead of what was found: which way was taken, why,
-	// and how long each step took. It counts as a search, and is never answered from a cache.
-	// Errors: those of Search.
+	// Runs a search and returns its query plan and timings instead of its hits. It counts as a search
+	// and always bypasses the cache. Errors: those of Search.
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	ExplainSearch(context.Context, *v1.SearchRequest) (*v1.ExplainSearchResponse, error)
-	// Says how good an answer was. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND,
-	// DOCUMENT_NOT_FOUND), INVALID_ARGUMENT without a rating or a kind, or if it does not say
-	// what it is about.
+	// Records relevance feedback on a search or a document. Errors: NOT_FOUND
+	// (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
+	// rating nor a kind, or refers to neither a search nor a document.
 	GiveFeedback(context.Context, *v1.GiveFeedbackRequest) (*v1.GiveFeedbackResponse, error)
-	// Lists what was said of answers, the newest first: the last 10,000.
+	// Lists the latest 10,000 feedback entries, newest first.
 	ListFeedback(context.Context, *v1.ListFeedbackRequest) (*v1.ListFeedbackResponse, error)
 }
 

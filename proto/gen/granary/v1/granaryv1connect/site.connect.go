@@ -112,27 +112,26 @@ var (
 
 // SiteServiceClient is a client for the granary.v1.SiteService service.
 type SiteServiceClient interface {
-	// Begins to follow a site. With an interval the first run begins at once, else when
-	// RunSite is called. Errors: ALREADY_EXISTS (SITE_EXISTS), INVALID_ARGUMENT
-	// (URL_NOT_VALID), RESOURCE_EXHAUSTED (TOO_MANY) for more than 100 sites.
+	// Adds a website to sync. With an interval, the first run starts immediately; otherwise call
+	// RunSite. Errors: ALREADY_EXISTS (SITE_EXISTS), INVALID_ARGUMENT (URL_NOT_VALID),
+	// RESOURCE_EXHAUSTED (TOO_MANY) above 100 websites.
 	CreateSite(context.Context, *v1.CreateSiteRequest) (*v1.CreateSiteResponse, error)
-	// Reads a site. Errors: NOT_FOUND (SITE_NOT_FOUND).
+	// Returns a website and its sync status. Errors: NOT_FOUND (SITE_NOT_FOUND).
 	GetSite(context.Context, *v1.GetSiteRequest) (*v1.GetSiteResponse, error)
-	// Lists the sites of a knowledge base in order of their names.
+	// Lists the websites of a knowledge base, ordered by name.
 	ListSites(context.Context, *v1.ListSitesRequest) (*v1.ListSitesResponse, error)
-	// Changes max_pages, interval or paused. Errors: NOT_FOUND (SITE_NOT_FOUND).
+	// Updates max_pages, interval or paused of a website. Errors: NOT_FOUND (SITE_NOT_FOUND).
 	UpdateSite(context.Context, *v1.UpdateSiteRequest) (*v1.UpdateSiteResponse, error)
-	// Follows a site no more. Errors: NOT_FOUND (SITE_NOT_FOUND).
+	// Stops syncing a website and removes it. Errors: NOT_FOUND (SITE_NOT_FOUND).
 	DeleteSite(context.Context, *v1.DeleteSiteRequest) (*emptypb.Empty, error)
-	// Begins a run and answers at once; GetSite and ListSiteRuns tell how it goes. One that is
-	// under way is the answer, unless force is asked for and it has none: the error is
-	// FAILED_PRECONDITION (SITE_RUNNING) then.
+	// Starts a sync run and returns immediately. Track it with GetSite or ListSiteRuns. If a run is
+	// in progress, that run is returned. Errors: FAILED_PRECONDITION (SITE_RUNNING) if force is set
+	// and the run in progress was started without it.
 	RunSite(context.Context, *v1.RunSiteRequest) (*v1.RunSiteResponse, error)
-	// Lists the last 20 runs of a site, the newest first.
+	// Lists the last 20 sync runs of a website, newest first.
 	ListSiteRuns(context.Context, *v1.ListSiteRunsRequest) (*v1.ListSiteRunsResponse, error)
-	// Reads what the site at an address lists, and tells what a run would do. Nothing is
-	// changed, and the site need not be followed. Errors: FAILED_PRECONDITION
-	// (SITE_UNREADABLE) with the cause, as in SiteRun.error.
+	// Reports what syncing a URL would do, without changing anything. The website does not have to be
+	// added first. Errors: FAILED_PRECONDITION (SITE_UNREADABLE) with the cause, as in SiteRun.error.
 	PreviewSite(context.Context, *v1.PreviewSiteRequest) (*v1.PreviewSiteResponse, error)
 }
 
@@ -144,27 +143,26 @@ func NewSiteServiceClient(client *connect.Client) SiteServiceClient {
 
 // SiteServiceHandler is an implementation of the granary.v1.SiteService service.
 type SiteServiceHandler interface {
-	// Begins to follow a site. With an interval the first run begins at once, else when
-	// RunSite is called. Errors: ALREADY_EXISTS (SITE_EXISTS), INVALID_ARGUMENT
-	// (URL_NOT_VALID), RESOURCE_EXHAUSTED (TOO_MANY) for more than 100 sites.
+	// Adds a website to sync. With an interval, the first run starts immediately; otherwise call
+	// RunSite. Errors: ALREADY_EXISTS (SITE_EXISTS), INVALID_ARGUMENT (URL_NOT_VALID),
+	// RESOURCE_EXHAUSTED (TOO_MANY) above 100 websites.
 	CreateSite(context.Context, *v1.CreateSiteRequest) (*v1.CreateSiteResponse, error)
-	// Reads a site. Errors: NOT_FOUND (SITE_NOT_FOUND).
+	// Returns a website and its sync status. Errors: NOT_FOUND (SITE_NOT_FOUND).
 	GetSite(context.Context, *v1.GetSiteRequest) (*v1.GetSiteResponse, error)
-	// Lists the sites of a knowledge base in order of their names.
+	// Lists the websites of a knowledge base, ordered by name.
 	ListSites(context.Context, *v1.ListSitesRequest) (*v1.ListSitesResponse, error)
-	// Changes max_pages, interval or paused. Errors: NOT_FOUND (SITE_NOT_FOUND).
+	// Updates max_pages, interval or paused of a website. Errors: NOT_FOUND (SITE_NOT_FOUND).
 	UpdateSite(context.Context, *v1.UpdateSiteRequest) (*v1.UpdateSiteResponse, error)
-	// Follows a site no more. Errors: NOT_FOUND (SITE_NOT_FOUND).
+	// Stops syncing a website and removes it. Errors: NOT_FOUND (SITE_NOT_FOUND).
 	DeleteSite(context.Context, *v1.DeleteSiteRequest) (*emptypb.Empty, error)
-	// Begins a run and answers at once; GetSite and ListSiteRuns tell how it goes. One that is
-	// under way is the answer, unless force is asked for and it has none: the error is
-	// FAILED_PRECONDITION (SITE_RUNNING) then.
+	// Starts a sync run and returns immediately. Track it with GetSite or ListSiteRuns. If a run is
+	// in progress, that run is returned. Errors: FAILED_PRECONDITION (SITE_RUNNING) if force is set
+	// and the run in progress was started without it.
 	RunSite(context.Context, *v1.RunSiteRequest) (*v1.RunSiteResponse, error)
-	// Lists the last 20 runs of a site, the newest first.
+	// Lists the last 20 sync runs of a website, newest first.
 	ListSiteRuns(context.Context, *v1.ListSiteRunsRequest) (*v1.ListSiteRunsResponse, error)
-	// Reads what the site at an address lists, and tells what a run would do. Nothing is
-	// changed, and the site need not be followed. Errors: FAILED_PRECONDITION
-	// (SITE_UNREADABLE) with the cause, as in SiteRun.error.
+	// Reports what syncing a URL would do, without changing anything. The website does not have to be
+	// added first. Errors: FAILED_PRECONDITION (SITE_UNREADABLE) with the cause, as in SiteRun.error.
 	PreviewSite(context.Context, *v1.PreviewSiteRequest) (*v1.PreviewSiteResponse, error)
 }
 

@@ -72,12 +72,12 @@ var (
 
 // TenantServiceClient is a client for the granary.v1.TenantService service.
 type TenantServiceClient interface {
-	// Reads tier, limits and default configuration.
+	// Returns the tenant's tier, limits and default configuration.
 	GetTenant(context.Context, *v1.GetTenantRequest) (*v1.GetTenantResponse, error)
-	// Reads what the tenant has used of its limits.
+	// Returns the tenant's usage of its quotas and rate limits.
 	GetUsage(context.Context, *v1.GetUsageRequest) (*v1.GetUsageResponse, error)
-	// Counts again what is stored and processed, beside what the counters say. It reads the
-	// state of every knowledge base and asks the store for every source.
+	// Recounts storage and processing usage and compares it with the usage counters. This is
+	// expensive: it reads every knowledge base and checks every source in the store.
 	RecountUsage(context.Context, *v1.RecountUsageRequest) (*v1.RecountUsageResponse, error)
 	// Replaces the default configuration of all knowledge bases of the tenant.
 	// Errors: ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (CONFIG_INVALID).
@@ -92,12 +92,12 @@ func NewTenantServiceClient(client *connect.Client) TenantServiceClient {
 
 // TenantServiceHandler is an implementation of the granary.v1.TenantService service.
 type TenantServiceHandler interface {
-	// Reads tier, limits and default configuration.
+	// Returns the tenant's tier, limits and default configuration.
 	GetTenant(context.Context, *v1.GetTenantRequest) (*v1.GetTenantResponse, error)
-	// Reads what the tenant has used of its limits.
+	// Returns the tenant's usage of its quotas and rate limits.
 	GetUsage(context.Context, *v1.GetUsageRequest) (*v1.GetUsageResponse, error)
-	// Counts again what is stored and processed, beside what the counters say. It reads the
-	// state of every knowledge base and asks the store for every source.
+	// Recounts storage and processing usage and compares it with the usage counters. This is
+	// expensive: it reads every knowledge base and checks every source in the store.
 	RecountUsage(context.Context, *v1.RecountUsageRequest) (*v1.RecountUsageResponse, error)
 	// Replaces the default configuration of all knowledge bases of the tenant.
 	// Errors: ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (CONFIG_INVALID).

@@ -140,27 +140,28 @@ var (
 
 // TenantAdminServiceClient is a client for the granary.v1.TenantAdminService service.
 type TenantAdminServiceClient interface {
-	// Creates a tenant, or takes over one that came to be by its first use.
+	// Creates a tenant, or adopts one that was created automatically on first use.
 	// Errors: ALREADY_EXISTS (TENANT_EXISTS).
 	CreateTenant(context.Context, *v1.CreateTenantRequest) (*v1.CreateTenantResponse, error)
-	// Errors of this and all below: NOT_FOUND (TENANT_NOT_FOUND).
+	// Returns a tenant. Errors: NOT_FOUND (TENANT_NOT_FOUND), here and in the methods below.
 	DescribeTenant(context.Context, *v1.DescribeTenantRequest) (*v1.DescribeTenantResponse, error)
-	// Reads what a tenant has used of its limits, as the tenant itself may.
+	// Returns a tenant's usage, like TenantService.GetUsage.
 	DescribeTenantUsage(context.Context, *v1.DescribeTenantUsageRequest) (*v1.DescribeTenantUsageResponse, error)
-	// Counts again what a tenant stores and processes, as the tenant itself may.
+	// Recounts a tenant's usage, like TenantService.RecountUsage.
 	RecountTenantUsage(context.Context, *v1.RecountTenantUsageRequest) (*v1.RecountTenantUsageResponse, error)
-	// Lists tenants by id, those that were created and those that came to be by use.
+	// Lists all tenants, ordered by id. Includes those created automatically on first use.
 	ListTenants(context.Context, *v1.ListTenantsRequest) (*v1.ListTenantsResponse, error)
-	// Changes tier, display name and limits. Errors: ABORTED (ETAG_MISMATCH).
+	// Updates the tier, display name or limits of a tenant. Errors: ABORTED (ETAG_MISMATCH).
 	UpdateTenant(context.Context, *v1.UpdateTenantRequest) (*v1.UpdateTenantResponse, error)
-	// Locks everybody out (TENANT_SUSPENDED) and pauses processing; nothing is lost.
+	// Suspends a tenant. Its calls fail with TENANT_SUSPENDED and processing pauses. All data is
+	// kept.
 	SuspendTenant(context.Context, *v1.SuspendTenantRequest) (*v1.SuspendTenantResponse, error)
-	// Ends a suspension; processing goes on by itself.
+	// Resumes a suspended tenant. Processing continues automatically.
 	ResumeTenant(context.Context, *v1.ResumeTenantRequest) (*v1.ResumeTenantResponse, error)
-	// Locks everybody out (TENANT_DELETED), and erases everything when undelete_for
-	// is over.
+	// Soft-deletes a tenant. Its calls fail with TENANT_DELETED, and all its data is erased after the
+	// grace period undelete_for.
 	DeleteTenant(context.Context, *v1.DeleteTenantRequest) (*v1.DeleteTenantResponse, error)
-	// Takes a deletion back before its time is over.
+	// Restores a deleted tenant during its grace period.
 	UndeleteTenant(context.Context, *v1.UndeleteTenantRequest) (*v1.UndeleteTenantResponse, error)
 }
 
@@ -172,27 +173,28 @@ func NewTenantAdminServiceClient(client *connect.Client) TenantAdminServiceClien
 
 // TenantAdminServiceHandler is an implementation of the granary.v1.TenantAdminService service.
 type TenantAdminServiceHandler interface {
-	// Creates a tenant, or takes over one that came to be by its first use.
+	// Creates a tenant, or adopts one that was created automatically on first use.
 	// Errors: ALREADY_EXISTS (TENANT_EXISTS).
 	CreateTenant(context.Context, *v1.CreateTenantRequest) (*v1.CreateTenantResponse, error)
-	// Errors of this and all below: NOT_FOUND (TENANT_NOT_FOUND).
+	// Returns a tenant. Errors: NOT_FOUND (TENANT_NOT_FOUND), here and in the methods below.
 	DescribeTenant(context.Context, *v1.DescribeTenantRequest) (*v1.DescribeTenantResponse, error)
-	// Reads what a tenant has used of its limits, as the tenant itself may.
+	// Returns a tenant's usage, like TenantService.GetUsage.
 	DescribeTenantUsage(context.Context, *v1.DescribeTenantUsageRequest) (*v1.DescribeTenantUsageResponse, error)
-	// Counts again what a tenant stores and processes, as the tenant itself may.
+	// Recounts a tenant's usage, like TenantService.RecountUsage.
 	RecountTenantUsage(context.Context, *v1.RecountTenantUsageRequest) (*v1.RecountTenantUsageResponse, error)
-	// Lists tenants by id, those that were created and those that came to be by use.
+	// Lists all tenants, ordered by id. Includes those created automatically on first use.
 	ListTenants(context.Context, *v1.ListTenantsRequest) (*v1.ListTenantsResponse, error)
-	// Changes tier, display name and limits. Errors: ABORTED (ETAG_MISMATCH).
+	// Updates the tier, display name or limits of a tenant. Errors: ABORTED (ETAG_MISMATCH).
 	UpdateTenant(context.Context, *v1.UpdateTenantRequest) (*v1.UpdateTenantResponse, error)
-	// Locks everybody out (TENANT_SUSPENDED) and pauses processing; nothing is lost.
+	// Suspends a tenant. Its calls fail with TENANT_SUSPENDED and processing pauses. All data is
+	// kept.
 	SuspendTenant(context.Context, *v1.SuspendTenantRequest) (*v1.SuspendTenantResponse, error)
-	// Ends a suspension; processing goes on by itself.
+	// Resumes a suspended tenant. Processing continues automatically.
 	ResumeTenant(context.Context, *v1.ResumeTenantRequest) (*v1.ResumeTenantResponse, error)
-	// Locks everybody out (TENANT_DELETED), and erases everything when undelete_for
-	// is over.
+	// Soft-deletes a tenant. Its calls fail with TENANT_DELETED, and all its data is erased after the
+	// grace period undelete_for.
 	DeleteTenant(context.Context, *v1.DeleteTenantRequest) (*v1.DeleteTenantResponse, error)
-	// Takes a deletion back before its time is over.
+	// Restores a deleted tenant during its grace period.
 	UndeleteTenant(context.Context, *v1.UndeleteTenantRequest) (*v1.UndeleteTenantResponse, error)
 }
 

@@ -125,28 +125,27 @@ var (
 
 // WebhookServiceClient is a client for the granary.v1.WebhookService service.
 type WebhookServiceClient interface {
-	// Makes a webhook, which hears of what happens from then on. Its secret is in this answer,
-	// and in that to the same request_id. Errors: INVALID_ARGUMENT (URL_NOT_VALID),
-	// RESOURCE_EXHAUSTED (TOO_MANY).
+	// Creates a webhook, which receives events from now on. The signing secret is returned only in
+	// this response and in retries with the same request_id. Errors: INVALID_ARGUMENT
+	// (URL_NOT_VALID), RESOURCE_EXHAUSTED (TOO_MANY).
 	CreateWebhook(context.Context, *v1.CreateWebhookRequest) (*v1.CreateWebhookResponse, error)
-	// Reads a webhook. Errors: NOT_FOUND (WEBHOOK_NOT_FOUND), as of all methods below.
+	// Returns a webhook. Errors: NOT_FOUND (WEBHOOK_NOT_FOUND), here and in the methods below.
 	GetWebhook(context.Context, *v1.GetWebhookRequest) (*v1.GetWebhookResponse, error)
-	// Lists webhooks by id.
+	// Lists webhooks, ordered by id.
 	ListWebhooks(context.Context, *v1.ListWebhooksRequest) (*v1.ListWebhooksResponse, error)
-	// Changes the address or what is sent to it, or switches it off and on.
+	// Updates the URL or event filters of a webhook, or disables or enables it.
 	UpdateWebhook(context.Context, *v1.UpdateWebhookRequest) (*v1.UpdateWebhookResponse, error)
-	// Ends a webhook, with all that it was not told yet. One that is not there is no error.
+	// Deletes a webhook and its pending deliveries. Succeeds if the webhook does not exist.
 	DeleteWebhook(context.Context, *v1.DeleteWebhookRequest) (*emptypb.Empty, error)
-	// Makes a new secret, which is in this answer as that of CreateWebhook is in its. Requests
-	// are signed with the former one too, for keep_former.
+	// Rotates the signing secret of a webhook. The new secret is returned as by CreateWebhook. For
+	// the overlap period keep_former, requests are also signed with the previous secret.
 	RotateWebhookSecret(context.Context, *v1.RotateWebhookSecretRequest) (*v1.RotateWebhookSecretResponse, error)
-	// Sends an event that did not happen, once, and tells what came of it.
+	// Sends a test event once, without retries, and returns the result.
 	TestWebhook(context.Context, *v1.TestWebhookRequest) (*v1.TestWebhookResponse, error)
-	// Lists the last 100 deliveries, the newest first.
+	// Lists the last 100 deliveries of a webhook, newest first.
 	ListWebhookDeliveries(context.Context, *v1.ListWebhookDeliveriesRequest) (*v1.ListWebhookDeliveriesResponse, error)
-	// Sends again: one of the last deliveries, or all there was from a moment on, under the
-	// ids that they had. Errors: NOT_FOUND (DELIVERY_NOT_FOUND), FAILED_PRECONDITION
-	// (WEBHOOK_DISABLED).
+	// Redelivers one recent delivery, or all events since a given time. Deliveries keep their
+	// original ids. Errors: NOT_FOUND (DELIVERY_NOT_FOUND), FAILED_PRECONDITION (WEBHOOK_DISABLED).
 	ResendWebhookDeliveries(context.Context, *v1.ResendWebhookDeliveriesRequest) (*emptypb.Empty, error)
 }
 
@@ -158,28 +157,27 @@ func NewWebhookServiceClient(client *connect.Client) WebhookServiceClient {
 
 // WebhookServiceHandler is an implementation of the granary.v1.WebhookService service.
 type WebhookServiceHandler interface {
-	// Makes a webhook, which hears of what happens from then on. Its secret is in this answer,
-	// and in that to the same request_id. Errors: INVALID_ARGUMENT (URL_NOT_VALID),
-	// RESOURCE_EXHAUSTED (TOO_MANY).
+	// Creates a webhook, which receives events from now on. The signing secret is returned only in
+	// this response and in retries with the same request_id. Errors: INVALID_ARGUMENT
+	// (URL_NOT_VALID), RESOURCE_EXHAUSTED (TOO_MANY).
 	CreateWebhook(context.Context, *v1.CreateWebhookRequest) (*v1.CreateWebhookResponse, error)
-	// Reads a webhook. Errors: NOT_FOUND (WEBHOOK_NOT_FOUND), as of all methods below.
+	// Returns a webhook. Errors: NOT_FOUND (WEBHOOK_NOT_FOUND), here and in the methods below.
 	GetWebhook(context.Context, *v1.GetWebhookRequest) (*v1.GetWebhookResponse, error)
-	// Lists webhooks by id.
+	// Lists webhooks, ordered by id.
 	ListWebhooks(context.Context, *v1.ListWebhooksRequest) (*v1.ListWebhooksResponse, error)
-	// Changes the address or what is sent to it, or switches it off and on.
+	// Updates the URL or event filters of a webhook, or disables or enables it.
 	UpdateWebhook(context.Context, *v1.UpdateWebhookRequest) (*v1.UpdateWebhookResponse, error)
-	// Ends a webhook, with all that it was not told yet. One that is not there is no error.
+	// Deletes a webhook and its pending deliveries. Succeeds if the webhook does not exist.
 	DeleteWebhook(context.Context, *v1.DeleteWebhookRequest) (*emptypb.Empty, error)
-	// Makes a new secret, which is in this answer as that of CreateWebhook is in its. Requests
-	// are signed with the former one too, for keep_former.
+	// Rotates the signing secret of a webhook. The new secret is returned as by CreateWebhook. For
+	// the overlap period keep_former, requests are also signed with the previous secret.
 	RotateWebhookSecret(context.Context, *v1.RotateWebhookSecretRequest) (*v1.RotateWebhookSecretResponse, error)
-	// Sends an event that did not happen, once, and tells what came of it.
+	// Sends a test event once, without retries, and returns the result.
 	TestWebhook(context.Context, *v1.TestWebhookRequest) (*v1.TestWebhookResponse, error)
-	// Lists the last 100 deliveries, the newest first.
+	// Lists the last 100 deliveries of a webhook, newest first.
 	ListWebhookDeliveries(context.Context, *v1.ListWebhookDeliveriesRequest) (*v1.ListWebhookDeliveriesResponse, error)
-	// Sends again: one of the last deliveries, or all there was from a moment on, under the
-	// ids that they had. Errors: NOT_FOUND (DELIVERY_NOT_FOUND), FAILED_PRECONDITION
-	// (WEBHOOK_DISABLED).
+	// Redelivers one recent delivery, or all events since a given time. Deliveries keep their
+	// original ids. Errors: NOT_FOUND (DELIVERY_NOT_FOUND), FAILED_PRECONDITION (WEBHOOK_DISABLED).
 	ResendWebhookDeliveries(context.Context, *v1.ResendWebhookDeliveriesRequest) (*emptypb.Empty, error)
 }
 

@@ -15,28 +15,28 @@ export const file_granary_v1_access: GenFile = /*@__PURE__*/
   fileDesc("ChdncmFuYXJ5L3YxL2FjY2Vzcy5wcm90bxIKZ3JhbmFyeS52MSJGCgtBY2Nlc3NHcmFudBIMCgRyb2xlGAEgASgJEhEKCXdvcmtzcGFjZRgCIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgDIAEoCSIPCg1XaG9BbUlSZXF1ZXN0IpwBCg5XaG9BbUlSZXNwb25zZRIOCgZ0ZW5hbnQYASABKAkSDwoHc3ViamVjdBgCIAEoCRInCgZncmFudHMYAyADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg8KB2FwaV9rZXkYBCABKAkSLwoLZXhwaXJlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIv8BCgZBcGlLZXkSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIvCgtjcmVhdGVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY3JlYXRlZF9ieRgFIAEoCRIvCgtleHBpcmVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoObGFzdF91c2VkX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIpkBChNDcmVhdGVBcGlLZXlSZXF1ZXN0EhQKDGRpc3BsYXlfbmFtZRgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Ei8KC2V4cGlyZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpyZXF1ZXN0X2lkGAQgASgJIksKFENyZWF0ZUFwaUtleVJlc3BvbnNlEiMKB2FwaV9rZXkYASABKAsyEi5ncmFuYXJ5LnYxLkFwaUtleRIOCgZzZWNyZXQYAiABKAkiIAoQR2V0QXBpS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJIjgKEUdldEFwaUtleVJlc3BvbnNlEiMKB2FwaV9rZXkYASABKAsyEi5ncmFuYXJ5LnYxLkFwaUtleSI7ChJMaXN0QXBpS2V5c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkiVAoTTGlzdEFwaUtleXNSZXNwb25zZRIkCghhcGlfa2V5cxgBIAMoCzISLmdyYW5hcnkudjEuQXBpS2V5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSI3ChNSZXZva2VBcGlLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCSJGCgtSb2xlQmluZGluZxIPCgdzdWJqZWN0GAEgASgJEiYKBWdyYW50GAIgASgLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudCJVChVTZXRSb2xlQmluZGluZ1JlcXVlc3QSKAoHYmluZGluZxgBIAEoCzIXLmdyYW5hcnkudjEuUm9sZUJpbmRpbmcSEgoKcmVxdWVzdF9pZBgCIAEoCSJCChZTZXRSb2xlQmluZGluZ1Jlc3BvbnNlEigKB2JpbmRpbmcYASABKAsyFy5ncmFuYXJ5LnYxLlJvbGVCaW5kaW5nImoKGFJlbW92ZVJvbGVCaW5kaW5nUmVxdWVzdBIPCgdzdWJqZWN0GAEgASgJEhEKCXdvcmtzcGFjZRgCIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIlEKF0xpc3RSb2xlQmluZGluZ3NSZXF1ZXN0Eg8KB3N1YmplY3QYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiXgoYTGlzdFJvbGVCaW5kaW5nc1Jlc3BvbnNlEikKCGJpbmRpbmdzGAEgAygLMhcuZ3JhbmFyeS52MS5Sb2xlQmluZGluZxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiYAoJV29ya3NwYWNlEgwKBG5hbWUYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEi8KC2NyZWF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJYChZDcmVhdGVXb3Jrc3BhY2VSZXF1ZXN0EhQKDHdvcmtzcGFjZV9pZBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSJDChdDcmVhdGVXb3Jrc3BhY2VSZXNwb25zZRIoCgl3b3Jrc3BhY2UYASABKAsyFS5ncmFuYXJ5LnYxLldvcmtzcGFjZSIjChNHZXRXb3Jrc3BhY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkiQAoUR2V0V29ya3NwYWNlUmVzcG9uc2USKAoJd29ya3NwYWNlGAEgASgLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2UiPgoVTGlzdFdvcmtzcGFjZXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIlwKFkxpc3RXb3Jrc3BhY2VzUmVzcG9uc2USKQoKd29ya3NwYWNlcxgBIAMoCzIVLmdyYW5hcnkudjEuV29ya3NwYWNlEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJWChZVcGRhdGVXb3Jrc3BhY2VSZXF1ZXN0EigKCXdvcmtzcGFjZRgBIAEoCzIVLmdyYW5hcnkudjEuV29ya3NwYWNlEhIKCnJlcXVlc3RfaWQYAiABKAkiQwoXVXBkYXRlV29ya3NwYWNlUmVzcG9uc2USKAoJd29ya3NwYWNlGAEgASgLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2UiOgoWRGVsZXRlV29ya3NwYWNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAky+wgKDUFjY2Vzc1NlcnZpY2USRAoGV2hvQW1JEhkuZ3JhbmFyeS52MS5XaG9BbUlSZXF1ZXN0GhouZ3JhbmFyeS52MS5XaG9BbUlSZXNwb25zZSIDkAIBElEKDENyZWF0ZUFwaUtleRIfLmdyYW5hcnkudjEuQ3JlYXRlQXBpS2V5UmVxdWVzdBogLmdyYW5hcnkudjEuQ3JlYXRlQXBpS2V5UmVzcG9uc2USTQoJR2V0QXBpS2V5EhwuZ3JhbmFyeS52MS5HZXRBcGlLZXlSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5HZXRBcGlLZXlSZXNwb25zZSIDkAIBElMKC0xpc3RBcGlLZXlzEh4uZ3JhbmFyeS52MS5MaXN0QXBpS2V5c1JlcXVlc3QaHy5ncmFuYXJ5LnYxLkxpc3RBcGlLZXlzUmVzcG9uc2UiA5ACARJMCgxSZXZva2VBcGlLZXkSHy5ncmFuYXJ5LnYxLlJldm9rZUFwaUtleVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJcCg5TZXRSb2xlQmluZGluZxIhLmdyYW5hcnkudjEuU2V0Um9sZUJpbmRpbmdSZXF1ZXN0GiIuZ3JhbmFyeS52MS5TZXRSb2xlQmluZGluZ1Jlc3BvbnNlIgOQAgISVgoRUmVtb3ZlUm9sZUJpbmRpbmcSJC5ncmFuYXJ5LnYxLlJlbW92ZVJvbGVCaW5kaW5nUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEmIKEExpc3RSb2xlQmluZGluZ3MSIy5ncmFuYXJ5LnYxLkxpc3RSb2xlQmluZGluZ3NSZXF1ZXN0GiQuZ3JhbmFyeS52MS5MaXN0Um9sZUJpbmRpbmdzUmVzcG9uc2UiA5ACARJaCg9DcmVhdGVXb3Jrc3BhY2USIi5ncmFuYXJ5LnYxLkNyZWF0ZVdvcmtzcGFjZVJlcXVlc3QaIy5ncmFuYXJ5LnYxLkNyZWF0ZVdvcmtzcGFjZVJlc3BvbnNlElYKDEdldFdvcmtzcGFjZRIfLmdyYW5hcnkudjEuR2V0V29ya3NwYWNlUmVxdWVzdBogLmdyYW5hcnkudjEuR2V0V29ya3NwYWNlUmVzcG9uc2UiA5ACARJcCg5MaXN0V29ya3NwYWNlcxIhLmdyYW5hcnkudjEuTGlzdFdvcmtzcGFjZXNSZXF1ZXN0GiIuZ3JhbmFyeS52MS5MaXN0V29ya3NwYWNlc1Jlc3BvbnNlIgOQAgESXwoPVXBkYXRlV29ya3NwYWNlEiIuZ3JhbmFyeS52MS5VcGRhdGVXb3Jrc3BhY2VSZXF1ZXN0GiMuZ3JhbmFyeS52MS5VcGRhdGVXb3Jrc3BhY2VSZXNwb25zZSIDkAICElIKD0RlbGV0ZVdvcmtzcGFjZRIiLmdyYW5hcnkudjEuRGVsZXRlV29ya3NwYWNlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_empty, file_google_protobuf_timestamp]);
 
 /**
- * A role and where it holds: in one knowledge base, in the knowledge bases of one
- * workspace, or (both empty) in the whole tenant.
+ * A role and its scope: one knowledge base, all knowledge bases of one workspace, or the whole
+ * tenant if both fields are empty.
  *
  * @generated from message granary.v1.AccessGrant
  */
 export type AccessGrant = Message<"granary.v1.AccessGrant"> & {
   /**
-   * viewer, editor or admin.
+   * The role: viewer, editor or admin.
    *
    * @generated from field: string role = 1;
    */
   role: string;
 
   /**
-   * Id of a workspace.
+   * Id of the workspace that the role applies to.
    *
    * @generated from field: string workspace = 2;
    */
   workspace: string;
 
   /**
-   * Id of a knowledge base, which need not exist yet.
+   * Id of the knowledge base that the role applies to. It does not have to exist yet.
    *
    * @generated from field: string knowledge_base = 3;
    */
@@ -68,7 +68,7 @@ export const WhoAmIRequestSchema: GenMessage<WhoAmIRequest> = /*@__PURE__*/
  */
 export type WhoAmIResponse = Message<"granary.v1.WhoAmIResponse"> & {
   /**
-   * tenants/{id}
+   * Format: tenants/{id}.
    *
    * @generated from field: string tenant = 1;
    */
@@ -85,14 +85,14 @@ export type WhoAmIResponse = Message<"granary.v1.WhoAmIResponse"> & {
   grants: AccessGrant[];
 
   /**
-   * apiKeys/{id}, when the caller showed a key.
+   * The API key that authenticated the call, if any: apiKeys/{id}.
    *
    * @generated from field: string api_key = 4;
    */
   apiKey: string;
 
   /**
-   * When the credential ends; unset: never.
+   * When the credential expires. Unset if it never expires.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 5;
    */
@@ -107,13 +107,13 @@ export const WhoAmIResponseSchema: GenMessage<WhoAmIResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_access, 2);
 
 /**
- * An API key, without its text.
+ * An API key, without its secret.
  *
  * @generated from message granary.v1.ApiKey
  */
 export type ApiKey = Message<"granary.v1.ApiKey"> & {
   /**
-   * apiKeys/{id}
+   * Format: apiKeys/{id}.
    *
    * @generated from field: string name = 1;
    */
@@ -135,21 +135,21 @@ export type ApiKey = Message<"granary.v1.ApiKey"> & {
   createTime?: Timestamp;
 
   /**
-   * Subject that made it.
+   * The subject that created the key.
    *
    * @generated from field: string created_by = 5;
    */
   createdBy: string;
 
   /**
-   * Unset: never.
+   * When the key expires. Unset if it never expires.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 6;
    */
   expireTime?: Timestamp;
 
   /**
-   * To about a minute; unset: never.
+   * When the key was last used, accurate to about a minute. Unset if it was never used.
    *
    * @generated from field: google.protobuf.Timestamp last_used_time = 7;
    */
@@ -173,7 +173,7 @@ export type CreateApiKeyRequest = Message<"granary.v1.CreateApiKeyRequest"> & {
   displayName: string;
 
   /**
-   * What its holder may do: within what the caller may.
+   * The key's permissions. They cannot exceed the caller's.
    *
    * @generated from field: repeated granary.v1.AccessGrant grants = 2;
    */
@@ -185,6 +185,8 @@ export type CreateApiKeyRequest = Message<"granary.v1.CreateApiKeyRequest"> & {
   expireTime?: Timestamp;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
@@ -207,7 +209,7 @@ export type CreateApiKeyResponse = Message<"granary.v1.CreateApiKeyResponse"> & 
   apiKey?: ApiKey;
 
   /**
-   * The key's text, to be sent as "Authorization: Bearer ...". Shown once.
+   * The secret, to be sent as "Authorization: Bearer ...". It is returned only once.
    *
    * @generated from field: string secret = 2;
    */
@@ -226,7 +228,7 @@ export const CreateApiKeyResponseSchema: GenMessage<CreateApiKeyResponse> = /*@_
  */
 export type GetApiKeyRequest = Message<"granary.v1.GetApiKeyRequest"> & {
   /**
-   * apiKeys/{id} or {id}
+   * Format: apiKeys/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -262,13 +264,15 @@ export const GetApiKeyResponseSchema: GenMessage<GetApiKeyResponse> = /*@__PURE_
  */
 export type ListApiKeysRequest = Message<"granary.v1.ListApiKeysRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
@@ -291,7 +295,7 @@ export type ListApiKeysResponse = Message<"granary.v1.ListApiKeysResponse"> & {
   apiKeys: ApiKey[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -315,6 +319,8 @@ export type RevokeApiKeyRequest = Message<"granary.v1.RevokeApiKeyRequest"> & {
   name: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -328,13 +334,13 @@ export const RevokeApiKeyRequestSchema: GenMessage<RevokeApiKeyRequest> = /*@__P
   messageDesc(file_granary_v1_access, 10);
 
 /**
- * A role of a subject.
+ * Assigns a role to a subject.
  *
  * @generated from message granary.v1.RoleBinding
  */
 export type RoleBinding = Message<"granary.v1.RoleBinding"> & {
   /**
-   * As in the "sub" of its tokens.
+   * The subject, as in the "sub" claim of its tokens.
    *
    * @generated from field: string subject = 1;
    */
@@ -363,6 +369,8 @@ export type SetRoleBindingRequest = Message<"granary.v1.SetRoleBindingRequest"> 
   binding?: RoleBinding;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -412,6 +420,8 @@ export type RemoveRoleBindingRequest = Message<"granary.v1.RemoveRoleBindingRequ
   knowledgeBase: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
@@ -429,20 +439,22 @@ export const RemoveRoleBindingRequestSchema: GenMessage<RemoveRoleBindingRequest
  */
 export type ListRoleBindingsRequest = Message<"granary.v1.ListRoleBindingsRequest"> & {
   /**
-   * Only those of this subject.
+   * Returns only the bindings of this subject.
    *
    * @generated from field: string subject = 1;
    */
   subject: string;
 
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 2;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 3;
    */
   pageToken: string;
@@ -465,7 +477,7 @@ export type ListRoleBindingsResponse = Message<"granary.v1.ListRoleBindingsRespo
   bindings: RoleBinding[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -486,7 +498,7 @@ export const ListRoleBindingsResponseSchema: GenMessage<ListRoleBindingsResponse
  */
 export type Workspace = Message<"granary.v1.Workspace"> & {
   /**
-   * workspaces/{id} or {id}
+   * Format: workspaces/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -498,7 +510,8 @@ export type Workspace = Message<"granary.v1.Workspace"> & {
   displayName: string;
 
   /**
-   * Unset for the default one that nobody changed. Output only.
+   * When the workspace was created. Unset for the default workspace until it is changed. Output
+   * only.
    *
    * @generated from field: google.protobuf.Timestamp create_time = 3;
    */
@@ -517,7 +530,7 @@ export const WorkspaceSchema: GenMessage<Workspace> = /*@__PURE__*/
  */
 export type CreateWorkspaceRequest = Message<"granary.v1.CreateWorkspaceRequest"> & {
   /**
-   * The id, chosen by the caller: lower-case letters, digits and hyphens.
+   * Id of the new workspace: lowercase letters, digits and hyphens.
    *
    * @generated from field: string workspace_id = 1;
    */
@@ -529,6 +542,8 @@ export type CreateWorkspaceRequest = Message<"granary.v1.CreateWorkspaceRequest"
   displayName: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -563,7 +578,7 @@ export const CreateWorkspaceResponseSchema: GenMessage<CreateWorkspaceResponse> 
  */
 export type GetWorkspaceRequest = Message<"granary.v1.GetWorkspaceRequest"> & {
   /**
-   * workspaces/{id} or {id}
+   * Format: workspaces/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -599,13 +614,15 @@ export const GetWorkspaceResponseSchema: GenMessage<GetWorkspaceResponse> = /*@_
  */
 export type ListWorkspacesRequest = Message<"granary.v1.ListWorkspacesRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
@@ -628,7 +645,7 @@ export type ListWorkspacesResponse = Message<"granary.v1.ListWorkspacesResponse"
   workspaces: Workspace[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -652,6 +669,8 @@ export type UpdateWorkspaceRequest = Message<"granary.v1.UpdateWorkspaceRequest"
   workspace?: Workspace;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -686,13 +705,15 @@ export const UpdateWorkspaceResponseSchema: GenMessage<UpdateWorkspaceResponse> 
  */
 export type DeleteWorkspaceRequest = Message<"granary.v1.DeleteWorkspaceRequest"> & {
   /**
-   * workspaces/{id} or {id}
+   * Format: workspaces/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -706,14 +727,14 @@ export const DeleteWorkspaceRequestSchema: GenMessage<DeleteWorkspaceRequest> = 
   messageDesc(file_granary_v1_access, 26);
 
 /**
- * Who may do what in the caller's tenant: API keys, role bindings, workspaces.
- * Nobody gives more than they have. A change is in force on every node within a second.
+ * Manages API keys, role bindings and workspaces in the caller's tenant. A caller can grant only
+ * permissions that it holds itself. Changes take effect on every node within one second.
  *
  * @generated from service granary.v1.AccessService
  */
 export const AccessService: GenService<{
   /**
-   * Tells who the caller is and what they may do.
+   * Returns the caller's identity and permissions.
    *
    * @generated from rpc granary.v1.AccessService.WhoAmI
    */
@@ -723,12 +744,11 @@ export const AccessService: GenService<{
     output: typeof WhoAmIResponseSchema;
   },
   /**
-   * Makes an API key. Its text is in this answer and nowhere else; only a MAC is kept.
-   * The same request_id again makes no second key, and cannot tell the text of the
-   * first: it is answered with ALREADY_EXISTS (API_KEY_EXISTS) and the metadata api_key.
-   * Who lost the answer revokes that key and makes another.
-   * Errors: PERMISSION_DENIED, NOT_FOUND (WORKSPACE_NOT_FOUND), RESOURCE_EXHAUSTED
-   * (TOO_MANY), ALREADY_EXISTS (API_KEY_EXISTS).
+   * Creates an API key. The secret is returned only once; the server stores only a MAC of it. A
+   * retry with the same request_id creates no second key and cannot return the secret: it fails
+   * with ALREADY_EXISTS (API_KEY_EXISTS) and names the key in the metadata api_key. If you lost the
+   * response, revoke that key and create another. Errors: PERMISSION_DENIED, NOT_FOUND
+   * (WORKSPACE_NOT_FOUND), RESOURCE_EXHAUSTED (TOO_MANY), ALREADY_EXISTS (API_KEY_EXISTS).
    *
    * @generated from rpc granary.v1.AccessService.CreateApiKey
    */
@@ -738,8 +758,8 @@ export const AccessService: GenService<{
     output: typeof CreateApiKeyResponseSchema;
   },
   /**
-   * Reads an API key, without its secret. Errors: NOT_FOUND (API_KEY_NOT_FOUND), also for a
-   * key that was revoked.
+   * Returns an API key without its secret. Errors: NOT_FOUND (API_KEY_NOT_FOUND), also for a
+   * revoked key.
    *
    * @generated from rpc granary.v1.AccessService.GetApiKey
    */
@@ -749,7 +769,7 @@ export const AccessService: GenService<{
     output: typeof GetApiKeyResponseSchema;
   },
   /**
-   * Lists keys that were not revoked, by id.
+   * Lists the API keys that have not been revoked, ordered by id.
    *
    * @generated from rpc granary.v1.AccessService.ListApiKeys
    */
@@ -759,7 +779,7 @@ export const AccessService: GenService<{
     output: typeof ListApiKeysResponseSchema;
   },
   /**
-   * Ends a key for good. A key that is not there is no error.
+   * Revokes an API key permanently. Succeeds if the key does not exist.
    *
    * @generated from rpc granary.v1.AccessService.RevokeApiKey
    */
@@ -769,8 +789,8 @@ export const AccessService: GenService<{
     output: typeof EmptySchema;
   },
   /**
-   * Gives a subject a role in the tenant, a workspace or a knowledge base, in the
-   * place of the one it has there; in addition to what its token says.
+   * Grants a subject a role in the tenant, a workspace or a knowledge base. Replaces the subject's
+   * existing binding in that scope. Bindings add to the roles in the subject's token.
    *
    * @generated from rpc granary.v1.AccessService.SetRoleBinding
    */
@@ -780,7 +800,7 @@ export const AccessService: GenService<{
     output: typeof SetRoleBindingResponseSchema;
   },
   /**
-   * Takes a role away. One that is not there is no error.
+   * Removes a role binding. Succeeds if the binding does not exist.
    *
    * @generated from rpc granary.v1.AccessService.RemoveRoleBinding
    */
@@ -790,7 +810,7 @@ export const AccessService: GenService<{
     output: typeof EmptySchema;
   },
   /**
-   * Lists role bindings by subject and place.
+   * Lists role bindings, ordered by subject and scope.
    *
    * @generated from rpc granary.v1.AccessService.ListRoleBindings
    */
@@ -810,8 +830,8 @@ export const AccessService: GenService<{
     output: typeof CreateWorkspaceResponseSchema;
   },
   /**
-   * Reads a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND), also for one the caller has
-   * no role in.
+   * Returns a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND), also if the caller has no role in
+   * it.
    *
    * @generated from rpc granary.v1.AccessService.GetWorkspace
    */
@@ -821,7 +841,8 @@ export const AccessService: GenService<{
     output: typeof GetWorkspaceResponseSchema;
   },
   /**
-   * Lists workspaces the caller has a role in, by id; "default" is always there.
+   * Lists the workspaces in which the caller has a role, ordered by id. The workspace "default"
+   * always exists.
    *
    * @generated from rpc granary.v1.AccessService.ListWorkspaces
    */
@@ -831,7 +852,7 @@ export const AccessService: GenService<{
     output: typeof ListWorkspacesResponseSchema;
   },
   /**
-   * Changes the display name. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND).
+   * Updates the display name of a workspace. Errors: NOT_FOUND (WORKSPACE_NOT_FOUND).
    *
    * @generated from rpc granary.v1.AccessService.UpdateWorkspace
    */
@@ -841,8 +862,8 @@ export const AccessService: GenService<{
     output: typeof UpdateWorkspaceResponseSchema;
   },
   /**
-   * Deletes an empty workspace with the roles in it. One that is not there is no
-   * error. Errors: FAILED_PRECONDITION (WORKSPACE_NOT_EMPTY).
+   * Deletes an empty workspace and its role bindings. Succeeds if the workspace does not exist.
+   * Errors: FAILED_PRECONDITION (WORKSPACE_NOT_EMPTY).
    *
    * @generated from rpc granary.v1.AccessService.DeleteWorkspace
    */

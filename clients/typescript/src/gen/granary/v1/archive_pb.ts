@@ -19,7 +19,7 @@ export const file_granary_v1_archive: GenFile = /*@__PURE__*/
  */
 export type ExportKnowledgeBaseRequest = Message<"granary.v1.ExportKnowledgeBaseRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -43,7 +43,7 @@ export const ExportKnowledgeBaseRequestSchema: GenMessage<ExportKnowledgeBaseReq
  */
 export type ExportKnowledgeBaseResponse = Message<"granary.v1.ExportKnowledgeBaseResponse"> & {
   /**
-   * The next bytes of the archive.
+   * The next part of the archive.
    *
    * @generated from field: bytes data = 1;
    */
@@ -62,26 +62,28 @@ export const ExportKnowledgeBaseResponseSchema: GenMessage<ExportKnowledgeBaseRe
  */
 export type ImportSpec = Message<"granary.v1.ImportSpec"> & {
   /**
-   * The id of the new knowledge base: lower-case letters, digits and hyphens.
+   * Id of the new knowledge base: lowercase letters, digits and hyphens.
    *
    * @generated from field: string knowledge_base_id = 1;
    */
   knowledgeBaseId: string;
 
   /**
-   * Reads and checks the whole archive and changes nothing.
+   * Dry run: validates the whole archive without importing it.
    *
    * @generated from field: bool validate_only = 2;
    */
   validateOnly: boolean;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
 
   /**
-   * Id of the workspace it is put into; empty: the default one.
+   * Id of the target workspace. Default: "default".
    *
    * @generated from field: string workspace = 4;
    */
@@ -104,7 +106,7 @@ export type ImportKnowledgeBaseRequest = Message<"granary.v1.ImportKnowledgeBase
    */
   part: {
     /**
-     * First message.
+     * Sent in the first message.
      *
      * @generated from field: granary.v1.ImportSpec spec = 1;
      */
@@ -112,7 +114,7 @@ export type ImportKnowledgeBaseRequest = Message<"granary.v1.ImportKnowledgeBase
     case: "spec";
   } | {
     /**
-     * Every other message.
+     * The data, sent in all other messages.
      *
      * @generated from field: bytes data = 2;
      */
@@ -133,28 +135,28 @@ export const ImportKnowledgeBaseRequestSchema: GenMessage<ImportKnowledgeBaseReq
  */
 export type ImportKnowledgeBaseResponse = Message<"granary.v1.ImportKnowledgeBaseResponse"> & {
   /**
-   * Unset when validate_only.
+   * The new knowledge base. Unset with validate_only.
    *
    * @generated from field: granary.v1.KnowledgeBase knowledge_base = 1;
    */
   knowledgeBase?: KnowledgeBase;
 
   /**
-   * Documents of the archive that were added.
+   * Number of documents imported.
    *
    * @generated from field: int64 documents = 2;
    */
   documents: bigint;
 
   /**
-   * Documents of the archive whose time is over, and which were not.
+   * Number of documents skipped because they have expired.
    *
    * @generated from field: int64 expired_documents = 3;
    */
   expiredDocuments: bigint;
 
   /**
-   * Bytes of their sources.
+   * Total size of the sources, in bytes.
    *
    * @generated from field: int64 source_bytes = 4;
    */
@@ -190,7 +192,7 @@ export const ExportTenantRequestSchema: GenMessage<ExportTenantRequest> = /*@__P
  */
 export type ExportTenantResponse = Message<"granary.v1.ExportTenantResponse"> & {
   /**
-   * The next bytes of the archive.
+   * The next part of the archive.
    *
    * @generated from field: bytes data = 1;
    */
@@ -209,13 +211,15 @@ export const ExportTenantResponseSchema: GenMessage<ExportTenantResponse> = /*@_
  */
 export type ImportTenantSpec = Message<"granary.v1.ImportTenantSpec"> & {
   /**
-   * Reads and checks the whole archive and changes nothing.
+   * Dry run: validates the whole archive without importing it.
    *
    * @generated from field: bool validate_only = 1;
    */
   validateOnly: boolean;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -237,7 +241,7 @@ export type ImportTenantRequest = Message<"granary.v1.ImportTenantRequest"> & {
    */
   part: {
     /**
-     * First message.
+     * Sent in the first message.
      *
      * @generated from field: granary.v1.ImportTenantSpec spec = 1;
      */
@@ -245,7 +249,7 @@ export type ImportTenantRequest = Message<"granary.v1.ImportTenantRequest"> & {
     case: "spec";
   } | {
     /**
-     * Every other message.
+     * The data, sent in all other messages.
      *
      * @generated from field: bytes data = 2;
      */
@@ -281,14 +285,14 @@ export type ImportTenantResponse = Message<"granary.v1.ImportTenantResponse"> & 
   roleBindings: bigint;
 
   /**
-   * API keys that the archive tells of, and that were not made.
+   * Number of API keys listed in the archive. They are not imported.
    *
    * @generated from field: int64 api_keys = 4;
    */
   apiKeys: bigint;
 
   /**
-   * The default configuration was set.
+   * Whether the default configuration was set.
    *
    * @generated from field: bool default_config = 5;
    */
@@ -303,13 +307,13 @@ export const ImportTenantResponseSchema: GenMessage<ImportTenantResponse> = /*@_
   messageDesc(file_granary_v1_archive, 9);
 
 /**
- * What an archive of a tenant had of one knowledge base.
+ * The result of importing one knowledge base from a tenant archive.
  *
  * @generated from message granary.v1.ImportedKnowledgeBase
  */
 export type ImportedKnowledgeBase = Message<"granary.v1.ImportedKnowledgeBase"> & {
   /**
-   * knowledgeBases/{id}
+   * Format: knowledgeBases/{id}.
    *
    * @generated from field: string name = 1;
    */
@@ -339,13 +343,13 @@ export const ImportedKnowledgeBaseSchema: GenMessage<ImportedKnowledgeBase> = /*
   messageDesc(file_granary_v1_archive, 10);
 
 /**
- * How an archive is packed.
+ * The compression of an archive.
  *
  * @generated from enum granary.v1.Compression
  */
 export enum Compression {
   /**
-   * ZSTD.
+   * Defaults to ZSTD.
    *
    * @generated from enum value: COMPRESSION_UNSPECIFIED = 0;
    */
@@ -369,16 +373,16 @@ export const CompressionSchema: GenEnum<Compression> = /*@__PURE__*/
   enumDesc(file_granary_v1_archive, 0);
 
 /**
- * Takes data out and brings it in, as archives whose format is open:
+ * Exports and imports knowledge bases and tenants. The archive format is documented in
  * docs/reference/archive-format.md.
  *
  * @generated from service granary.v1.ArchiveService
  */
 export const ArchiveService: GenService<{
   /**
-   * Streams an archive of a knowledge base as it was when the call began, while
-   * writes go on. Documents that are deleted before their source was sent are left
-   * out, and the archive says how many. A stream that breaks off is started again.
+   * Streams an archive of a knowledge base. The archive is a snapshot from the start of the call;
+   * writes are not blocked. Documents that are deleted before their source is sent are omitted, and
+   * the archive records how many. An interrupted export cannot be resumed: start it again.
    * Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
    *
    * @generated from rpc granary.v1.ArchiveService.ExportKnowledgeBase
@@ -389,12 +393,11 @@ export const ArchiveService: GenService<{
     output: typeof ExportKnowledgeBaseResponseSchema;
   },
   /**
-   * Makes a new knowledge base of an archive: the first message says which, all
-   * others bring bytes. Documents are processed as if they were added one by one,
-   * under the tenant's limits. Answers when all of them are queued; when it fails,
-   * nothing is left. The same request_id with the same archive goes on with an
-   * import that was cut off, and answers again with one that was done.
-   * Errors: ALREADY_EXISTS (KNOWLEDGE_BASE_EXISTS), INVALID_ARGUMENT
+   * Creates a knowledge base from an archive. The first message carries the spec and all others
+   * carry data. Documents are processed as if they were added one by one, within the tenant's
+   * limits. The call returns when all documents are queued; a failed import leaves nothing behind.
+   * A retry with the same request_id and archive resumes an interrupted import, or returns the
+   * result of a completed one. Errors: ALREADY_EXISTS (KNOWLEDGE_BASE_EXISTS), INVALID_ARGUMENT
    * (ARCHIVE_INVALID), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT, STORAGE_LIMIT).
    *
    * @generated from rpc granary.v1.ArchiveService.ImportKnowledgeBase
@@ -405,9 +408,9 @@ export const ArchiveService: GenService<{
     output: typeof ImportKnowledgeBaseResponseSchema;
   },
   /**
-   * Streams an archive of everything the tenant has: its settings, workspaces, role
-   * bindings and all of its knowledge bases, each as it was when its part began. No
-   * secrets: of API keys it says that they are there.
+   * Streams an archive of the whole tenant. It contains the settings, workspaces, role bindings and
+   * all knowledge bases. Each knowledge base is a snapshot from the start of its part. API keys are
+   * listed without their secrets.
    *
    * @generated from rpc granary.v1.ArchiveService.ExportTenant
    */
@@ -417,14 +420,15 @@ export const ArchiveService: GenService<{
     output: typeof ExportTenantResponseSchema;
   },
   /**
-   * Brings what a tenant's archive holds into the caller's tenant, which keeps what it
-   * has: first the default configuration and the workspaces, then each knowledge base
-   * under its id, as ImportKnowledgeBase does, and at the end, when the whole archive
-   * proved good, the role bindings, each in the place of the one its subject has there.
-   * Tier, limits, display name and state are the operator's, API keys are made again.
-   * When it fails, no role was given, and knowledge bases that were whole stay; the
-   * same request_id with the same archive goes on.
-   * Errors: those of ImportKnowledgeBase, RESOURCE_EXHAUSTED (TOO_MANY).
+   * Imports a tenant archive into the caller's tenant, keeping its existing data. The default
+   * configuration and workspaces are imported first, then each knowledge base under its id, as by
+   * ImportKnowledgeBase. Role bindings are imported last, after the whole archive has been
+   * validated; each replaces the subject's binding in the same scope. Tier, limits, display name
+   * and state are managed by the operator and are not imported. API keys must be created again.
+   *
+   * If the import fails, no role is granted and fully imported knowledge bases remain. Retry with
+   * the same request_id and archive to resume. Errors: those of ImportKnowledgeBase,
+   * RESOURCE_EXHAUSTED (TOO_MANY).
    *
    * @generated from rpc granary.v1.ArchiveService.ImportTenant
    */

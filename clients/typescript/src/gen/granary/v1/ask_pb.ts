@@ -21,25 +21,29 @@ export const file_granary_v1_ask: GenFile = /*@__PURE__*/
  */
 export type AskRequest = Message<"granary.v1.AskRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
   knowledgeBase: string;
 
   /**
+   * The question to answer.
+   *
    * @generated from field: string question = 2;
    */
   question: string;
 
   /**
-   * As in SearchRequest.
+   * Overrides the retrieval settings, as in SearchRequest.
    *
    * @generated from field: granary.v1.RetrievalConfig retrieval = 3;
    */
   retrieval?: RetrievalConfig;
 
   /**
+   * A filter expression, as in SearchRequest.
+   *
    * @generated from field: string filter = 4;
    */
   filter: string;
@@ -50,36 +54,38 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
   minRevision: bigint;
 
   /**
-   * What was said before, in its order. The last question is searched for, too, so that "and on
-   * Sundays?" finds something. The model reads as much of the end as has room.
+   * Previous turns of the conversation, oldest first. The previous question is also searched for,
+   * so that a follow-up such as "and on Sundays?" finds results. The LLM receives as many of the
+   * latest turns as fit.
    *
    * @generated from field: repeated granary.v1.Turn history = 6;
    */
   history: Turn[];
 
   /**
-   * Wishes for the form of the answer, such as its length or its tone.
+   * Instructions for the style of the answer, such as its length or tone.
    *
    * @generated from field: string style = 7;
    */
   style: string;
 
   /**
-   * Most tokens of the answer; 0: as many as the server allows, which it never exceeds.
+   * Maximum length of the answer, in tokens. It is capped at the server's limit, which is also the
+   * default.
    *
    * @generated from field: int32 max_tokens = 8;
    */
   maxTokens: number;
 
   /**
-   * Ask the model also when the search says that nothing seems to answer the question.
+   * Calls the LLM even if the search has low confidence (SearchResponse.doubtful).
    *
    * @generated from field: bool allow_doubtful = 9;
    */
   allowDoubtful: boolean;
 
   /**
-   * As in SearchRequest.
+   * Point-in-time search, as in SearchRequest.
    *
    * @generated from field: int64 as_of_revision = 10;
    */
@@ -94,7 +100,7 @@ export const AskRequestSchema: GenMessage<AskRequest> = /*@__PURE__*/
   messageDesc(file_granary_v1_ask, 0);
 
 /**
- * A question and its answer.
+ * One turn of a conversation: a question and its answer.
  *
  * @generated from message granary.v1.Turn
  */
@@ -126,7 +132,7 @@ export type AskResponse = Message<"granary.v1.AskResponse"> & {
    */
   item: {
     /**
-     * What the model answers from. With a history, hits of two searches.
+     * The hits given to the LLM as context. With a history, they come from two searches.
      *
      * @generated from field: granary.v1.SearchResponse found = 1;
      */
@@ -155,28 +161,28 @@ export const AskResponseSchema: GenMessage<AskResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_ask, 2);
 
 /**
- * A sentence, table or block of code of an answer.
+ * One sentence, table or code block of an answer.
  *
  * @generated from message granary.v1.AnswerStatement
  */
 export type AnswerStatement = Message<"granary.v1.AnswerStatement"> & {
   /**
-   * Markdown without HTML and pictures, and without links that are in no hit. The texts of all
-   * statements in a row are the answer.
+   * The statement in Markdown. HTML, images and links that occur in no hit are removed. Concatenate
+   * the text of all statements to get the answer.
    *
    * @generated from field: string text = 1;
    */
   text: string;
 
   /**
-   * What it rests on, as the model says.
+   * The sources that the LLM cited for this statement.
    *
    * @generated from field: repeated granary.v1.Citation citations = 2;
    */
   citations: Citation[];
 
   /**
-   * The model named no hit for it: it may be made up.
+   * The LLM cited no hit for this statement, so it may be a hallucination.
    *
    * @generated from field: bool uncited = 3;
    */
@@ -191,20 +197,20 @@ export const AnswerStatementSchema: GenMessage<AnswerStatement> = /*@__PURE__*/
   messageDesc(file_granary_v1_ask, 3);
 
 /**
- * A place in a document.
+ * A reference to a passage of a document.
  *
  * @generated from message granary.v1.Citation
  */
 export type Citation = Message<"granary.v1.Citation"> & {
   /**
-   * Which of found.hits it is, from 1.
+   * Position of the hit in found.hits, starting at 1.
    *
    * @generated from field: int32 hit = 1;
    */
   hit: number;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string document = 2;
    */
@@ -216,7 +222,7 @@ export type Citation = Message<"granary.v1.Citation"> & {
   version: bigint;
 
   /**
-   * Byte offsets in the document's extracted text.
+   * Start and end of the passage, as byte offsets into the document's extracted text.
    *
    * @generated from field: int64 start = 4;
    */
@@ -228,7 +234,7 @@ export type Citation = Message<"granary.v1.Citation"> & {
   end: bigint;
 
   /**
-   * 1-based page, slide or sheet; 0 when the format has none.
+   * Page, slide or sheet number, starting at 1. 0 if the format has no pages.
    *
    * @generated from field: int32 page = 6;
    */
@@ -252,28 +258,28 @@ export type AnswerEnd = Message<"granary.v1.AnswerEnd"> & {
   outcome: AnswerOutcome;
 
   /**
-   * Unless it was answered: why, for people.
+   * Human-readable explanation, if the question was not answered.
    *
    * @generated from field: string message = 2;
    */
   message: string;
 
   /**
-   * The answer goes on, but is longer than it may be.
+   * The answer was truncated at the length limit.
    *
    * @generated from field: bool cut_short = 3;
    */
   cutShort: boolean;
 
   /**
-   * The model, as it calls itself; empty if it was not asked.
+   * The model name that the LLM reported. Empty if the LLM was not called.
    *
    * @generated from field: string model = 4;
    */
   model: string;
 
   /**
-   * What the model read and wrote; 0 if it does not tell.
+   * Token usage (input_tokens and output_tokens). 0 if the LLM does not report it.
    *
    * @generated from field: int64 input_tokens = 5;
    */
@@ -293,7 +299,7 @@ export const AnswerEndSchema: GenMessage<AnswerEnd> = /*@__PURE__*/
   messageDesc(file_granary_v1_ask, 5);
 
 /**
- * What became of a question.
+ * The outcome of a question.
  *
  * @generated from enum granary.v1.AnswerOutcome
  */
@@ -311,14 +317,14 @@ export enum AnswerOutcome {
   ANSWERED = 1,
 
   /**
-   * The hits hold no answer, as the search or the model says; they are what comes nearest.
+   * The search or the LLM found no answer. The hits are the closest matches.
    *
    * @generated from enum value: ANSWER_OUTCOME_NOT_FOUND = 2;
    */
   NOT_FOUND = 2,
 
   /**
-   * The model wrote something, and named no hit for any of it.
+   * The LLM generated text but cited no hit.
    *
    * @generated from enum value: ANSWER_OUTCOME_UNCITED = 3;
    */
@@ -332,17 +338,18 @@ export const AnswerOutcomeSchema: GenEnum<AnswerOutcome> = /*@__PURE__*/
   enumDesc(file_granary_v1_ask, 0);
 
 /**
- * Written answers, by a language model that the server's operator chose.
+ * Retrieval-augmented generation (RAG): answers with citations, generated by the LLM that the
+ * operator has configured.
  *
  * @generated from service granary.v1.AskService
  */
 export const AskService: GenService<{
   /**
-   * Searches, and has the model answer from what was found. The stream has `found` first, then each
-   * statement of the answer as soon as it is whole, and `end` last. Errors: those of Search;
-   * FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if the server has no model; RESOURCE_EXHAUSTED
-   * (ANSWERS_BUSY) while too many answers are being written; UNAVAILABLE (ANSWERS_UNAVAILABLE) if
-   * the model fails, also in the middle of an answer.
+   * Searches a knowledge base and streams an LLM's answer based on the hits. The stream starts with
+   * `found`, continues with each statement as soon as it is complete, and closes with `end`.
+   * Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
+   * RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
+   * (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer.
    *
    * @generated from rpc granary.v1.AskService.Ask
    */

@@ -15,27 +15,27 @@ export const file_granary_v1_audit: GenFile = /*@__PURE__*/
   fileDesc("ChZncmFuYXJ5L3YxL2F1ZGl0LnByb3RvEgpncmFuYXJ5LnYxIoIBCgtBdWRpdEZpbHRlchIoCgRmcm9tGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBImCgJ0bxgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcHJpbmNpcGFsGAMgASgJEg4KBm1ldGhvZBgEIAEoCSJoChZMaXN0QXVkaXRFdmVudHNSZXF1ZXN0EicKBmZpbHRlchgBIAEoCzIXLmdyYW5hcnkudjEuQXVkaXRGaWx0ZXISEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiqAEKHExpc3RUZW5hbnRBdWRpdEV2ZW50c1JlcXVlc3QSDgoGdGVuYW50GAEgASgJEicKBmZpbHRlchgCIAEoCzIXLmdyYW5hcnkudjEuQXVkaXRGaWx0ZXISEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkSKAoEbGlmZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiiwEKF0xpc3RBdWRpdEV2ZW50c1Jlc3BvbnNlEiYKBmV2ZW50cxgBIAMoCzIWLmdyYW5hcnkudjEuQXVkaXRFdmVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSLwoLbGF0ZXJfbGl2ZXMYAyADKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIsYCCgpBdWRpdEV2ZW50EigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXBoYXNlGAIgASgJEhEKCXByaW5jaXBhbBgDIAEoCRISCgpjcmVkZW50aWFsGAQgASgJEg4KBmtleV9pZBgFIAEoCRIOCgZtZXRob2QYBiABKAkSEAoIcmVzb3VyY2UYByABKAkSFgoOcmVtb3RlX2FkZHJlc3MYCCABKAkSEgoKcmVxdWVzdF9pZBgJIAEoCRIMCgRjb2RlGAogASgJEg4KBnJlYXNvbhgLIAEoCRIrCghkdXJhdGlvbhgMIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVjb3VudBgNIAEoAxIOCgZzdHJlYW0YDiABKAkSEAoIc2VxdWVuY2UYDyABKAMiFAoSRXhwb3J0QXVkaXRSZXF1ZXN0IlQKGEV4cG9ydFRlbmFudEF1ZGl0UmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSKAoEbGlmZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiJAoTRXhwb3J0QXVkaXRSZXNwb25zZRINCgVsaW5lcxgBIAEoDCInChRHZXRDaGVja3BvaW50UmVxdWVzdBIPCgdyZWZyZXNoGAEgASgIImcKGkdldFRlbmFudENoZWNrcG9pbnRSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRIPCgdyZWZyZXNoGAIgASgIEigKBGxpZmUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInsKFUdldENoZWNrcG9pbnRSZXNwb25zZRIOCgZudW1iZXIYASABKAMSDAoEYm9keRgCIAEoDBIOCgZrZXlfaWQYAyABKAkSEQoJc2lnbmF0dXJlGAQgASgMEgwKBGhhc2gYBSABKAwSEwoLcHVibGljX2tleXMYBiABKAkiFAoSVmVyaWZ5QXVkaXRSZXF1ZXN0IlQKGFZlcmlmeVRlbmFudEF1ZGl0UmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSKAoEbGlmZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiTQoTVmVyaWZ5QXVkaXRSZXNwb25zZRINCgVpdGVtcxgBIAEoAxInCgZyZXBvcnQYAiABKAsyFy5ncmFuYXJ5LnYxLkF1ZGl0UmVwb3J0IosECgtBdWRpdFJlcG9ydBIqCghwcm9ibGVtcxgBIAMoCzIYLmdyYW5hcnkudjEuQXVkaXRQcm9ibGVtEhUKDW1vcmVfcHJvYmxlbXMYAiABKAMSKgoIZXJhc3VyZXMYAyADKAsyGC5ncmFuYXJ5LnYxLkF1ZGl0RXJhc3VyZRIQCghqb3VybmFscxgEIAEoAxIOCgZldmVudHMYBSABKAMSGAoQdW5jaGFpbmVkX2V2ZW50cxgGIAEoAxIPCgdzdHJlYW1zGAcgASgDEhAKCGFjY2Vzc2VzGAggASgDEhMKC2NoZWNrcG9pbnRzGAkgASgDEhEKCXVuY292ZXJlZBgKIAEoAxIXCg9sYXN0X2NoZWNrcG9pbnQYCyABKAMSHAoUbGFzdF9jaGVja3BvaW50X2hhc2gYDCABKAwSOAoUbGFzdF9jaGVja3BvaW50X3RpbWUYDSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB3JldGlyZWQYDiABKAMSGAoQZmlyc3RfY2hlY2twb2ludBgPIAEoAxI5ChVmaXJzdF9jaGVja3BvaW50X3RpbWUYECABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC2xhdGVyX2xpdmVzGBEgAygLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCI9CgxBdWRpdFByb2JsZW0SDQoFY2hhaW4YASABKAkSEAoIc2VxdWVuY2UYAiABKAMSDAoEd2hhdBgDIAEoCSIvCgxBdWRpdEVyYXN1cmUSDQoFY2hhaW4YASABKAkSEAoIc2VxdWVuY2UYAiABKAMy6QIKDEF1ZGl0U2VydmljZRJfCg9MaXN0QXVkaXRFdmVudHMSIi5ncmFuYXJ5LnYxLkxpc3RBdWRpdEV2ZW50c1JlcXVlc3QaIy5ncmFuYXJ5LnYxLkxpc3RBdWRpdEV2ZW50c1Jlc3BvbnNlIgOQAgESUAoLRXhwb3J0QXVkaXQSHi5ncmFuYXJ5LnYxLkV4cG9ydEF1ZGl0UmVxdWVzdBofLmdyYW5hcnkudjEuRXhwb3J0QXVkaXRSZXNwb25zZTABElQKDUdldENoZWNrcG9pbnQSIC5ncmFuYXJ5LnYxLkdldENoZWNrcG9pbnRSZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRDaGVja3BvaW50UmVzcG9uc2USUAoLVmVyaWZ5QXVkaXQSHi5ncmFuYXJ5LnYxLlZlcmlmeUF1ZGl0UmVxdWVzdBofLmdyYW5hcnkudjEuVmVyaWZ5QXVkaXRSZXNwb25zZTABMp4DChFBdWRpdEFkbWluU2VydmljZRJrChVMaXN0VGVuYW50QXVkaXRFdmVudHMSKC5ncmFuYXJ5LnYxLkxpc3RUZW5hbnRBdWRpdEV2ZW50c1JlcXVlc3QaIy5ncmFuYXJ5LnYxLkxpc3RBdWRpdEV2ZW50c1Jlc3BvbnNlIgOQAgESXAoRRXhwb3J0VGVuYW50QXVkaXQSJC5ncmFuYXJ5LnYxLkV4cG9ydFRlbmFudEF1ZGl0UmVxdWVzdBofLmdyYW5hcnkudjEuRXhwb3J0QXVkaXRSZXNwb25zZTABEmAKE0dldFRlbmFudENoZWNrcG9pbnQSJi5ncmFuYXJ5LnYxLkdldFRlbmFudENoZWNrcG9pbnRSZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRDaGVja3BvaW50UmVzcG9uc2USXAoRVmVyaWZ5VGVuYW50QXVkaXQSJC5ncmFuYXJ5LnYxLlZlcmlmeVRlbmFudEF1ZGl0UmVxdWVzdBofLmdyYW5hcnkudjEuVmVyaWZ5QXVkaXRSZXNwb25zZTABQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
- * Which records are wanted.
+ * Selects audit records.
  *
  * @generated from message granary.v1.AuditFilter
  */
 export type AuditFilter = Message<"granary.v1.AuditFilter"> & {
   /**
-   * The first moment; empty: from the start.
+   * Start of the time range, inclusive. Default: the first record.
    *
    * @generated from field: google.protobuf.Timestamp from = 1;
    */
   from?: Timestamp;
 
   /**
-   * The moment after the last; empty: until now.
+   * End of the time range, exclusive. Default: now.
    *
    * @generated from field: google.protobuf.Timestamp to = 2;
    */
   to?: Timestamp;
 
   /**
-   * Subject of the credential.
+   * The subject of the caller's credential.
    *
    * @generated from field: string principal = 3;
    */
@@ -66,13 +66,15 @@ export type ListAuditEventsRequest = Message<"granary.v1.ListAuditEventsRequest"
   filter?: AuditFilter;
 
   /**
-   * 1..1000, default 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 2;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 3;
    */
   pageToken: string;
@@ -90,8 +92,8 @@ export const ListAuditEventsRequestSchema: GenMessage<ListAuditEventsRequest> = 
  */
 export type ListTenantAuditEventsRequest = Message<"granary.v1.ListTenantAuditEventsRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-   * no tenant.
+   * The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+   * operator calls that concern no tenant.
    *
    * @generated from field: string tenant = 1;
    */
@@ -103,20 +105,23 @@ export type ListTenantAuditEventsRequest = Message<"granary.v1.ListTenantAuditEv
   filter?: AuditFilter;
 
   /**
-   * 1..1000, default 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 3;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 4;
    */
   pageToken: string;
 
   /**
-   * Which tenant, when several have had the name one after the other: when the one before
-   * it was erased (later_lives). Empty: the first, and with its journals those of all.
+   * Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+   * the time when the previous tenant was erased, as listed in later_lives. Default: the first
+   * incarnation, with the journals of all incarnations.
    *
    * @generated from field: google.protobuf.Timestamp life = 5;
    */
@@ -140,14 +145,14 @@ export type ListAuditEventsResponse = Message<"granary.v1.ListAuditEventsRespons
   events: AuditEvent[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
 
   /**
-   * To operators: lives of later tenants of the name, of which calls are recorded.
+   * Later incarnations of the tenant name that have recorded calls. Returned to operators only.
    *
    * @generated from field: repeated google.protobuf.Timestamp later_lives = 3;
    */
@@ -162,36 +167,36 @@ export const ListAuditEventsResponseSchema: GenMessage<ListAuditEventsResponse> 
   messageDesc(file_granary_v1_audit, 3);
 
 /**
- * One call, or the opening or end of a stream. It holds ids only: no bodies, queries,
- * display names, tokens or keys.
+ * The record of one call, or of the start or end of a stream. It contains only ids: no request
+ * bodies, queries, display names, tokens or keys.
  *
  * @generated from message granary.v1.AuditEvent
  */
 export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   /**
-   * When the call came.
+   * When the call was received.
    *
    * @generated from field: google.protobuf.Timestamp time = 1;
    */
   time?: Timestamp;
 
   /**
-   * Empty: the whole call. open, end: of a stream. summary: count calls of nobody known
-   * that were not recorded one by one.
+   * Empty for a complete call; open or end for a stream; summary for a record that aggregates
+   * `count` unauthenticated calls.
    *
    * @generated from field: string phase = 2;
    */
   phase: string;
 
   /**
-   * Subject of the credential; empty when none was good.
+   * The subject of the caller's credential. Empty if authentication failed.
    *
    * @generated from field: string principal = 3;
    */
   principal: string;
 
   /**
-   * token, api_key or operator.
+   * The credential type: token, api_key or operator.
    *
    * @generated from field: string credential = 4;
    */
@@ -210,14 +215,14 @@ export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   method: string;
 
   /**
-   * For example knowledgeBases/handbook.
+   * The resource accessed, for example knowledgeBases/handbook.
    *
    * @generated from field: string resource = 7;
    */
   resource: string;
 
   /**
-   * Address of the client.
+   * The client's network address.
    *
    * @generated from field: string remote_address = 8;
    */
@@ -229,21 +234,21 @@ export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   requestId: string;
 
   /**
-   * ok, not_modified or the code of the error.
+   * The result: ok, not_modified or an error code.
    *
    * @generated from field: string code = 10;
    */
   code: string;
 
   /**
-   * Reason of the error.
+   * The error reason.
    *
    * @generated from field: string reason = 11;
    */
   reason: string;
 
   /**
-   * In the server, until the record was written.
+   * Time spent in the server until the record was written.
    *
    * @generated from field: google.protobuf.Duration duration = 12;
    */
@@ -255,7 +260,7 @@ export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   count: bigint;
 
   /**
-   * Its place: the life of the node that wrote it, and the number in it.
+   * The node incarnation that wrote the record. With sequence, it identifies the record.
    *
    * @generated from field: string stream = 14;
    */
@@ -292,16 +297,17 @@ export const ExportAuditRequestSchema: GenMessage<ExportAuditRequest> = /*@__PUR
  */
 export type ExportTenantAuditRequest = Message<"granary.v1.ExportTenantAuditRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-   * no tenant.
+   * The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+   * operator calls that concern no tenant.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * Which tenant, when several have had the name one after the other: when the one before
-   * it was erased (later_lives). Empty: the first, and with its journals those of all.
+   * Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+   * the time when the previous tenant was erased, as listed in later_lives. Default: the first
+   * incarnation, with the journals of all incarnations.
    *
    * @generated from field: google.protobuf.Timestamp life = 2;
    */
@@ -320,7 +326,7 @@ export const ExportTenantAuditRequestSchema: GenMessage<ExportTenantAuditRequest
  */
 export type ExportAuditResponse = Message<"granary.v1.ExportAuditResponse"> & {
   /**
-   * Whole lines.
+   * One or more complete lines of the export.
    *
    * @generated from field: bytes lines = 1;
    */
@@ -339,7 +345,7 @@ export const ExportAuditResponseSchema: GenMessage<ExportAuditResponse> = /*@__P
  */
 export type GetCheckpointRequest = Message<"granary.v1.GetCheckpointRequest"> & {
   /**
-   * Make one first, if anything changed since the last.
+   * Creates a new checkpoint first, if anything has changed since the latest one.
    *
    * @generated from field: bool refresh = 1;
    */
@@ -358,23 +364,24 @@ export const GetCheckpointRequestSchema: GenMessage<GetCheckpointRequest> = /*@_
  */
 export type GetTenantCheckpointRequest = Message<"granary.v1.GetTenantCheckpointRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-   * no tenant.
+   * The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+   * operator calls that concern no tenant.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * Make one first, if anything changed since the last.
+   * Creates a new checkpoint first, if anything has changed since the latest one.
    *
    * @generated from field: bool refresh = 2;
    */
   refresh: boolean;
 
   /**
-   * Which tenant, when several have had the name one after the other: when the one before
-   * it was erased (later_lives). Empty: the first, and with its journals those of all.
+   * Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+   * the time when the previous tenant was erased, as listed in later_lives. Default: the first
+   * incarnation, with the journals of all incarnations.
    *
    * @generated from field: google.protobuf.Timestamp life = 3;
    */
@@ -398,7 +405,8 @@ export type GetCheckpointResponse = Message<"granary.v1.GetCheckpointResponse"> 
   number: bigint;
 
   /**
-   * JSON, as it is signed behind "granary audit checkpoint 1" and a zero byte.
+   * The checkpoint as JSON. The signature covers "granary audit checkpoint 1", a zero byte and this
+   * body.
    *
    * @generated from field: bytes body = 2;
    */
@@ -410,22 +418,22 @@ export type GetCheckpointResponse = Message<"granary.v1.GetCheckpointResponse"> 
   keyId: string;
 
   /**
-   * Ed25519.
+   * The Ed25519 signature.
    *
    * @generated from field: bytes signature = 4;
    */
   signature: Uint8Array;
 
   /**
-   * By which the next checkpoint names this one. Kept elsewhere, number and hash show
-   * later that the store was not set back.
+   * The hash by which the next checkpoint refers to this one. Store number and hash elsewhere to
+   * detect a later rollback of the store.
    *
    * @generated from field: bytes hash = 5;
    */
   hash: Uint8Array;
 
   /**
-   * PEM, of all keys whose signatures this server knows.
+   * All public signing keys that this server knows, in PEM format.
    *
    * @generated from field: string public_keys = 6;
    */
@@ -457,16 +465,17 @@ export const VerifyAuditRequestSchema: GenMessage<VerifyAuditRequest> = /*@__PUR
  */
 export type VerifyTenantAuditRequest = Message<"granary.v1.VerifyTenantAuditRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}; empty: calls of nobody known, and of operators about
-   * no tenant.
+   * The tenant: tenants/{tenant} or {tenant}. Leave empty for unauthenticated calls and for
+   * operator calls that concern no tenant.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * Which tenant, when several have had the name one after the other: when the one before
-   * it was erased (later_lives). Empty: the first, and with its journals those of all.
+   * Selects an incarnation (life) of a tenant name that was reused after an erasure. The value is
+   * the time when the previous tenant was erased, as listed in later_lives. Default: the first
+   * incarnation, with the journals of all incarnations.
    *
    * @generated from field: google.protobuf.Timestamp life = 2;
    */
@@ -485,14 +494,14 @@ export const VerifyTenantAuditRequestSchema: GenMessage<VerifyTenantAuditRequest
  */
 export type VerifyAuditResponse = Message<"granary.v1.VerifyAuditResponse"> & {
   /**
-   * Rows looked at so far.
+   * Number of rows verified so far.
    *
    * @generated from field: int64 items = 1;
    */
   items: bigint;
 
   /**
-   * Set in the last message.
+   * The result. Set in the last message only.
    *
    * @generated from field: granary.v1.AuditReport report = 2;
    */
@@ -507,27 +516,28 @@ export const VerifyAuditResponseSchema: GenMessage<VerifyAuditResponse> = /*@__P
   messageDesc(file_granary_v1_audit, 13);
 
 /**
- * What a verification found.
+ * The result of verifying an audit log.
  *
  * @generated from message granary.v1.AuditReport
  */
 export type AuditReport = Message<"granary.v1.AuditReport"> & {
   /**
-   * In the order they were found, at most 100. None: the audit is whole.
+   * The first 100 problems found. Empty if the audit log is intact.
    *
    * @generated from field: repeated granary.v1.AuditProblem problems = 1;
    */
   problems: AuditProblem[];
 
   /**
-   * Problems that are not listed.
+   * Number of further problems that are not listed.
    *
    * @generated from field: int64 more_problems = 2;
    */
   moreProblems: bigint;
 
   /**
-   * Journals that were erased: no break, but something to compare with the calls.
+   * Erased journals. An erasure does not break the chain, but check that it matches a recorded
+   * call.
    *
    * @generated from field: repeated granary.v1.AuditErasure erasures = 3;
    */
@@ -544,7 +554,7 @@ export type AuditReport = Message<"granary.v1.AuditReport"> & {
   events: bigint;
 
   /**
-   * Always 0: each event is a link of its journal's chain.
+   * Always 0: every event is part of its journal's hash chain.
    *
    * @generated from field: int64 unchained_events = 6;
    */
@@ -566,7 +576,7 @@ export type AuditReport = Message<"granary.v1.AuditReport"> & {
   checkpoints: bigint;
 
   /**
-   * What came after the last checkpoint: only the chains vouch for it yet.
+   * Number of entries after the latest checkpoint. Only the hash chains protect them so far.
    *
    * @generated from field: int64 uncovered = 10;
    */
@@ -588,15 +598,15 @@ export type AuditReport = Message<"granary.v1.AuditReport"> & {
   lastCheckpointTime?: Timestamp;
 
   /**
-   * Calls that were retired; signed checkpoints say how many, and what goes on behind them.
+   * Number of call records removed by retention. Signed checkpoints record their count and where
+   * the chains continue.
    *
    * @generated from field: int64 retired = 14;
    */
   retired: bigint;
 
   /**
-   * The first checkpoint that is kept, from which on the rest is proved: 1 when none was
-   * retired.
+   * The oldest retained checkpoint, where verification starts. 1 if retention has removed nothing.
    *
    * @generated from field: int64 first_checkpoint = 15;
    */
@@ -608,7 +618,7 @@ export type AuditReport = Message<"granary.v1.AuditReport"> & {
   firstCheckpointTime?: Timestamp;
 
   /**
-   * To operators: lives of later tenants of the name, of which calls are recorded.
+   * Later incarnations of the tenant name that have recorded calls. Returned to operators only.
    *
    * @generated from field: repeated google.protobuf.Timestamp later_lives = 17;
    */
@@ -623,20 +633,20 @@ export const AuditReportSchema: GenMessage<AuditReport> = /*@__PURE__*/
   messageDesc(file_granary_v1_audit, 14);
 
 /**
- * One thing that is wrong.
+ * An integrity problem in an audit log.
  *
  * @generated from message granary.v1.AuditProblem
  */
 export type AuditProblem = Message<"granary.v1.AuditProblem"> & {
   /**
-   * The chain, for example journal/kb/handbook or accesses/node#boot, or "checkpoints".
+   * The affected hash chain, for example journal/kb/handbook, accesses/node#boot or "checkpoints".
    *
    * @generated from field: string chain = 1;
    */
   chain: string;
 
   /**
-   * Number of the event, record or checkpoint.
+   * Sequence number of the event, record or checkpoint.
    *
    * @generated from field: int64 sequence = 2;
    */
@@ -656,7 +666,7 @@ export const AuditProblemSchema: GenMessage<AuditProblem> = /*@__PURE__*/
   messageDesc(file_granary_v1_audit, 15);
 
 /**
- * A journal that was erased up to a place.
+ * A journal that was erased up to a sequence number.
  *
  * @generated from message granary.v1.AuditErasure
  */
@@ -680,18 +690,19 @@ export const AuditErasureSchema: GenMessage<AuditErasure> = /*@__PURE__*/
   messageDesc(file_granary_v1_audit, 16);
 
 /**
- * The audit of the caller's tenant: every access and every change, tamper-evident. What a
- * former tenant of the name did is not in it.
- * Calls are answered only when their record is durable; UNAVAILABLE (AUDIT_UNAVAILABLE)
- * of any method of any service says that it could not be. With metadata outcome=unknown
- * the call may have been carried out: repeat it with the same idempotency key.
+ * The tamper-evident audit log of the caller's tenant, which records every access and every change.
+ * It excludes the records of earlier tenants with the same name.
+ *
+ * A call returns only after its audit record is durable. If the record cannot be written, any
+ * method of any service fails with UNAVAILABLE (AUDIT_UNAVAILABLE). With the metadata
+ * outcome=unknown, the call may have taken effect: retry it with the same idempotency key.
  *
  * @generated from service granary.v1.AuditService
  */
 export const AuditService: GenService<{
   /**
-   * Lists who called what and what came of it, by time. Records reach the list some
-   * seconds after the call.
+   * Lists API calls with their caller and result, ordered by time. A record appears a few seconds
+   * after the call.
    *
    * @generated from rpc granary.v1.AuditService.ListAuditEvents
    */
@@ -701,8 +712,8 @@ export const AuditService: GenService<{
     output: typeof ListAuditEventsResponseSchema;
   },
   /**
-   * Exports the whole audit: checkpoints, journals, accesses, as lines of JSON that
-   * `granary audit verify --from-export` takes.
+   * Exports the whole audit log as JSON Lines. The export contains checkpoints, journals and access
+   * records. Verify it offline with `granary audit verify --from-export`.
    *
    * @generated from rpc granary.v1.AuditService.ExportAudit
    */
@@ -712,9 +723,9 @@ export const AuditService: GenService<{
     output: typeof ExportAuditResponseSchema;
   },
   /**
-   * Gives the last signed checkpoint and the keys to check it with. Errors: NOT_FOUND
-   * (CHECKPOINT_NOT_FOUND) while there is none, FAILED_PRECONDITION (AUDIT_BROKEN) when
-   * the audit contradicts its last checkpoint, so that no new one is made.
+   * Returns the latest signed checkpoint and the public keys that verify it. Errors: NOT_FOUND
+   * (CHECKPOINT_NOT_FOUND) if there is none yet; FAILED_PRECONDITION (AUDIT_BROKEN) if the audit
+   * log contradicts its latest checkpoint, which blocks new checkpoints.
    *
    * @generated from rpc granary.v1.AuditService.GetCheckpoint
    */
@@ -724,7 +735,8 @@ export const AuditService: GenService<{
     output: typeof GetCheckpointResponseSchema;
   },
   /**
-   * Verifies the whole audit. Messages tell how far it is; the last has the report.
+   * Verifies the integrity of the whole audit log. The stream reports progress, and its last
+   * message contains the report.
    *
    * @generated from rpc granary.v1.AuditService.VerifyAudit
    */
@@ -737,14 +749,14 @@ export const AuditService: GenService<{
   serviceDesc(file_granary_v1_audit, 0);
 
 /**
- * The audit of any tenant, and of the cluster itself, to operators. It shows no data of
- * events, which may name a tenant's documents: their hashes stand for it.
+ * Gives operators access to the audit log of any tenant and of the cluster. Event payloads can name
+ * a tenant's documents, so they are replaced by their hashes.
  *
  * @generated from service granary.v1.AuditAdminService
  */
 export const AuditAdminService: GenService<{
   /**
-   * Like AuditService.ListAuditEvents.
+   * Lists a tenant's API calls, like AuditService.ListAuditEvents.
    *
    * @generated from rpc granary.v1.AuditAdminService.ListTenantAuditEvents
    */
@@ -754,7 +766,7 @@ export const AuditAdminService: GenService<{
     output: typeof ListAuditEventsResponseSchema;
   },
   /**
-   * Like AuditService.ExportAudit, without the data of events.
+   * Exports a tenant's audit log without event payloads, like AuditService.ExportAudit.
    *
    * @generated from rpc granary.v1.AuditAdminService.ExportTenantAudit
    */
@@ -764,7 +776,7 @@ export const AuditAdminService: GenService<{
     output: typeof ExportAuditResponseSchema;
   },
   /**
-   * Like AuditService.GetCheckpoint.
+   * Returns a tenant's latest checkpoint, like AuditService.GetCheckpoint.
    *
    * @generated from rpc granary.v1.AuditAdminService.GetTenantCheckpoint
    */
@@ -774,7 +786,7 @@ export const AuditAdminService: GenService<{
     output: typeof GetCheckpointResponseSchema;
   },
   /**
-   * Like AuditService.VerifyAudit.
+   * Verifies a tenant's audit log, like AuditService.VerifyAudit.
    *
    * @generated from rpc granary.v1.AuditAdminService.VerifyTenantAudit
    */

@@ -17,15 +17,15 @@ export const file_granary_v1_check: GenFile = /*@__PURE__*/
  */
 export type CheckKnowledgeBaseRequest = Message<"granary.v1.CheckKnowledgeBaseRequest"> & {
   /**
-   * knowledgeBases/{id}, or the id alone.
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Write what is missing, and remove what is left over. What there was no time for is in
-   * the answer, and a further call goes on.
+   * Writes missing vectors and removes orphaned ones. If time runs out, the response reports what
+   * remains; call again to continue.
    *
    * @generated from field: bool repair = 2;
    */
@@ -44,14 +44,14 @@ export const CheckKnowledgeBaseRequestSchema: GenMessage<CheckKnowledgeBaseReque
  */
 export type CheckKnowledgeBaseResponse = Message<"granary.v1.CheckKnowledgeBaseResponse"> & {
   /**
-   * Where the vectors are: embedded or qdrant. There is nothing to check of embedded ones.
+   * The vector store: embedded or qdrant. The embedded store needs no check.
    *
    * @generated from field: string vectors = 1;
    */
   vectors: string;
 
   /**
-   * Documents and chunks whose vectors must be there.
+   * Number of documents, and of chunks, that must have vectors.
    *
    * @generated from field: int64 documents = 2;
    */
@@ -63,7 +63,8 @@ export type CheckKnowledgeBaseResponse = Message<"granary.v1.CheckKnowledgeBaseR
   chunks: bigint;
 
   /**
-   * Chunks whose vectors are not there; their documents, some of them by name.
+   * Number of chunks with missing vectors. missing_documents counts their documents, and missing
+   * names some of them.
    *
    * @generated from field: int64 missing_chunks = 4;
    */
@@ -80,15 +81,16 @@ export type CheckKnowledgeBaseResponse = Message<"granary.v1.CheckKnowledgeBaseR
   missing: string[];
 
   /**
-   * Chunks whose vectors nobody needs. Those of former versions go by themselves within 15
-   * minutes.
+   * Number of chunks with orphaned vectors. Vectors of previous versions are removed automatically
+   * within 15 minutes.
    *
    * @generated from field: int64 left_over_chunks = 7;
    */
   leftOverChunks: bigint;
 
   /**
-   * What a repair wrote and removed. It is not counted above.
+   * Number of chunks that the repair wrote; removed_chunks counts those it removed. Neither is
+   * included in the counts above.
    *
    * @generated from field: int64 written_chunks = 8;
    */

@@ -19,41 +19,41 @@ export const file_granary_v1_cluster: GenFile = /*@__PURE__*/
   fileDesc("ChhncmFuYXJ5L3YxL2NsdXN0ZXIucHJvdG8SCmdyYW5hcnkudjEiwwMKBE5vZGUSDAoEbmFtZRgBIAEoCRIKCgJpZBgCIAEoCRITCgthcGlfYWRkcmVzcxgDIAEoCRIWCg5hY3RvcnNfYWRkcmVzcxgEIAEoCRIWCg5nb3NzaXBfYWRkcmVzcxgFIAEoCRIMCgR6b25lGAYgASgJEg0KBXJvbGVzGAcgAygJEiQKBXN0YXRlGAggASgOMhUuZ3JhbmFyeS52MS5Ob2RlU3RhdGUSJwoGZ29zc2lwGAkgASgOMhcuZ3JhbmFyeS52MS5Hb3NzaXBTdGF0ZRIPCgd2ZXJzaW9uGAogASgJEgwKBGxvYWQYCyABKAESDwoHaGVhbHRoeRgMIAEoCBIQCghwcm9ibGVtcxgNIAMoCRISCgpwYXJ0aXRpb25zGA4gASgFEhMKC2FjdGl2YXRpb25zGA8gASgDEhkKEXBlbmRpbmdfaGFuZG92ZXJzGBAgASgDEiwKCWxlYXNlX2FnZRgRIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgpzdGFydF90aW1lGBIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRzZWxmGBMgASgIIjkKEExpc3ROb2Rlc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkiTQoRTGlzdE5vZGVzUmVzcG9uc2USHwoFbm9kZXMYASADKAsyEC5ncmFuYXJ5LnYxLk5vZGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJImsKClZpZXdNZW1iZXISDAoEbm9kZRgBIAEoCRIKCgJpZBgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEgwKBHpvbmUYBCABKAkSJAoFc3RhdGUYBSABKA4yFS5ncmFuYXJ5LnYxLk5vZGVTdGF0ZSI/CgxWaWV3T3ZlcnJpZGUSDgoGdGVuYW50GAEgASgJEgwKBG5vZGUYAiABKAkSEQoJYXV0b21hdGljGAMgASgIIt4BCgtDbHVzdGVyVmlldxIPCgd2ZXJzaW9uGAEgASgDEicKB21lbWJlcnMYAiADKAsyFi5ncmFuYXJ5LnYxLlZpZXdNZW1iZXISKwoJb3ZlcnJpZGVzGAMgAygLMhguZ3JhbmFyeS52MS5WaWV3T3ZlcnJpZGUSDQoFcm91bmQYBCABKAUSEwoLcm91bmRfY291bnQYBSABKAUSEwoLZmluZ2VycHJpbnQYBiABKAkSLwoLY29tbWl0X3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhAKDkdldFZpZXdSZXF1ZXN0IjgKD0dldFZpZXdSZXNwb25zZRIlCgR2aWV3GAEgASgLMhcuZ3JhbmFyeS52MS5DbHVzdGVyVmlldyKxAgoJUGxhY2VtZW50Eg4KBnRlbmFudBgBIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgCIAEoCRIRCglwYXJ0aXRpb24YAyABKAUSFwoPcGFydGl0aW9uX2NvdW50GAQgASgFEgwKBG5vZGUYBSABKAkSEgoKb3ZlcnJpZGRlbhgGIAEoCBISCgp0YWJsZV9ub2RlGAcgASgJEhMKBmFjdGl2ZRgIIAEoCEgAiAEBEhQKDHZpZXdfdmVyc2lvbhgJIAEoAxIVCg1zaW5jZV92ZXJzaW9uGAogASgDEi4KCnNpbmNlX3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBmhvbGRlchgMIAEoCRINCgVlcG9jaBgNIAEoA0IJCgdfYWN0aXZlIj0KE0dldFBsYWNlbWVudFJlcXVlc3QSDgoGdGVuYW50GAEgASgJEhYKDmtub3dsZWRnZV9iYXNlGAIgASgJIkAKFEdldFBsYWNlbWVudFJlc3BvbnNlEigKCXBsYWNlbWVudBgBIAEoCzIVLmdyYW5hcnkudjEuUGxhY2VtZW50IuABCgpBY3RpdmF0aW9uEgwKBG5vZGUYASABKAkSDAoEa2luZBgCIAEoCRIOCgZ0ZW5hbnQYAyABKAkSCgoCaWQYBCABKAkSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoEaWRsZRgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZxdWV1ZWQYByABKAUSDwoHcGVuZGluZxgIIAEoBRIOCgZzZXJ2ZWQYCSABKAMSEAoIc3RvcHBpbmcYCiABKAgiXQoWTGlzdEFjdGl2YXRpb25zUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBnRlbmFudBgCIAEoCRIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCSJ6ChdMaXN0QWN0aXZhdGlvbnNSZXNwb25zZRIrCgthY3RpdmF0aW9ucxgBIAMoCzIWLmdyYW5hcnkudjEuQWN0aXZhdGlvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSGQoRdW5yZWFjaGFibGVfbm9kZXMYAyADKAkidQoNSGVhbHRoUHJvYmxlbRIOCgZyZWFzb24YASABKAkSDwoHbWVzc2FnZRgCIAEoCRImCgVzdGF0ZRgDIAEoDjIXLmdyYW5hcnkudjEuSGVhbHRoU3RhdGUSDAoEbm9kZRgEIAEoCRINCgVjb3VudBgFIAEoAyKUAgoHQnJlYWtlchIMCgRub2RlGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSEQoJb3BlcmF0aW9uGAMgASgJEicKBXN0YXRlGAQgASgOMhguZ3JhbmFyeS52MS5CcmVha2VyU3RhdGUSLgoKc2luY2VfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMQoNbmV4dF90cnlfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFAoMbGFzdF9mYWlsdXJlGAcgASgJEjUKEWxhc3RfZmFpbHVyZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCK5AQoNQ2x1c3RlckhlYWx0aBImCgVzdGF0ZRgBIAEoDjIXLmdyYW5hcnkudjEuSGVhbHRoU3RhdGUSKwoIcHJvYmxlbXMYAiADKAsyGS5ncmFuYXJ5LnYxLkhlYWx0aFByb2JsZW0SFAoMdmlld192ZXJzaW9uGAMgASgDEhYKDmFjdGl2ZV9tZW1iZXJzGAQgASgFEiUKCGJyZWFrZXJzGAUgAygLMhMuZ3JhbmFyeS52MS5CcmVha2VyIhkKF0dldENsdXN0ZXJIZWFsdGhSZXF1ZXN0IkUKGEdldENsdXN0ZXJIZWFsdGhSZXNwb25zZRIpCgZoZWFsdGgYASABKAsyGS5ncmFuYXJ5LnYxLkNsdXN0ZXJIZWFsdGgiJgoUR2V0Q2x1c3Rlck1hcFJlcXVlc3QSDgoGdGVuYW50GAEgASgJIpABChVHZXRDbHVzdGVyTWFwUmVzcG9uc2USJQoFbm9kZXMYASADKAsyFi5ncmFuYXJ5LnYxLk1hcHBlZE5vZGUSJQoEdmlldxgCIAEoCzIXLmdyYW5hcnkudjEuQ2x1c3RlclZpZXcSKQoGaGVhbHRoGAMgASgLMhkuZ3JhbmFyeS52MS5DbHVzdGVySGVhbHRoIrYBCgpNYXBwZWROb2RlEh4KBG5vZGUYASABKAsyEC5ncmFuYXJ5LnYxLk5vZGUSKwoLYWN0aXZhdGlvbnMYAiADKAsyFi5ncmFuYXJ5LnYxLkFjdGl2YXRpb24SGAoQbW9yZV9hY3RpdmF0aW9ucxgDIAEoCBIrCgZidWlsZHMYBCADKAsyGy5ncmFuYXJ5LnYxLkdlbmVyYXRpb25CdWlsZBIUCgxxdWV1ZV9sZW5ndGgYBSABKAMi+gEKD0dlbmVyYXRpb25CdWlsZBIOCgZ0ZW5hbnQYASABKAkSFgoOa25vd2xlZGdlX2Jhc2UYAiABKAkSDgoGbnVtYmVyGAMgASgDEioKBXN0YXRlGAQgASgOMhsuZ3JhbmFyeS52MS5HZW5lcmF0aW9uU3RhdGUSDQoFbW9kZWwYBSABKAkSFgoOZG9jdW1lbnRfY291bnQYBiABKAMSFwoPcmVtYWluaW5nX2NvdW50GAcgASgDEi4KCmJlZ2luX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC3dhaXRfcmVhc29uGAkgASgJIlsKBkFkdmljZRIOCgZyZWFzb24YASABKAkSDwoHc3ViamVjdBgCIAEoCRIOCgZmaWd1cmUYAyABKAkSDwoHbWVzc2FnZRgEIAEoCRIPCgdjb21tYW5kGAUgASgJIhIKEEdldEFkdmljZVJlcXVlc3QiUgoRR2V0QWR2aWNlUmVzcG9uc2USIgoGYWR2aWNlGAEgAygLMhIuZ3JhbmFyeS52MS5BZHZpY2USGQoRdW5yZWFjaGFibGVfbm9kZXMYAiADKAkiNQoVR2V0VXNhZ2VSZXBvcnRSZXF1ZXN0EgwKBGRheXMYASABKAUSDgoGdGVuYW50GAIgASgJImkKFkdldFVzYWdlUmVwb3J0UmVzcG9uc2USJgoEZGF5cxgBIAMoCzIYLmdyYW5hcnkudjEuVXNhZ2VGaWd1cmVzEicKBXRvdGFsGAIgASgLMhguZ3JhbmFyeS52MS5Vc2FnZUZpZ3VyZXMi0gQKDFVzYWdlRmlndXJlcxIMCgRkYXRlGAEgASgJEhQKDGFjdGl2ZV91c2VycxgCIAEoAxIaChJhY3RpdmVfdXNlcnNfbW9udGgYAyABKAMSDQoFY2FsbHMYBCABKAMSFAoMZmFpbGVkX2NhbGxzGAUgASgDEhAKCHNlYXJjaGVzGAYgASgDEh0KEHNlYXJjaF9yZWxldmFuY2UYByABKAFIAIgBARIfChdrbm93bGVkZ2VfYmFzZXNfY3JlYXRlZBgIIAEoAxImChlrbm93bGVkZ2VfYmFzZV9jb21wbGV0aW9uGAkgASgBSAGIAQESLAofa25vd2xlZGdlX2Jhc2VfY3JlYXRpb25fbWludXRlcxgKIAEoAUgCiAEBEhsKE2RvY3VtZW50c19wcm9jZXNzZWQYCyABKAMSKAobZG9jdW1lbnRfcHJvY2Vzc2luZ19zZWNvbmRzGAwgASgBSAOIAQESDwoHcmF0aW5ncxgNIAEoAxIZCgxzYXRpc2ZhY3Rpb24YDiABKAFIBIgBARIhChRhdmFpbGFiaWxpdHlfcGVyY2VudBgPIAEoAUgFiAEBQhMKEV9zZWFyY2hfcmVsZXZhbmNlQhwKGl9rbm93bGVkZ2VfYmFzZV9jb21wbGV0aW9uQiIKIF9rbm93bGVkZ2VfYmFzZV9jcmVhdGlvbl9taW51dGVzQh4KHF9kb2N1bWVudF9wcm9jZXNzaW5nX3NlY29uZHNCDwoNX3NhdGlzZmFjdGlvbkIXChVfYXZhaWxhYmlsaXR5X3BlcmNlbnQiIAoQRHJhaW5Ob2RlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhMKEURyYWluTm9kZVJlc3BvbnNlIjUKFVJlbG9jYXRlVGVuYW50UmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDAoEbm9kZRgCIAEoCSIYChZSZWxvY2F0ZVRlbmFudFJlc3BvbnNlIlUKDlBsYWNlbWVudFNjb3JlEg0KBXRvdGFsGAEgASgBEhAKCGxvY2FsaXR5GAIgASgBEhAKCGhlYWRyb29tGAMgASgBEhAKCG5lYXJuZXNzGAQgASgBIqQBCgpUZW5hbnRNb3ZlEg4KBnRlbmFudBgBIAEoCRIMCgRmcm9tGAIgASgJEgoKAnRvGAMgASgJEg4KBnJlYXNvbhgEIAEoCRIuCgpmcm9tX3Njb3JlGAUgASgLMhouZ3JhbmFyeS52MS5QbGFjZW1lbnRTY29yZRIsCgh0b19zY29yZRgGIAEoCzIaLmdyYW5hcnkudjEuUGxhY2VtZW50U2NvcmUiIwoQUmViYWxhbmNlUmVxdWVzdBIPCgdkcnlfcnVuGAEgASgIIjoKEVJlYmFsYW5jZVJlc3BvbnNlEiUKBW1vdmVzGAEgAygLMhYuZ3JhbmFyeS52MS5UZW5hbnRNb3ZlIn4KCkRlYWRMZXR0ZXISDgoGdGVuYW50GAEgASgJEhAKCGRvY3VtZW50GAIgASgJEhQKDGRpc3BsYXlfbmFtZRgDIAEoCRIOCgZyZWFzb24YBCABKAkSKAoEdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiPwoWTGlzdERlYWRMZXR0ZXJzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCSJgChdMaXN0RGVhZExldHRlcnNSZXNwb25zZRIsCgxkZWFkX2xldHRlcnMYASADKAsyFi5ncmFuYXJ5LnYxLkRlYWRMZXR0ZXISFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIjoKFlJldHJ5RGVhZExldHRlclJlcXVlc3QSDgoGdGVuYW50GAEgASgJEhAKCGRvY3VtZW50GAIgASgJIhkKF1JldHJ5RGVhZExldHRlclJlc3BvbnNlIjkKFkludmFsaWRhdGVDYWNoZVJlcXVlc3QSDwoHcGF0dGVybhgBIAEoCRIOCgZ0ZW5hbnQYAiABKAkijAEKF0ludmFsaWRhdGVDYWNoZVJlc3BvbnNlEg0KBW5vZGVzGAEgAygJEhkKEXVucmVhY2hhYmxlX25vZGVzGAIgAygJEhMKC3ZhbHVlX2NvdW50GAMgASgDEjIKDHNoYXJlZF9jYWNoZRgEIAEoDjIcLmdyYW5hcnkudjEuU2hhcmVkQ2FjaGVTdGF0ZSInChRGaW5pc2hVcGdyYWRlUmVxdWVzdBIPCgdkcnlfcnVuGAEgASgIIm8KFUZpbmlzaFVwZ3JhZGVSZXNwb25zZRIQCghmaW5pc2hlZBgBIAEoCBITCgtvbGRlcl9ub2RlcxgCIAMoCRIvCgtmaW5pc2hfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAqrgEKCU5vZGVTdGF0ZRIaChZOT0RFX1NUQVRFX1VOU1BFQ0lGSUVEEAASFgoSTk9ERV9TVEFURV9KT0lOSU5HEAESEwoPTk9ERV9TVEFURV9MSVZFEAISFwoTTk9ERV9TVEFURV9EUkFJTklORxADEhMKD05PREVfU1RBVEVfTEVGVBAEEhMKD05PREVfU1RBVEVfREVBRBAFEhUKEU5PREVfU1RBVEVfQUJTRU5UEAYqdAoLR29zc2lwU3RhdGUSHAoYR09TU0lQX1NUQVRFX1VOU1BFQ0lGSUVEEAASFgoSR09TU0lQX1NUQVRFX0FMSVZFEAESGAoUR09TU0lQX1NUQVRFX1NVU1BFQ1QQAhIVChFHT1NTSVBfU1RBVEVfR09ORRADKnkKC0hlYWx0aFN0YXRlEhwKGEhFQUxUSF9TVEFURV9VTlNQRUNJRklFRBAAEhMKD0hFQUxUSF9TVEFURV9PSxABEhkKFUhFQUxUSF9TVEFURV9ERUdSQURFRBACEhwKGEhFQUxUSF9TVEFURV9VTkFWQUlMQUJMRRADKmIKDEJyZWFrZXJTdGF0ZRIdChlCUkVBS0VSX1NUQVRFX1VOU1BFQ0lGSUVEEAASFgoSQlJFQUtFUl9TVEFURV9PUEVOEAESGwoXQlJFQUtFUl9TVEFURV9IQUxGX09QRU4QAip6ChBTaGFyZWRDYWNoZVN0YXRlEiIKHlNIQVJFRF9DQUNIRV9TVEFURV9VTlNQRUNJRklFRBAAEh4KGlNIQVJFRF9DQUNIRV9TVEFURV9EUk9QUEVEEAESIgoeU0hBUkVEX0NBQ0hFX1NUQVRFX1VOUkVBQ0hBQkxFEAIypQsKDkNsdXN0ZXJTZXJ2aWNlEk0KCUxpc3ROb2RlcxIcLmdyYW5hcnkudjEuTGlzdE5vZGVzUmVxdWVzdBodLmdyYW5hcnkudjEuTGlzdE5vZGVzUmVzcG9uc2UiA5ACARJHCgdHZXRWaWV3EhouZ3JhbmFyeS52MS5HZXRWaWV3UmVxdWVzdBobLmdyYW5hcnkudjEuR2V0Vmlld1Jlc3BvbnNlIgOQAgESVgoMR2V0UGxhY2VtZW50Eh8uZ3JhbmFyeS52MS5HZXRQbGFjZW1lbnRSZXF1ZXN0GiAuZ3JhbmFyeS52MS5HZXRQbGFjZW1lbnRSZXNwb25zZSIDkAIBEl8KD0xpc3RBY3RpdmF0aW9ucxIiLmdyYW5hcnkudjEuTGlzdEFjdGl2YXRpb25zUmVxdWVzdBojLmdyYW5hcnkudjEuTGlzdEFjdGl2YXRpb25zUmVzcG9uc2UiA5ACARJiChBHZXRDbHVzdGVySGVhbHRoEiMuZ3JhbmFyeS52MS5HZXRDbHVzdGVySGVhbHRoUmVxdWVzdBokLmdyYW5hcnkudjEuR2V0Q2x1c3RlckhlYWx0aFJlc3BvbnNlIgOQAgESWQoNR2V0Q2x1c3Rlck1hcBIgLmdyYW5hcnkudjEuR2V0Q2x1c3Rlck1hcFJlcXVlc3QaIS5ncmFuYXJ5LnYxLkdldENsdXN0ZXJNYXBSZXNwb25zZSIDkAIBEk0KCUdldEFkdmljZRIcLmdyYW5hcnkudjEuR2V0QWR2aWNlUmVxdWVzdBodLmdyYW5hcnkudjEuR2V0QWR2aWNlUmVzcG9uc2UiA5ACARJcCg5HZXRTY2FsaW5nUGxhbhIhLmdyYW5hcnkudjEuR2V0U2NhbGluZ1BsYW5SZXF1ZXN0GiIuZ3JhbmFyeS52MS5HZXRTY2FsaW5nUGxhblJlc3BvbnNlIgOQAgESXAoOR2V0VXNhZ2VSZXBvcnQSIS5ncmFuYXJ5LnYxLkdldFVzYWdlUmVwb3J0UmVxdWVzdBoiLmdyYW5hcnkudjEuR2V0VXNhZ2VSZXBvcnRSZXNwb25zZSIDkAIBEk0KCURyYWluTm9kZRIcLmdyYW5hcnkudjEuRHJhaW5Ob2RlUmVxdWVzdBodLmdyYW5hcnkudjEuRHJhaW5Ob2RlUmVzcG9uc2UiA5ACAhJcCg5SZWxvY2F0ZVRlbmFudBIhLmdyYW5hcnkudjEuUmVsb2NhdGVUZW5hbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5SZWxvY2F0ZVRlbmFudFJlc3BvbnNlIgOQAgISTQoJUmViYWxhbmNlEhwuZ3JhbmFyeS52MS5SZWJhbGFuY2VSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5SZWJhbGFuY2VSZXNwb25zZSIDkAICEl8KD0xpc3REZWFkTGV0dGVycxIiLmdyYW5hcnkudjEuTGlzdERlYWRMZXR0ZXJzUmVxdWVzdBojLmdyYW5hcnkudjEuTGlzdERlYWRMZXR0ZXJzUmVzcG9uc2UiA5ACARJfCg9SZXRyeURlYWRMZXR0ZXISIi5ncmFuYXJ5LnYxLlJldHJ5RGVhZExldHRlclJlcXVlc3QaIy5ncmFuYXJ5LnYxLlJldHJ5RGVhZExldHRlclJlc3BvbnNlIgOQAgISXwoPSW52YWxpZGF0ZUNhY2hlEiIuZ3JhbmFyeS52MS5JbnZhbGlkYXRlQ2FjaGVSZXF1ZXN0GiMuZ3JhbmFyeS52MS5JbnZhbGlkYXRlQ2FjaGVSZXNwb25zZSIDkAICElkKDUZpbmlzaFVwZ3JhZGUSIC5ncmFuYXJ5LnYxLkZpbmlzaFVwZ3JhZGVSZXF1ZXN0GiEuZ3JhbmFyeS52MS5GaW5pc2hVcGdyYWRlUmVzcG9uc2UiA5ACAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_knowledge_base, file_granary_v1_scaling]);
 
 /**
- * A node.
+ * A cluster node.
  *
  * @generated from message granary.v1.Node
  */
 export type Node = Message<"granary.v1.Node"> & {
   /**
-   * nodes/{node}
+   * Format: nodes/{node}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Names this life of the process: {node}#{boot}.
+   * Identifies this incarnation of the process: {node}#{boot}.
    *
    * @generated from field: string id = 2;
    */
   id: string;
 
   /**
-   * host:port of the API; empty when unknown.
+   * The API address, as host:port. Empty if unknown.
    *
    * @generated from field: string api_address = 3;
    */
   apiAddress: string;
 
   /**
-   * host:port for calls between nodes; empty when unknown.
+   * The address for node-to-node calls, as host:port. Empty if unknown.
    *
    * @generated from field: string actors_address = 4;
    */
   actorsAddress: string;
 
   /**
-   * host:port of gossip; empty when unknown.
+   * The gossip address, as host:port. Empty if unknown.
    *
    * @generated from field: string gossip_address = 5;
    */
@@ -67,7 +67,7 @@ export type Node = Message<"granary.v1.Node"> & {
   zone: string;
 
   /**
-   * What it does: gateway (serves the API), host (owns grains).
+   * The node's roles: gateway (serves the API) and host (owns grains).
    *
    * @generated from field: repeated string roles = 7;
    */
@@ -84,70 +84,70 @@ export type Node = Message<"granary.v1.Node"> & {
   gossip: GossipState;
 
   /**
-   * Version of the software.
+   * The Granary version that the node runs.
    *
    * @generated from field: string version = 10;
    */
   version: string;
 
   /**
-   * How busy it is: 0 idle, 1 fully used, more when work queues up.
+   * Utilization: 0 is idle and 1 is fully used. Above 1, work is queuing.
    *
    * @generated from field: double load = 11;
    */
   load: number;
 
   /**
-   * False when problems has entries.
+   * True if problems is empty.
    *
    * @generated from field: bool healthy = 12;
    */
   healthy: boolean;
 
   /**
-   * What is wrong with it, in words.
+   * Human-readable descriptions of the node's problems.
    *
    * @generated from field: repeated string problems = 13;
    */
   problems: string[];
 
   /**
-   * Partitions it owns under the view.
+   * Number of partitions that the view assigns to the node.
    *
    * @generated from field: int32 partitions = 14;
    */
   partitions: number;
 
   /**
-   * Grains active on it, as of its last word.
+   * Number of active grains, as last reported by the node.
    *
    * @generated from field: int64 activations = 15;
    */
   activations: bigint;
 
   /**
-   * Grains it still holds though the view places them elsewhere.
+   * Number of grains that the node still has to hand off to their new owner.
    *
    * @generated from field: int64 pending_handovers = 16;
    */
   pendingHandovers: bigint;
 
   /**
-   * Time since its lease was last renewed; unset when unknown.
+   * Time since the node last renewed its lease. Unset if unknown.
    *
    * @generated from field: google.protobuf.Duration lease_age = 17;
    */
   leaseAge?: Duration;
 
   /**
-   * When its process started; unset when unknown.
+   * When the process started. Unset if unknown.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 18;
    */
   startTime?: Timestamp;
 
   /**
-   * It is the node that answers this request.
+   * Whether this node served the request.
    *
    * @generated from field: bool self = 19;
    */
@@ -166,14 +166,14 @@ export const NodeSchema: GenMessage<Node> = /*@__PURE__*/
  */
 export type ListNodesRequest = Message<"granary.v1.ListNodesRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
-   * next_page_token of the page before.
+   * The next_page_token of the previous page.
    *
    * @generated from field: string page_token = 2;
    */
@@ -197,7 +197,7 @@ export type ListNodesResponse = Message<"granary.v1.ListNodesResponse"> & {
   nodes: Node[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -212,27 +212,27 @@ export const ListNodesResponseSchema: GenMessage<ListNodesResponse> = /*@__PURE_
   messageDesc(file_granary_v1_cluster, 2);
 
 /**
- * A node of the view.
+ * A member of the cluster view.
  *
  * @generated from message granary.v1.ViewMember
  */
 export type ViewMember = Message<"granary.v1.ViewMember"> & {
   /**
-   * nodes/{node}
+   * Format: nodes/{node}.
    *
    * @generated from field: string node = 1;
    */
   node: string;
 
   /**
-   * Names this life of the process: {node}#{boot}.
+   * Identifies this incarnation of the process: {node}#{boot}.
    *
    * @generated from field: string id = 2;
    */
   id: string;
 
   /**
-   * host:port for calls between nodes.
+   * The address for node-to-node calls, as host:port.
    *
    * @generated from field: string address = 3;
    */
@@ -257,28 +257,28 @@ export const ViewMemberSchema: GenMessage<ViewMember> = /*@__PURE__*/
   messageDesc(file_granary_v1_cluster, 3);
 
 /**
- * A tenant that lives on one node, whatever the partition table says.
+ * Pins a tenant to one node, overriding the partition table.
  *
  * @generated from message granary.v1.ViewOverride
  */
 export type ViewOverride = Message<"granary.v1.ViewOverride"> & {
   /**
-   * tenants/{tenant}
+   * Format: tenants/{tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * nodes/{node}
+   * Format: nodes/{node}.
    *
    * @generated from field: string node = 2;
    */
   node: string;
 
   /**
-   * For the load of the nodes: it ends when there is room where the table has the
-   * tenant. Else an operator relocated it, and it stays.
+   * True if load balancing created the override, which ends when the tenant's original node has
+   * capacity again. False if an operator created it; it then stays.
    *
    * @generated from field: bool automatic = 3;
    */
@@ -293,34 +293,35 @@ export const ViewOverrideSchema: GenMessage<ViewOverride> = /*@__PURE__*/
   messageDesc(file_granary_v1_cluster, 4);
 
 /**
- * The view: the one row in the store that decides placement.
+ * The cluster view: the single row in the store that determines placement.
  *
  * @generated from message granary.v1.ClusterView
  */
 export type ClusterView = Message<"granary.v1.ClusterView"> & {
   /**
-   * Rises by one with each change.
+   * Incremented on every change.
    *
    * @generated from field: int64 version = 1;
    */
   version: bigint;
 
   /**
-   * By name. Some that left or died are among them.
+   * The members, ordered by name. Can include nodes that left or died.
    *
    * @generated from field: repeated granary.v1.ViewMember members = 2;
    */
   members: ViewMember[];
 
   /**
-   * By tenant.
+   * The overrides, ordered by tenant.
    *
    * @generated from field: repeated granary.v1.ViewOverride overrides = 3;
    */
   overrides: ViewOverride[];
 
   /**
-   * How many steps of round_count have moved their share of the partitions; 0 when nothing moves.
+   * Number of completed steps, out of round_count, of the current partition move. 0 if no
+   * partitions are moving.
    *
    * @generated from field: int32 round = 4;
    */
@@ -332,14 +333,14 @@ export type ClusterView = Message<"granary.v1.ClusterView"> & {
   roundCount: number;
 
   /**
-   * Identifies the partition table's algorithm; nodes that compute another are not let in.
+   * Identifies the partitioning algorithm. Nodes with a different fingerprint cannot join.
    *
    * @generated from field: string fingerprint = 6;
    */
   fingerprint: string;
 
   /**
-   * By the store's clock.
+   * When the view was committed, by the store's clock.
    *
    * @generated from field: google.protobuf.Timestamp commit_time = 7;
    */
@@ -384,27 +385,27 @@ export const GetViewResponseSchema: GenMessage<GetViewResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_cluster, 7);
 
 /**
- * Where a grain belongs and where it is.
+ * The assigned node and the current owner of a grain.
  *
  * @generated from message granary.v1.Placement
  */
 export type Placement = Message<"granary.v1.Placement"> & {
   /**
-   * tenants/{tenant}
+   * Format: tenants/{tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * knowledgeBases/{id}; empty for the tenant itself.
+   * Format: knowledgeBases/{id}. Empty for the tenant's own grain.
    *
    * @generated from field: string knowledge_base = 2;
    */
   knowledgeBase: string;
 
   /**
-   * 0 to partition_count - 1.
+   * The partition, from 0 to partition_count - 1.
    *
    * @generated from field: int32 partition = 3;
    */
@@ -416,64 +417,65 @@ export type Placement = Message<"granary.v1.Placement"> & {
   partitionCount: number;
 
   /**
-   * The node it belongs on under the view: nodes/{node}.
+   * The node that the view assigns the grain to: nodes/{node}.
    *
    * @generated from field: string node = 5;
    */
   node: string;
 
   /**
-   * The tenant was relocated: an override decided, not the partition table.
+   * The tenant was relocated, so an override determines the node instead of the partition table.
    *
    * @generated from field: bool overridden = 6;
    */
   overridden: boolean;
 
   /**
-   * Where the partition table has it: nodes/{node}. Differs from node only when overridden.
+   * The node according to the partition table: nodes/{node}. Differs from node only if overridden.
    *
    * @generated from field: string table_node = 7;
    */
   tableNode: string;
 
   /**
-   * It is active on the node it belongs on. Unset when that node does not answer.
+   * Whether the grain is active on its assigned node. Unset if that node does not respond.
    *
    * @generated from field: optional bool active = 8;
    */
   active?: boolean;
 
   /**
-   * Version of the view this was read from.
+   * The view version that this placement was read from.
    *
    * @generated from field: int64 view_version = 9;
    */
   viewVersion: bigint;
 
   /**
-   * All views from this version on place it on node, as the answering node has seen them.
+   * The view version since which the grain has been assigned to node, as seen by the responding
+   * node.
    *
    * @generated from field: int64 since_version = 10;
    */
   sinceVersion: bigint;
 
   /**
-   * When that version was committed, by the store's clock.
+   * When since_version was committed, by the store's clock.
    *
    * @generated from field: google.protobuf.Timestamp since_time = 11;
    */
   sinceTime?: Timestamp;
 
   /**
-   * The node whose writes the store takes: {node}#{boot}. Empty when it was
-   * never active or has been released.
+   * The current owner, whose writes the store accepts: {node}#{boot}. Empty if the grain was never
+   * active or has been released.
    *
    * @generated from field: string holder = 12;
    */
   holder: string;
 
   /**
-   * Rises with each activation; 0 when there was none.
+   * The ownership epoch, incremented on every activation. 0 if the grain was never active.
    *
    * @generated from field: int64 epoch = 13;
    */
@@ -492,14 +494,14 @@ export const PlacementSchema: GenMessage<Placement> = /*@__PURE__*/
  */
 export type GetPlacementRequest = Message<"granary.v1.GetPlacementRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}
+   * Format: tenants/{tenant} or {tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * knowledgeBases/{id} or {id}; empty for the tenant itself.
+   * Format: knowledgeBases/{id} or {id}. Leave empty for the tenant's own grain.
    *
    * @generated from field: string knowledge_base = 2;
    */
@@ -531,76 +533,76 @@ export const GetPlacementResponseSchema: GenMessage<GetPlacementResponse> = /*@_
   messageDesc(file_granary_v1_cluster, 10);
 
 /**
- * A grain that is in memory on a node.
+ * A grain (virtual actor) that is loaded on a node.
  *
  * @generated from message granary.v1.Activation
  */
 export type Activation = Message<"granary.v1.Activation"> & {
   /**
-   * nodes/{node}
+   * Format: nodes/{node}.
    *
    * @generated from field: string node = 1;
    */
   node: string;
 
   /**
-   * kb or tenant.
+   * The grain type: kb or tenant.
    *
    * @generated from field: string kind = 2;
    */
   kind: string;
 
   /**
-   * tenants/{tenant}
+   * Format: tenants/{tenant}.
    *
    * @generated from field: string tenant = 3;
    */
   tenant: string;
 
   /**
-   * The knowledge base's or tenant's id.
+   * Id of the knowledge base or tenant.
    *
    * @generated from field: string id = 4;
    */
   id: string;
 
   /**
-   * When it was activated.
+   * When the grain was activated.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 5;
    */
   startTime?: Timestamp;
 
   /**
-   * Time since it last had something to do.
+   * How long the grain has been idle.
    *
    * @generated from field: google.protobuf.Duration idle = 6;
    */
   idle?: Duration;
 
   /**
-   * Calls that wait in front of it.
+   * Number of calls waiting in the grain's queue.
    *
    * @generated from field: int32 queued = 7;
    */
   queued: number;
 
   /**
-   * Calls it took and has not answered.
+   * Number of calls in progress.
    *
    * @generated from field: int32 pending = 8;
    */
   pending: number;
 
   /**
-   * Calls it took since it was activated.
+   * Number of calls accepted since activation.
    *
    * @generated from field: int64 served = 9;
    */
   served: bigint;
 
   /**
-   * It takes no more calls: it is being passivated or handed over.
+   * The grain accepts no more calls because it is being passivated or handed off.
    *
    * @generated from field: bool stopping = 10;
    */
@@ -619,28 +621,28 @@ export const ActivationSchema: GenMessage<Activation> = /*@__PURE__*/
  */
 export type ListActivationsRequest = Message<"granary.v1.ListActivationsRequest"> & {
   /**
-   * nodes/{node} or {node}; empty for all.
+   * Filters by node: nodes/{node} or {node}. Default: all nodes.
    *
    * @generated from field: string node = 1;
    */
   node: string;
 
   /**
-   * tenants/{tenant} or {tenant}; empty for all.
+   * Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
    *
    * @generated from field: string tenant = 2;
    */
   tenant: string;
 
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 3;
    */
   pageSize: number;
 
   /**
-   * next_page_token of the page before, for the same node and tenant.
+   * The next_page_token of the previous page, requested with the same node and tenant.
    *
    * @generated from field: string page_token = 4;
    */
@@ -659,21 +661,22 @@ export const ListActivationsRequestSchema: GenMessage<ListActivationsRequest> = 
  */
 export type ListActivationsResponse = Message<"granary.v1.ListActivationsResponse"> & {
   /**
-   * A page may have fewer entries than asked for, or none, before the end.
+   * The active grains. A page can be short or empty even if more pages follow.
    *
    * @generated from field: repeated granary.v1.Activation activations = 1;
    */
   activations: Activation[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
 
   /**
-   * Nodes that did not answer for this page: nodes/{node}. What is active there is missing.
+   * Nodes that did not respond for this page, as nodes/{node}. Their grains are missing from the
+   * list.
    *
    * @generated from field: repeated string unreachable_nodes = 3;
    */
@@ -688,42 +691,43 @@ export const ListActivationsResponseSchema: GenMessage<ListActivationsResponse> 
   messageDesc(file_granary_v1_cluster, 13);
 
 /**
- * One thing that is wrong.
+ * A problem with the cluster.
  *
  * @generated from message granary.v1.HealthProblem
  */
 export type HealthProblem = Message<"granary.v1.HealthProblem"> & {
   /**
-   * Stable: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE,
-   * NODE_SICK, HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY. Newer servers may know more.
+   * A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
+   * (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY (dependency unavailable).
+   * Later versions may add values.
    *
    * @generated from field: string reason = 1;
    */
   reason: string;
 
   /**
-   * In words.
+   * Human-readable description.
    *
    * @generated from field: string message = 2;
    */
   message: string;
 
   /**
-   * How much it counts: DEGRADED or UNAVAILABLE.
+   * The severity: DEGRADED or UNAVAILABLE.
    *
    * @generated from field: granary.v1.HealthState state = 3;
    */
   state: HealthState;
 
   /**
-   * The node it is about: nodes/{node}; empty when it is about none.
+   * The affected node, if any: nodes/{node}.
    *
    * @generated from field: string node = 4;
    */
   node: string;
 
   /**
-   * How many grains, partitions or documents it is about; 0 when it is not counted.
+   * Number of affected grains, partitions or documents. 0 if not counted.
    *
    * @generated from field: int64 count = 5;
    */
@@ -738,27 +742,27 @@ export const HealthProblemSchema: GenMessage<HealthProblem> = /*@__PURE__*/
   messageDesc(file_granary_v1_cluster, 14);
 
 /**
- * A service that failed, and that a node leaves alone for a while.
+ * A circuit breaker that a node opened because a dependency failed.
  *
  * @generated from message granary.v1.Breaker
  */
 export type Breaker = Message<"granary.v1.Breaker"> & {
   /**
-   * nodes/{node}
+   * Format: nodes/{node}.
    *
    * @generated from field: string node = 1;
    */
   node: string;
 
   /**
-   * What failed: cache, database, external_api or vector_store. Newer servers may know more.
+   * The dependency: cache, database, external_api or vector_store. Later versions may add values.
    *
    * @generated from field: string service = 2;
    */
   service: string;
 
   /**
-   * What the node uses it for, such as embedding.
+   * What the node uses the dependency for, such as embedding.
    *
    * @generated from field: string operation = 3;
    */
@@ -770,21 +774,21 @@ export type Breaker = Message<"granary.v1.Breaker"> & {
   state: BreakerState;
 
   /**
-   * When it opened.
+   * When the breaker opened.
    *
    * @generated from field: google.protobuf.Timestamp since_time = 5;
    */
   sinceTime?: Timestamp;
 
   /**
-   * When the service is asked again; it may be over when nobody needs it.
+   * When the next trial call is allowed. Can be in the past if there is no traffic.
    *
    * @generated from field: google.protobuf.Timestamp next_try_time = 6;
    */
   nextTryTime?: Timestamp;
 
   /**
-   * What sort of failure the last one was, such as EMBEDDER_TIMEOUT or "connection refused".
+   * The type of the last failure, such as EMBEDDER_TIMEOUT or "connection refused".
    *
    * @generated from field: string last_failure = 7;
    */
@@ -810,7 +814,7 @@ export const BreakerSchema: GenMessage<Breaker> = /*@__PURE__*/
  */
 export type ClusterHealth = Message<"granary.v1.ClusterHealth"> & {
   /**
-   * The worst of the problems' states, OK without any.
+   * The highest severity among the problems, or OK if there are none.
    *
    * @generated from field: granary.v1.HealthState state = 1;
    */
@@ -822,21 +826,21 @@ export type ClusterHealth = Message<"granary.v1.ClusterHealth"> & {
   problems: HealthProblem[];
 
   /**
-   * Version of the view this was read from.
+   * The view version that the health was read from.
    *
    * @generated from field: int64 view_version = 3;
    */
   viewVersion: bigint;
 
   /**
-   * Members that join, are live or drain.
+   * Number of members that are joining, live or draining.
    *
    * @generated from field: int32 active_members = 4;
    */
   activeMembers: number;
 
   /**
-   * Breakers that are not closed, by node. There is a problem for each.
+   * Open and half-open circuit breakers, ordered by node. Each is also listed in problems.
    *
    * @generated from field: repeated granary.v1.Breaker breakers = 5;
    */
@@ -885,7 +889,7 @@ export const GetClusterHealthResponseSchema: GenMessage<GetClusterHealthResponse
  */
 export type GetClusterMapRequest = Message<"granary.v1.GetClusterMapRequest"> & {
   /**
-   * Lists the grains of this tenant only: tenants/{tenant} or {tenant}; empty for all.
+   * Filters the grains by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
    *
    * @generated from field: string tenant = 1;
    */
@@ -904,14 +908,14 @@ export const GetClusterMapRequestSchema: GenMessage<GetClusterMapRequest> = /*@_
  */
 export type GetClusterMapResponse = Message<"granary.v1.GetClusterMapResponse"> & {
   /**
-   * By name.
+   * The nodes, ordered by name.
    *
    * @generated from field: repeated granary.v1.MappedNode nodes = 1;
    */
   nodes: MappedNode[];
 
   /**
-   * Unset on a server that is no member of a cluster.
+   * The cluster view. Unset on a standalone server.
    *
    * @generated from field: granary.v1.ClusterView view = 2;
    */
@@ -931,7 +935,7 @@ export const GetClusterMapResponseSchema: GenMessage<GetClusterMapResponse> = /*
   messageDesc(file_granary_v1_cluster, 20);
 
 /**
- * A node with what it works on.
+ * A node and its current work.
  *
  * @generated from message granary.v1.MappedNode
  */
@@ -942,28 +946,29 @@ export type MappedNode = Message<"granary.v1.MappedNode"> & {
   node?: Node;
 
   /**
-   * The first 50, by kind, tenant and id.
+   * The first 50 active grains, ordered by kind, tenant and id.
    *
    * @generated from field: repeated granary.v1.Activation activations = 2;
    */
   activations: Activation[];
 
   /**
-   * It has more than those.
+   * The node has more active grains than are listed.
    *
    * @generated from field: bool more_activations = 3;
    */
   moreActivations: boolean;
 
   /**
-   * The 100 that began first. One that is paused or ready is listed until its knowledge base is idle.
+   * The 100 oldest reindexes. A paused or ready one is listed until its knowledge base becomes
+   * idle.
    *
    * @generated from field: repeated granary.v1.GenerationBuild builds = 4;
    */
   builds: GenerationBuild[];
 
   /**
-   * Documents that wait to be processed.
+   * Number of documents waiting to be processed.
    *
    * @generated from field: int64 queue_length = 5;
    */
@@ -978,55 +983,56 @@ export const MappedNodeSchema: GenMessage<MappedNode> = /*@__PURE__*/
   messageDesc(file_granary_v1_cluster, 21);
 
 /**
- * A generation of a knowledge base that lacks documents, or does not serve yet.
+ * A reindex in progress: a generation (index version) that is incomplete or not yet serving.
  *
  * @generated from message granary.v1.GenerationBuild
  */
 export type GenerationBuild = Message<"granary.v1.GenerationBuild"> & {
   /**
-   * tenants/{tenant}
+   * Format: tenants/{tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * knowledgeBases/{id}
+   * Format: knowledgeBases/{id}.
    *
    * @generated from field: string knowledge_base = 2;
    */
   knowledgeBase: string;
 
   /**
-   * Of the generation.
+   * The generation number.
    *
    * @generated from field: int64 number = 3;
    */
   number: bigint;
 
   /**
-   * SERVING: the model before it is gone, and what remains is found by its words only.
+   * The generation's state. SERVING means that the previous model is no longer available, so the
+   * remaining documents are found by keyword search only.
    *
    * @generated from field: granary.v1.GenerationState state = 4;
    */
   state: GenerationState;
 
   /**
-   * Embedding model.
+   * The embedding model.
    *
    * @generated from field: string model = 5;
    */
   model: string;
 
   /**
-   * All documents of the knowledge base.
+   * Total number of documents in the knowledge base.
    *
    * @generated from field: int64 document_count = 6;
    */
   documentCount: bigint;
 
   /**
-   * Those that are still to be built.
+   * Number of documents still to be reindexed.
    *
    * @generated from field: int64 remaining_count = 7;
    */
@@ -1038,7 +1044,7 @@ export type GenerationBuild = Message<"granary.v1.GenerationBuild"> & {
   beginTime?: Timestamp;
 
   /**
-   * Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+   * Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
    *
    * @generated from field: string wait_reason = 9;
    */
@@ -1053,43 +1059,43 @@ export const GenerationBuildSchema: GenMessage<GenerationBuild> = /*@__PURE__*/
   messageDesc(file_granary_v1_cluster, 22);
 
 /**
- * Something that an operator can do.
+ * A recommendation for the operator.
  *
  * @generated from message granary.v1.Advice
  */
 export type Advice = Message<"granary.v1.Advice"> & {
   /**
-   * Stable: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS, CONNECTIONS_SHORT
-   * or RERANKING_IDLE. Newer servers may know more.
+   * A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
+   * CONNECTIONS_SHORT or RERANKING_IDLE. Later versions may add values.
    *
    * @generated from field: string reason = 1;
    */
   reason: string;
 
   /**
-   * What it is about: an index or a table of the database, nodes/{node}, or
-   * tenants/{tenant}/knowledgeBases/{id}; empty when it is the whole cluster.
+   * The affected database index or table, nodes/{node}, or tenants/{tenant}/knowledgeBases/{id}.
+   * Empty for the whole cluster.
    *
    * @generated from field: string subject = 2;
    */
   subject: string;
 
   /**
-   * What was counted.
+   * The measurement that the recommendation is based on.
    *
    * @generated from field: string figure = 3;
    */
   figure: string;
 
   /**
-   * What that means, and what to do.
+   * Explanation and recommended action.
    *
    * @generated from field: string message = 4;
    */
   message: string;
 
   /**
-   * The statement, setting or command that does it; empty when there is none.
+   * The SQL statement, setting or command that applies the recommendation, if there is one.
    *
    * @generated from field: string command = 5;
    */
@@ -1121,14 +1127,14 @@ export const GetAdviceRequestSchema: GenMessage<GetAdviceRequest> = /*@__PURE__*
  */
 export type GetAdviceResponse = Message<"granary.v1.GetAdviceResponse"> & {
   /**
-   * Empty when nothing is worth a change.
+   * The recommendations. Empty if there are none.
    *
    * @generated from field: repeated granary.v1.Advice advice = 1;
    */
   advice: Advice[];
 
   /**
-   * Nodes that could not be asked: nodes/{node}.
+   * Nodes that did not respond, as nodes/{node}.
    *
    * @generated from field: repeated string unreachable_nodes = 2;
    */
@@ -1147,14 +1153,14 @@ export const GetAdviceResponseSchema: GenMessage<GetAdviceResponse> = /*@__PURE_
  */
 export type GetUsageReportRequest = Message<"granary.v1.GetUsageReportRequest"> & {
   /**
-   * The last one is today; 0 is 30.
+   * Number of days to report, ending today. Default: 30.
    *
    * @generated from field: int32 days = 1;
    */
   days: number;
 
   /**
-   * tenants/{tenant} or {tenant}; empty for all, former ones too.
+   * Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants, including deleted ones.
    *
    * @generated from field: string tenant = 2;
    */
@@ -1173,14 +1179,14 @@ export const GetUsageReportRequestSchema: GenMessage<GetUsageReportRequest> = /*
  */
 export type GetUsageReportResponse = Message<"granary.v1.GetUsageReportResponse"> & {
   /**
-   * The first day first; each is there.
+   * One entry for every day, oldest first.
    *
    * @generated from field: repeated granary.v1.UsageFigures days = 1;
    */
   days: UsageFigures[];
 
   /**
-   * All days together.
+   * Totals for the whole period.
    *
    * @generated from field: granary.v1.UsageFigures total = 2;
    */
@@ -1195,41 +1201,42 @@ export const GetUsageReportResponseSchema: GenMessage<GetUsageReportResponse> = 
   messageDesc(file_granary_v1_cluster, 27);
 
 /**
- * What the service was used for. An average is unset when there is nothing to average.
+ * Usage figures for a day or a period. An average is unset if there is no data for it.
  *
  * @generated from message granary.v1.UsageFigures
  */
 export type UsageFigures = Message<"granary.v1.UsageFigures"> & {
   /**
-   * First day, such as 2026-12-24.
+   * The first day, such as 2026-12-24.
    *
    * @generated from field: string date = 1;
    */
   date: string;
 
   /**
-   * Different users whose calls were answered: subjects of tokens, and API keys. 0 in a total.
+   * Daily active users: distinct token subjects and API keys whose calls were answered. 0 in a
+   * total.
    *
    * @generated from field: int64 active_users = 2;
    */
   activeUsers: bigint;
 
   /**
-   * The same, in the 30 days that end with the last one.
+   * Monthly active users, over the 30 days that end with the last day.
    *
    * @generated from field: int64 active_users_month = 3;
    */
   activeUsersMonth: bigint;
 
   /**
-   * Calls of tenants.
+   * Number of API calls by tenants.
    *
    * @generated from field: int64 calls = 4;
    */
   calls: bigint;
 
   /**
-   * Of those, the ones that failed by the server's fault.
+   * Number of those calls that failed with a server error.
    *
    * @generated from field: int64 failed_calls = 5;
    */
@@ -1241,7 +1248,7 @@ export type UsageFigures = Message<"granary.v1.UsageFigures"> & {
   searches: bigint;
 
   /**
-   * Average score of the best hit, 0 to 1; unset for one tenant.
+   * Average score of the top hit, from 0 to 1. Unset in a report for one tenant.
    *
    * @generated from field: optional double search_relevance = 7;
    */
@@ -1253,51 +1260,51 @@ export type UsageFigures = Message<"granary.v1.UsageFigures"> & {
   knowledgeBasesCreated: bigint;
 
   /**
-   * Of the knowledge bases that got their first document, the share of which by now something was
-   * ready while nothing was left to process; 0 to 1.
+   * Completion rate, from 0 to 1, of the knowledge bases that received their first document. A
+   * knowledge base is complete once it has had a ready document and nothing left to process.
    *
    * @generated from field: optional double knowledge_base_completion = 9;
    */
   knowledgeBaseCompletion?: number;
 
   /**
-   * What those took for it, on average.
+   * Average time that those knowledge bases took to complete, in minutes.
    *
    * @generated from field: optional double knowledge_base_creation_minutes = 10;
    */
   knowledgeBaseCreationMinutes?: number;
 
   /**
-   * Versions that became ready.
+   * Number of document versions that became ready.
    *
    * @generated from field: int64 documents_processed = 11;
    */
   documentsProcessed: bigint;
 
   /**
-   * From when one was accepted, on average.
+   * Average time from accepting a version until it was ready, in seconds.
    *
    * @generated from field: optional double document_processing_seconds = 12;
    */
   documentProcessingSeconds?: number;
 
   /**
-   * Ratings of answers.
+   * Number of feedback ratings.
    *
    * @generated from field: int64 ratings = 13;
    */
   ratings: bigint;
 
   /**
-   * Their average, 1 to 5.
+   * Average rating, from 1 to 5.
    *
    * @generated from field: optional double satisfaction = 14;
    */
   satisfaction?: number;
 
   /**
-   * Share of minutes in which a node served, times the share of calls that did not fail by the
-   * server's fault.
+   * Availability in percent: the share of minutes in which a node was serving, multiplied by the
+   * share of calls without a server error.
    *
    * @generated from field: optional double availability_percent = 15;
    */
@@ -1316,7 +1323,7 @@ export const UsageFiguresSchema: GenMessage<UsageFigures> = /*@__PURE__*/
  */
 export type DrainNodeRequest = Message<"granary.v1.DrainNodeRequest"> & {
   /**
-   * nodes/{node} or {node}
+   * Format: nodes/{node} or {node}.
    *
    * @generated from field: string name = 1;
    */
@@ -1348,14 +1355,15 @@ export const DrainNodeResponseSchema: GenMessage<DrainNodeResponse> = /*@__PURE_
  */
 export type RelocateTenantRequest = Message<"granary.v1.RelocateTenantRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}
+   * Format: tenants/{tenant} or {tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * nodes/{node} or {node}; empty gives the tenant back to the partition table.
+   * The target node: nodes/{node} or {node}. Leave empty to return the tenant to the partition
+   * table.
    *
    * @generated from field: string node = 2;
    */
@@ -1383,34 +1391,34 @@ export const RelocateTenantResponseSchema: GenMessage<RelocateTenantResponse> = 
   messageDesc(file_granary_v1_cluster, 32);
 
 /**
- * How good a node is for a tenant. All are between 0 (worst) and 1.
+ * How well a node suits a tenant. Each value ranges from 0 (worst) to 1 (best).
  *
  * @generated from message granary.v1.PlacementScore
  */
 export type PlacementScore = Message<"granary.v1.PlacementScore"> & {
   /**
-   * 0.4 locality + 0.4 headroom + 0.2 nearness.
+   * The weighted score: 0.4 locality + 0.4 headroom + 0.2 nearness.
    *
    * @generated from field: double total = 1;
    */
   total: number;
 
   /**
-   * Share of the tenant's data and caches that is there.
+   * Share of the tenant's data and caches that is already on the node.
    *
    * @generated from field: double locality = 2;
    */
   locality: number;
 
   /**
-   * What its load leaves: 1 when idle, 0 when fully used.
+   * Spare capacity: 1 if the node is idle, 0 if it is fully used.
    *
    * @generated from field: double headroom = 3;
    */
   headroom: number;
 
   /**
-   * 1 without network delay, 0 for the slowest node.
+   * Network proximity: 1 for no latency, 0 for the slowest node.
    *
    * @generated from field: double nearness = 4;
    */
@@ -1425,49 +1433,49 @@ export const PlacementScoreSchema: GenMessage<PlacementScore> = /*@__PURE__*/
   messageDesc(file_granary_v1_cluster, 33);
 
 /**
- * A tenant that moves.
+ * A move of a tenant between nodes.
  *
  * @generated from message granary.v1.TenantMove
  */
 export type TenantMove = Message<"granary.v1.TenantMove"> & {
   /**
-   * tenants/{tenant}
+   * Format: tenants/{tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * nodes/{node}
+   * The source node: nodes/{node}.
    *
    * @generated from field: string from = 2;
    */
   from: string;
 
   /**
-   * nodes/{node}
+   * The target node: nodes/{node}.
    *
    * @generated from field: string to = 3;
    */
   to: string;
 
   /**
-   * Stable: OVERLOADED (from is), SICK (from is), HOME (the partition table's
-   * node has room again). Newer servers may know more.
+   * A stable code: OVERLOADED (the source is overloaded), SICK (the source is unhealthy) or HOME
+   * (the tenant's node in the partition table has capacity again). Later versions may add values.
    *
    * @generated from field: string reason = 4;
    */
   reason: string;
 
   /**
-   * Score of from; unset when it could not be measured.
+   * Score of the source node. Unset if it could not be measured.
    *
    * @generated from field: granary.v1.PlacementScore from_score = 5;
    */
   fromScore?: PlacementScore;
 
   /**
-   * Score of to; unset when it could not be measured.
+   * Score of the target node. Unset if it could not be measured.
    *
    * @generated from field: granary.v1.PlacementScore to_score = 6;
    */
@@ -1486,7 +1494,7 @@ export const TenantMoveSchema: GenMessage<TenantMove> = /*@__PURE__*/
  */
 export type RebalanceRequest = Message<"granary.v1.RebalanceRequest"> & {
   /**
-   * Tells what would move and moves nothing.
+   * Returns the planned moves without making them.
    *
    * @generated from field: bool dry_run = 1;
    */
@@ -1505,7 +1513,7 @@ export const RebalanceRequestSchema: GenMessage<RebalanceRequest> = /*@__PURE__*
  */
 export type RebalanceResponse = Message<"granary.v1.RebalanceResponse"> & {
   /**
-   * In the order they are made.
+   * The moves, in order of execution.
    *
    * @generated from field: repeated granary.v1.TenantMove moves = 1;
    */
@@ -1520,20 +1528,20 @@ export const RebalanceResponseSchema: GenMessage<RebalanceResponse> = /*@__PURE_
   messageDesc(file_granary_v1_cluster, 36);
 
 /**
- * A document whose processing was given up.
+ * A document whose processing was abandoned.
  *
  * @generated from message granary.v1.DeadLetter
  */
 export type DeadLetter = Message<"granary.v1.DeadLetter"> & {
   /**
-   * tenants/{tenant}
+   * Format: tenants/{tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string document = 2;
    */
@@ -1545,14 +1553,14 @@ export type DeadLetter = Message<"granary.v1.DeadLetter"> & {
   displayName: string;
 
   /**
-   * Stable, for example QUARANTINED.
+   * A stable code, for example QUARANTINED.
    *
    * @generated from field: string reason = 4;
    */
   reason: string;
 
   /**
-   * When it was given up.
+   * When processing was abandoned.
    *
    * @generated from field: google.protobuf.Timestamp time = 5;
    */
@@ -1571,14 +1579,14 @@ export const DeadLetterSchema: GenMessage<DeadLetter> = /*@__PURE__*/
  */
 export type ListDeadLettersRequest = Message<"granary.v1.ListDeadLettersRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
-   * next_page_token of the page before.
+   * The next_page_token of the previous page.
    *
    * @generated from field: string page_token = 2;
    */
@@ -1602,7 +1610,7 @@ export type ListDeadLettersResponse = Message<"granary.v1.ListDeadLettersRespons
   deadLetters: DeadLetter[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -1621,14 +1629,14 @@ export const ListDeadLettersResponseSchema: GenMessage<ListDeadLettersResponse> 
  */
 export type RetryDeadLetterRequest = Message<"granary.v1.RetryDeadLetterRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}
+   * Format: tenants/{tenant} or {tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string document = 2;
    */
@@ -1660,16 +1668,16 @@ export const RetryDeadLetterResponseSchema: GenMessage<RetryDeadLetterResponse> 
  */
 export type InvalidateCacheRequest = Message<"granary.v1.InvalidateCacheRequest"> & {
   /**
-   * What to drop: "questions" (their vectors), "answers" (of searches),
-   * "answers/{kb}" (those of knowledge bases of that id, in which each * stands for
-   * any characters). "*" or empty: everything.
+   * The entries to invalidate: "questions" (query embeddings), "answers" (search results) or
+   * "answers/{kb}" (search results of the knowledge bases with that id, where `*` is a wildcard).
+   * Empty or `*` invalidates everything.
    *
    * @generated from field: string pattern = 1;
    */
   pattern: string;
 
   /**
-   * tenants/{tenant} or {tenant}; empty for all.
+   * Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants.
    *
    * @generated from field: string tenant = 2;
    */
@@ -1688,21 +1696,21 @@ export const InvalidateCacheRequestSchema: GenMessage<InvalidateCacheRequest> = 
  */
 export type InvalidateCacheResponse = Message<"granary.v1.InvalidateCacheResponse"> & {
   /**
-   * Nodes that have dropped it: nodes/{node}.
+   * Nodes that removed the entries, as nodes/{node}.
    *
    * @generated from field: repeated string nodes = 1;
    */
   nodes: string[];
 
   /**
-   * Nodes that did not answer, and may still use what they have: nodes/{node}.
+   * Nodes that did not respond and may still serve cached entries, as nodes/{node}.
    *
    * @generated from field: repeated string unreachable_nodes = 2;
    */
   unreachableNodes: string[];
 
   /**
-   * How many values were in the memory of the nodes.
+   * Number of entries removed from the nodes' memory.
    *
    * @generated from field: int64 value_count = 3;
    */
@@ -1726,7 +1734,7 @@ export const InvalidateCacheResponseSchema: GenMessage<InvalidateCacheResponse> 
  */
 export type FinishUpgradeRequest = Message<"granary.v1.FinishUpgradeRequest"> & {
   /**
-   * Only tell how far it is.
+   * Returns the upgrade status without finalizing it.
    *
    * @generated from field: bool dry_run = 1;
    */
@@ -1745,21 +1753,21 @@ export const FinishUpgradeRequestSchema: GenMessage<FinishUpgradeRequest> = /*@_
  */
 export type FinishUpgradeResponse = Message<"granary.v1.FinishUpgradeResponse"> & {
   /**
-   * No upgrade is under way: nodes of the release before cannot start.
+   * No upgrade is in progress, and nodes of the previous release cannot start.
    *
    * @generated from field: bool finished = 1;
    */
   finished: boolean;
 
   /**
-   * Nodes of the release before that still run: nodes/{node}.
+   * Nodes that still run the previous release, as nodes/{node}.
    *
    * @generated from field: repeated string older_nodes = 2;
    */
   olderNodes: string[];
 
   /**
-   * When it is finished by itself; unset while older nodes run.
+   * When the upgrade will be finalized automatically. Unset while nodes run the previous release.
    *
    * @generated from field: google.protobuf.Timestamp finish_time = 3;
    */
@@ -1774,7 +1782,7 @@ export const FinishUpgradeResponseSchema: GenMessage<FinishUpgradeResponse> = /*
   messageDesc(file_granary_v1_cluster, 45);
 
 /**
- * Where a node stands in the view.
+ * The membership state of a node in the cluster view.
  *
  * @generated from enum granary.v1.NodeState
  */
@@ -1785,42 +1793,43 @@ export enum NodeState {
   UNSPECIFIED = 0,
 
   /**
-   * Takes its partitions over, step by step.
+   * The node is taking over its partitions in steps.
    *
    * @generated from enum value: NODE_STATE_JOINING = 1;
    */
   JOINING = 1,
 
   /**
-   * Owns its share.
+   * The node owns its share of the partitions.
    *
    * @generated from enum value: NODE_STATE_LIVE = 2;
    */
   LIVE = 2,
 
   /**
-   * Gives its partitions away, step by step.
+   * The node is handing off its partitions in steps.
    *
    * @generated from enum value: NODE_STATE_DRAINING = 3;
    */
   DRAINING = 3,
 
   /**
-   * Said itself that it serves nothing any more. Final for its boot.
+   * The node left the cluster gracefully. Final until the process restarts.
    *
    * @generated from enum value: NODE_STATE_LEFT = 4;
    */
   LEFT = 4,
 
   /**
-   * Its lease expired. Final for its boot.
+   * The node's lease expired. Final until the process restarts.
    *
    * @generated from enum value: NODE_STATE_DEAD = 5;
    */
   DEAD = 5,
 
   /**
-   * Gossip knows it, the view does not: it has not joined yet, or hosts no grains.
+   * The node is known through gossip but is not in the view: it has not joined yet, or it hosts no
+   * grains.
    *
    * @generated from enum value: NODE_STATE_ABSENT = 6;
    */
@@ -1834,13 +1843,13 @@ export const NodeStateSchema: GenEnum<NodeState> = /*@__PURE__*/
   enumDesc(file_granary_v1_cluster, 0);
 
 /**
- * What gossip says of a node. It is a hint and decides nothing.
+ * The state of a node according to gossip. It is only a hint and does not affect placement.
  *
  * @generated from enum granary.v1.GossipState
  */
 export enum GossipState {
   /**
-   * Gossip does not know the node.
+   * The node is unknown to gossip.
    *
    * @generated from enum value: GOSSIP_STATE_UNSPECIFIED = 0;
    */
@@ -1852,14 +1861,14 @@ export enum GossipState {
   ALIVE = 1,
 
   /**
-   * It did not answer and has not been given up yet.
+   * The node did not respond but has not been declared failed yet.
    *
    * @generated from enum value: GOSSIP_STATE_SUSPECT = 2;
    */
   SUSPECT = 2,
 
   /**
-   * It left or was given up.
+   * The node left or was declared failed.
    *
    * @generated from enum value: GOSSIP_STATE_GONE = 3;
    */
@@ -1873,7 +1882,7 @@ export const GossipStateSchema: GenEnum<GossipState> = /*@__PURE__*/
   enumDesc(file_granary_v1_cluster, 1);
 
 /**
- * How well the cluster is.
+ * The overall health of a cluster.
  *
  * @generated from enum granary.v1.HealthState
  */
@@ -1884,21 +1893,21 @@ export enum HealthState {
   UNSPECIFIED = 0,
 
   /**
-   * Nothing is wrong.
+   * There are no problems.
    *
    * @generated from enum value: HEALTH_STATE_OK = 1;
    */
   OK = 1,
 
   /**
-   * Everything is served, with less than there should be or slower.
+   * All requests are served, but with reduced capacity or higher latency.
    *
    * @generated from enum value: HEALTH_STATE_DEGRADED = 2;
    */
   DEGRADED = 2,
 
   /**
-   * Something is not served.
+   * Some requests cannot be served.
    *
    * @generated from enum value: HEALTH_STATE_UNAVAILABLE = 3;
    */
@@ -1912,7 +1921,7 @@ export const HealthStateSchema: GenEnum<HealthState> = /*@__PURE__*/
   enumDesc(file_granary_v1_cluster, 2);
 
 /**
- * What a breaker that is not closed does with calls.
+ * The state of a circuit breaker that is not closed.
  *
  * @generated from enum granary.v1.BreakerState
  */
@@ -1923,14 +1932,14 @@ export enum BreakerState {
   UNSPECIFIED = 0,
 
   /**
-   * It refuses them.
+   * Calls are rejected.
    *
    * @generated from enum value: BREAKER_STATE_OPEN = 1;
    */
   OPEN = 1,
 
   /**
-   * It lets a few through, to see whether the service is back.
+   * A few trial calls are allowed, to test whether the dependency has recovered.
    *
    * @generated from enum value: BREAKER_STATE_HALF_OPEN = 2;
    */
@@ -1944,27 +1953,28 @@ export const BreakerStateSchema: GenEnum<BreakerState> = /*@__PURE__*/
   enumDesc(file_granary_v1_cluster, 3);
 
 /**
- * What became of the cache that nodes share.
+ * The result of invalidating the shared cache (Redis).
  *
  * @generated from enum granary.v1.SharedCacheState
  */
 export enum SharedCacheState {
   /**
-   * Nodes share none.
+   * No shared cache is configured.
    *
    * @generated from enum value: SHARED_CACHE_STATE_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * It has dropped everything that was named.
+   * All matching entries were removed.
    *
    * @generated from enum value: SHARED_CACHE_STATE_DROPPED = 1;
    */
   DROPPED = 1,
 
   /**
-   * It did not answer, and may still have it when it is back. Call again then.
+   * The shared cache did not respond and may still hold the entries. Retry when it is available
+   * again.
    *
    * @generated from enum value: SHARED_CACHE_STATE_UNREACHABLE = 2;
    */
@@ -1978,18 +1988,18 @@ export const SharedCacheStateSchema: GenEnum<SharedCacheState> = /*@__PURE__*/
   enumDesc(file_granary_v1_cluster, 4);
 
 /**
- * The cluster as its operators see it. It takes operators' credentials only,
- * which no tenant's API takes. Any node answers for the whole cluster.
+ * Inspects and manages the cluster. Requires an operator credential, which the tenant APIs do not
+ * accept. Any node can answer for the whole cluster.
  *
- * Errors of all methods but GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache and
- * those of dead letters: FAILED_PRECONDITION (CLUSTER_SINGLE_NODE) on a server that is no member
- * of a cluster.
+ * On a standalone server, methods fail with FAILED_PRECONDITION (CLUSTER_SINGLE_NODE). The
+ * exceptions are GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache and the dead
+ * letter methods.
  *
  * @generated from service granary.v1.ClusterService
  */
 export const ClusterService: GenService<{
   /**
-   * Lists the nodes of the view and those only gossip knows, by name.
+   * Lists the nodes, ordered by name. Includes nodes that are known only through gossip.
    *
    * @generated from rpc granary.v1.ClusterService.ListNodes
    */
@@ -1999,7 +2009,8 @@ export const ClusterService: GenService<{
     output: typeof ListNodesResponseSchema;
   },
   /**
-   * Reads the view: who takes part, and what decides where grains live.
+   * Returns the cluster view: the membership and the state that determines where grains (virtual
+   * actors) are placed.
    *
    * @generated from rpc granary.v1.ClusterService.GetView
    */
@@ -2009,9 +2020,9 @@ export const ClusterService: GenService<{
     output: typeof GetViewResponseSchema;
   },
   /**
-   * Tells where a knowledge base, or a tenant, belongs and where it is. It
-   * answers for names nobody uses too. Errors: UNAVAILABLE (NODE_UNREACHABLE)
-   * while the cluster has no member to place anything on.
+   * Returns the assigned node and the current owner of a knowledge base or tenant. The name does
+   * not have to exist. Errors: UNAVAILABLE (NODE_UNREACHABLE) if the cluster has no member that can
+   * host it.
    *
    * @generated from rpc granary.v1.ClusterService.GetPlacement
    */
@@ -2021,9 +2032,9 @@ export const ClusterService: GenService<{
     output: typeof GetPlacementResponseSchema;
   },
   /**
-   * Lists the active grains by node, kind, tenant and id. Nodes change while they
-   * are read: an entry may be missing or outdated, never invented. Errors:
-   * NOT_FOUND (NODE_NOT_FOUND), UNAVAILABLE (NODE_UNREACHABLE) for the one node asked for.
+   * Lists the active grains, ordered by node, kind, tenant and id. The list is not a snapshot: an
+   * entry can be missing or stale, but was always real. Errors: NOT_FOUND (NODE_NOT_FOUND);
+   * UNAVAILABLE (NODE_UNREACHABLE) if the request names one node and it does not respond.
    *
    * @generated from rpc granary.v1.ClusterService.ListActivations
    */
@@ -2033,7 +2044,7 @@ export const ClusterService: GenService<{
     output: typeof ListActivationsResponseSchema;
   },
   /**
-   * Tells whether something is wrong with the cluster, and what.
+   * Returns the health of the cluster and its current problems.
    *
    * @generated from rpc granary.v1.ClusterService.GetClusterHealth
    */
@@ -2043,9 +2054,9 @@ export const ClusterService: GenService<{
     output: typeof GetClusterHealthResponseSchema;
   },
   /**
-   * Tells in one answer how the cluster is: its health, its view, and for each node what it has
-   * in memory and which generations it builds. A node that does not answer in a second has a
-   * problem that says so, and nothing in its lists.
+   * Returns an overview of the cluster: its health, its view, and each node's active grains and
+   * running reindexes. A node that does not respond within one second is reported with a problem
+   * and empty lists.
    *
    * @generated from rpc granary.v1.ClusterService.GetClusterMap
    */
@@ -2055,8 +2066,8 @@ export const ClusterService: GenService<{
     output: typeof GetClusterMapResponseSchema;
   },
   /**
-   * Tells what would make the cluster faster or cheaper, by what the database and the nodes have
-   * counted. Errors: UNAVAILABLE while the database does not answer.
+   * Returns performance and cost recommendations, based on database and node statistics.
+   * Errors: UNAVAILABLE if the database does not respond.
    *
    * @generated from rpc granary.v1.ClusterService.GetAdvice
    */
@@ -2066,8 +2077,8 @@ export const ClusterService: GenService<{
     output: typeof GetAdviceResponseSchema;
   },
   /**
-   * Tells how many instances each part of the cluster should have, by its load and by what is
-   * expected in a quarter of an hour. It changes nothing.
+   * Recommends a number of instances for each scaling group, based on current load and a 15-minute
+   * forecast. Changes nothing.
    *
    * @generated from rpc granary.v1.ClusterService.GetScalingPlan
    */
@@ -2077,9 +2088,8 @@ export const ClusterService: GenService<{
     output: typeof GetScalingPlanResponseSchema;
   },
   /**
-   * Tells what the service was used for, day by day (UTC): sums that nothing is lost from or
-   * counted twice in, whatever happens to nodes. On a lone server, too. Errors: UNAVAILABLE while
-   * the store does not answer.
+   * Returns daily usage figures (UTC). Node failures neither lose nor duplicate counts. Also works
+   * on a standalone server. Errors: UNAVAILABLE if the store does not respond.
    *
    * @generated from rpc granary.v1.ClusterService.GetUsageReport
    */
@@ -2089,10 +2099,10 @@ export const ClusterService: GenService<{
     output: typeof GetUsageReportResponseSchema;
   },
   /**
-   * Makes a node give its share away and leave. Answers when it has begun; a node
-   * that drains or has left already is no error. Errors: NOT_FOUND (NODE_NOT_FOUND),
-   * FAILED_PRECONDITION (NODE_STATE) for a node that joins or is dead and for the last
-   * one, ABORTED (CLUSTER_MOVING) while partitions move, UNAVAILABLE (NODE_UNREACHABLE).
+   * Drains a node: it hands off its partitions and leaves the cluster. Returns when the drain has
+   * started. Succeeds if the node is already draining or has left. Errors: NOT_FOUND
+   * (NODE_NOT_FOUND); FAILED_PRECONDITION (NODE_STATE) if the node is joining, dead or the last
+   * one; ABORTED (CLUSTER_MOVING) while partitions are moving; UNAVAILABLE (NODE_UNREACHABLE).
    *
    * @generated from rpc granary.v1.ClusterService.DrainNode
    */
@@ -2102,9 +2112,9 @@ export const ClusterService: GenService<{
     output: typeof DrainNodeResponseSchema;
   },
   /**
-   * Places all grains of a tenant on one node, or where the partition table has
-   * them. Answers when the view says so. Errors: NOT_FOUND (NODE_NOT_FOUND),
-   * FAILED_PRECONDITION (NODE_STATE) for a node that is not live, ABORTED (CLUSTER_MOVING).
+   * Pins all grains of a tenant to one node, or returns them to the partition table. Returns when
+   * the view has been updated. Errors: NOT_FOUND (NODE_NOT_FOUND), FAILED_PRECONDITION (NODE_STATE)
+   * if the node is not live, ABORTED (CLUSTER_MOVING).
    *
    * @generated from rpc granary.v1.ClusterService.RelocateTenant
    */
@@ -2114,8 +2124,8 @@ export const ClusterService: GenService<{
     output: typeof RelocateTenantResponseSchema;
   },
   /**
-   * Looks at once for tenants on overloaded or sick nodes that another node serves
-   * better, and for those that can go back, and moves them. Errors: ABORTED (CLUSTER_MOVING).
+   * Rebalances the cluster now. Moves tenants from overloaded or unhealthy nodes to better ones,
+   * and moves back those that can return. Errors: ABORTED (CLUSTER_MOVING).
    *
    * @generated from rpc granary.v1.ClusterService.Rebalance
    */
@@ -2125,8 +2135,8 @@ export const ClusterService: GenService<{
     output: typeof RebalanceResponseSchema;
   },
   /**
-   * Lists documents whose processing was given up because it took the node down
-   * too often, by tenant and name.
+   * Lists dead letters, ordered by tenant and name. These are documents that were quarantined
+   * because processing them repeatedly crashed a node.
    *
    * @generated from rpc granary.v1.ClusterService.ListDeadLetters
    */
@@ -2136,8 +2146,8 @@ export const ClusterService: GenService<{
     output: typeof ListDeadLettersResponseSchema;
   },
   /**
-   * Processes a document again that was given up. Answers when it is durably
-   * queued. Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
+   * Retries processing of a dead letter. Returns when the document is durably queued.
+   * Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
    *
    * @generated from rpc granary.v1.ClusterService.RetryDeadLetter
    */
@@ -2147,8 +2157,8 @@ export const ClusterService: GenService<{
     output: typeof RetryDeadLetterResponseSchema;
   },
   /**
-   * Drops what is cached, in the memory of all nodes and in Redis. Answers when it
-   * is gone; what was being made meanwhile is not cached either.
+   * Invalidates cache entries on all nodes and in Redis. Returns when they are removed. Results
+   * that were being computed during the call are not cached.
    *
    * @generated from rpc granary.v1.ClusterService.InvalidateCache
    */
@@ -2158,10 +2168,11 @@ export const ClusterService: GenService<{
     output: typeof InvalidateCacheResponseSchema;
   },
   /**
-   * Ends an upgrade, which takes some seconds: all that the new release can do works then, and
-   * nodes of the one before cannot start any more. It happens by itself a day after all nodes
-   * were replaced (`cluster.way_back`). Errors: FAILED_PRECONDITION (NODE_STATE) while a node of
-   * the release before runs.
+   * Finalizes a rolling upgrade, which takes a few seconds. This enables all features of the new
+   * release, and nodes of the previous release can no longer start. It happens automatically when
+   * the rollback window (`cluster.way_back`) ends, by default one day after the last node was
+   * replaced. Errors: FAILED_PRECONDITION (NODE_STATE) while a node of the previous release is
+   * running.
    *
    * @generated from rpc granary.v1.ClusterService.FinishUpgrade
    */

@@ -13,28 +13,28 @@ export const file_granary_v1_config: GenFile = /*@__PURE__*/
   fileDesc("ChdncmFuYXJ5L3YxL2NvbmZpZy5wcm90bxIKZ3JhbmFyeS52MSKWAQoGQ29uZmlnEiwKCGNodW5raW5nGAEgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxIuCgllbWJlZGRpbmcYAiABKAsyGy5ncmFuYXJ5LnYxLkVtYmVkZGluZ0NvbmZpZxIuCglyZXRyaWV2YWwYAyABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZyLwAQoOQ2h1bmtpbmdDb25maWcSGQoMdGFyZ2V0X3dvcmRzGAEgASgFSACIAQESFgoJbWF4X3dvcmRzGAIgASgFSAGIAQESHgoRb3ZlcmxhcF9zZW50ZW5jZXMYAyABKAVIAogBARIXCgptYXhfdG9rZW5zGAQgASgFSAOIAQESGwoOb3ZlcmxhcF90b2tlbnMYBSABKAVIBIgBAUIPCg1fdGFyZ2V0X3dvcmRzQgwKCl9tYXhfd29yZHNCFAoSX292ZXJsYXBfc2VudGVuY2VzQg0KC19tYXhfdG9rZW5zQhEKD19vdmVybGFwX3Rva2VucyIvCg9FbWJlZGRpbmdDb25maWcSEgoFbW9kZWwYASABKAlIAIgBAUIICgZfbW9kZWwi2wIKD1JldHJpZXZhbENvbmZpZxIpCgRtb2RlGAEgASgOMhYuZ3JhbmFyeS52MS5TZWFyY2hNb2RlSACIAQESEgoFdG9wX24YAiABKAVIAYgBARIbCg5rZXl3b3JkX3dlaWdodBgDIAEoAUgCiAEBEicKBmZ1c2lvbhgEIAEoDjISLmdyYW5hcnkudjEuRnVzaW9uSAOIAQESFgoJbWluX3Njb3JlGAUgASgBSASIAQESFwoKY2FuZGlkYXRlcxgGIAEoBUgFiAEBEhMKBnJlcmFuaxgHIAEoCEgGiAEBEhYKCWRpdmVyc2l0eRgIIAEoAUgHiAEBQgcKBV9tb2RlQggKBl90b3BfbkIRCg9fa2V5d29yZF93ZWlnaHRCCQoHX2Z1c2lvbkIMCgpfbWluX3Njb3JlQg0KC19jYW5kaWRhdGVzQgkKB19yZXJhbmtCDAoKX2RpdmVyc2l0eSLpAQoPRWZmZWN0aXZlQ29uZmlnEiIKBmNvbmZpZxgBIAEoCzISLmdyYW5hcnkudjEuQ29uZmlnEjkKB3NvdXJjZXMYAiADKAsyKC5ncmFuYXJ5LnYxLkVmZmVjdGl2ZUNvbmZpZy5Tb3VyY2VzRW50cnkSFgoOY29uZmlnX3ZlcnNpb24YAyABKAMSFgoOdGVuYW50X3ZlcnNpb24YBCABKAMaRwoMU291cmNlc0VudHJ5EgsKA2tleRgBIAEoCRImCgV2YWx1ZRgCIAEoDjIXLmdyYW5hcnkudjEuQ29uZmlnTGF5ZXI6AjgBKnIKClNlYXJjaE1vZGUSGwoXU0VBUkNIX01PREVfVU5TUEVDSUZJRUQQABIWChJTRUFSQ0hfTU9ERV9IWUJSSUQQARIWChJTRUFSQ0hfTU9ERV9WRUNUT1IQAhIXChNTRUFSQ0hfTU9ERV9LRVlXT1JEEAMqTwoGRnVzaW9uEhYKEkZVU0lPTl9VTlNQRUNJRklFRBAAEhEKDUZVU0lPTl9DT05WRVgQARIaChZGVVNJT05fUkVDSVBST0NBTF9SQU5LEAIqlwEKC0NvbmZpZ0xheWVyEhwKGENPTkZJR19MQVlFUl9VTlNQRUNJRklFRBAAEhkKFUNPTkZJR19MQVlFUl9CVUlMVF9JThABEhcKE0NPTkZJR19MQVlFUl9URU5BTlQQAhIfChtDT05GSUdfTEFZRVJfS05PV0xFREdFX0JBU0UQAxIVChFDT05GSUdfTEFZRVJfQ0FMTBAEQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM");
 
 /**
- * Settings of a knowledge base. An unset field falls through to the tenant's
- * default and then to the built-in value.
+ * Settings of a knowledge base. An unset field inherits the tenant's default, and then the built-in
+ * default.
  *
  * @generated from message granary.v1.Config
  */
 export type Config = Message<"granary.v1.Config"> & {
   /**
-   * How documents are cut into chunks. Applies to documents processed from then on.
+   * How documents are split into chunks. A change applies to documents processed afterwards.
    *
    * @generated from field: granary.v1.ChunkingConfig chunking = 1;
    */
   chunking?: ChunkingConfig;
 
   /**
-   * How chunks become vectors.
+   * How chunks are embedded.
    *
    * @generated from field: granary.v1.EmbeddingConfig embedding = 2;
    */
   embedding?: EmbeddingConfig;
 
   /**
-   * How searches are answered.
+   * How searches retrieve and rank chunks.
    *
    * @generated from field: granary.v1.RetrievalConfig retrieval = 3;
    */
@@ -55,36 +55,37 @@ export const ConfigSchema: GenMessage<Config> = /*@__PURE__*/
  */
 export type ChunkingConfig = Message<"granary.v1.ChunkingConfig"> & {
   /**
-   * Words a chunk aims at. Built-in: 120.
+   * Target chunk size, in words. Default: 120.
    *
    * @generated from field: optional int32 target_words = 1;
    */
   targetWords?: number;
 
   /**
-   * Words a chunk never exceeds, but for one unbreakable table row or line. Built-in: 150.
+   * Maximum chunk size, in words. Only a single table row or line that cannot be split may exceed
+   * it. Default: 150.
    *
    * @generated from field: optional int32 max_words = 2;
    */
   maxWords?: number;
 
   /**
-   * Sentences of a chunk repeated at the start of the next. Built-in: 1.
+   * Number of sentences that consecutive chunks overlap by. Default: 1.
    *
    * @generated from field: optional int32 overlap_sentences = 3;
    */
   overlapSentences?: number;
 
   /**
-   * Sizes in tokens, for those who count so: what is not set above is made of them, four
-   * tokens being three words. Documents tell them as they were asked for.
+   * Maximum chunk size, in tokens. Any size above that is unset is derived from the token sizes, at
+   * three words per four tokens. Documents report the sizes as they were requested.
    *
    * @generated from field: optional int32 max_tokens = 4;
    */
   maxTokens?: number;
 
   /**
-   * At most half of max_tokens.
+   * Overlap between consecutive chunks, in tokens. At most half of max_tokens.
    *
    * @generated from field: optional int32 overlap_tokens = 5;
    */
@@ -105,7 +106,8 @@ export const ChunkingConfigSchema: GenMessage<ChunkingConfig> = /*@__PURE__*/
  */
 export type EmbeddingConfig = Message<"granary.v1.EmbeddingConfig"> & {
   /**
-   * Model id; the models a server offers are in its configuration. Built-in: the starter model.
+   * Id of the embedding model. The server's configuration defines the available models. Default:
+   * the built-in starter model.
    *
    * @generated from field: optional string model = 1;
    */
@@ -126,53 +128,58 @@ export const EmbeddingConfigSchema: GenMessage<EmbeddingConfig> = /*@__PURE__*/
  */
 export type RetrievalConfig = Message<"granary.v1.RetrievalConfig"> & {
   /**
+   * Hybrid, semantic or keyword search.
+   *
    * @generated from field: optional granary.v1.SearchMode mode = 1;
    */
   mode?: SearchMode;
 
   /**
-   * Hits returned. Built-in: 10.
+   * Number of hits to return (top-k). Default: 10.
    *
    * @generated from field: optional int32 top_n = 2;
    */
   topN?: number;
 
   /**
-   * Weight of the keyword score in convex fusion, 0..1. Until it is set, each question decides.
+   * Weight of the keyword score in convex fusion, from 0 to 1. By default the weight is chosen per
+   * query.
    *
    * @generated from field: optional double keyword_weight = 3;
    */
   keywordWeight?: number;
 
   /**
+   * How hybrid search merges its two rankings.
+   *
    * @generated from field: optional granary.v1.Fusion fusion = 4;
    */
   fusion?: Fusion;
 
   /**
-   * Hits below this fused score are left out, 0..1. Built-in: 0.
+   * Score threshold, from 0 to 1: hits with a lower fused score are omitted. Default: 0.
    *
    * @generated from field: optional double min_score = 5;
    */
   minScore?: number;
 
   /**
-   * Candidates each side brings to the fusion. Built-in: 100.
+   * Number of candidates that keyword search and semantic search each pass to fusion. Default: 100.
    *
    * @generated from field: optional int32 candidates = 6;
    */
   candidates?: number;
 
   /**
-   * Whether the server's reranking service, if it has one, decides the order. Built-in: true.
+   * Whether to order the hits with the server's reranker, if one is configured. Default: true.
    *
    * @generated from field: optional bool rerank = 7;
    */
   rerank?: boolean;
 
   /**
-   * By how much a chunk that is like a better one of the same document counts less for the
-   * order of the hits, 0..1. Built-in: 0.5.
+   * Result diversity, from 0 to 1: how strongly a chunk is demoted if it resembles a better hit
+   * from the same document. Default: 0.5.
    *
    * @generated from field: optional double diversity = 8;
    */
@@ -187,7 +194,7 @@ export const RetrievalConfigSchema: GenMessage<RetrievalConfig> = /*@__PURE__*/
   messageDesc(file_granary_v1_config, 3);
 
 /**
- * A configuration after resolution: every field is set, and where it came from.
+ * A resolved configuration: the value of every setting and the layer it comes from.
  *
  * @generated from message granary.v1.EffectiveConfig
  */
@@ -198,21 +205,21 @@ export type EffectiveConfig = Message<"granary.v1.EffectiveConfig"> & {
   config?: Config;
 
   /**
-   * Field path (for example "retrieval.top_n") to the layer that decided it.
+   * Maps each field path, such as "retrieval.top_n", to the layer that set it.
    *
    * @generated from field: map<string, granary.v1.ConfigLayer> sources = 2;
    */
   sources: { [key: string]: ConfigLayer };
 
   /**
-   * Version of the knowledge base's own configuration, 1 at creation.
+   * Version of the knowledge base's own configuration. Starts at 1.
    *
    * @generated from field: int64 config_version = 3;
    */
   configVersion: bigint;
 
   /**
-   * Version of the tenant's defaults that were used, 0 when none were ever set.
+   * Version of the tenant defaults that were applied. 0 if the tenant has never set any.
    *
    * @generated from field: int64 tenant_version = 4;
    */
@@ -227,7 +234,7 @@ export const EffectiveConfigSchema: GenMessage<EffectiveConfig> = /*@__PURE__*/
   messageDesc(file_granary_v1_config, 4);
 
 /**
- * How search combines keyword and vector results.
+ * The retrieval method of a search.
  *
  * @generated from enum granary.v1.SearchMode
  */
@@ -238,21 +245,21 @@ export enum SearchMode {
   UNSPECIFIED = 0,
 
   /**
-   * Keywords and vectors, fused.
+   * Hybrid search: fuses the results of keyword search and semantic search.
    *
    * @generated from enum value: SEARCH_MODE_HYBRID = 1;
    */
   HYBRID = 1,
 
   /**
-   * Meaning only.
+   * Semantic (vector) search only.
    *
    * @generated from enum value: SEARCH_MODE_VECTOR = 2;
    */
   VECTOR = 2,
 
   /**
-   * Words only (BM25).
+   * Keyword (BM25) search only.
    *
    * @generated from enum value: SEARCH_MODE_KEYWORD = 3;
    */
@@ -266,7 +273,7 @@ export const SearchModeSchema: GenEnum<SearchMode> = /*@__PURE__*/
   enumDesc(file_granary_v1_config, 0);
 
 /**
- * How two ranked lists become one.
+ * How hybrid search merges the keyword and semantic rankings.
  *
  * @generated from enum granary.v1.Fusion
  */
@@ -277,14 +284,15 @@ export enum Fusion {
   UNSPECIFIED = 0,
 
   /**
-   * weight * bm25 / its upper bound + (1 - weight) * cosine.
+   * Weighted sum: weight * normalized BM25 + (1 - weight) * cosine similarity. BM25 is normalized
+   * by its upper bound.
    *
    * @generated from enum value: FUSION_CONVEX = 1;
    */
   CONVEX = 1,
 
   /**
-   * Reciprocal rank fusion.
+   * Reciprocal rank fusion (RRF).
    *
    * @generated from enum value: FUSION_RECIPROCAL_RANK = 2;
    */
@@ -298,7 +306,7 @@ export const FusionSchema: GenEnum<Fusion> = /*@__PURE__*/
   enumDesc(file_granary_v1_config, 1);
 
 /**
- * The layer a setting came from, weakest first.
+ * The configuration layer that a setting comes from, in order of increasing precedence.
  *
  * @generated from enum granary.v1.ConfigLayer
  */

@@ -19,8 +19,8 @@ export const file_granary_v1_document: GenFile = /*@__PURE__*/
   fileDesc("ChlncmFuYXJ5L3YxL2RvY3VtZW50LnByb3RvEgpncmFuYXJ5LnYxInkKDU1ldGFkYXRhVmFsdWUSDgoEdGV4dBgBIAEoCUgAEhAKBm51bWJlchgCIAEoAUgAEhEKB2Jvb2xlYW4YAyABKAhIABIqCgR0aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcEgAQgcKBXZhbHVlIoIBCg1Eb2N1bWVudEVycm9yEg4KBnJlYXNvbhgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEg0KBXN0YWdlGAMgASgJEhEKCXJldHJ5YWJsZRgEIAEoCBIuCgpyZXRyeV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKPCAoIRG9jdW1lbnQSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxIoCgVzdGF0ZRgEIAEoDjIZLmdyYW5hcnkudjEuRG9jdW1lbnRTdGF0ZRIaChJzZWFyY2hhYmxlX3ZlcnNpb24YBSABKAMSGgoSa2V5d29yZF9zZWFyY2hhYmxlGAYgASgIEhIKCm1lZGlhX3R5cGUYByABKAkSEAoIbGFuZ3VhZ2UYCCABKAkSDQoFdGl0bGUYCSABKAkSEgoKc2l6ZV9ieXRlcxgKIAEoAxIOCgZzaGEyNTYYCyABKAkSEgoKc291cmNlX3VybBgMIAEoCRINCgVwYWdlcxgNIAEoBRITCgtjaHVua19jb3VudBgOIAEoBRIcChRlbWJlZGRlZF9jaHVua19jb3VudBgPIAEoBRIQCghhdHRlbXB0cxgQIAEoBRIoCgVlcnJvchgRIAEoCzIZLmdyYW5hcnkudjEuRG9jdW1lbnRFcnJvchI0CghtZXRhZGF0YRgSIAMoCzIiLmdyYW5hcnkudjEuRG9jdW1lbnQuTWV0YWRhdGFFbnRyeRIQCgh3YXJuaW5ncxgTIAMoCRIvCgtjcmVhdGVfdGltZRgUIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLdXBkYXRlX3RpbWUYFSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHJldmlzaW9uGBYgASgDEhAKCHByb2dyZXNzGBcgASgBEi8KC2V4cGlyZV90aW1lGB4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgt3YWl0X3JlYXNvbhgYIAEoCRIuCgp3YWl0X3VudGlsGBkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZvcmlnaW4YHyABKAkSPwoOdHlwZWRfbWV0YWRhdGEYICADKAsyJy5ncmFuYXJ5LnYxLkRvY3VtZW50LlR5cGVkTWV0YWRhdGFFbnRyeRIRCgl1bmNoYW5nZWQYISABKAgSDAoEc2l0ZRgiIAEoCRINCgViYXRjaBgjIAEoCRIMCgRmaWxlGCQgASgJEiwKCGNodW5raW5nGCUgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEi4QQKDERvY3VtZW50U3BlYxIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRITCgtkb2N1bWVudF9pZBgCIAEoCRIUCgxkaXNwbGF5X25hbWUYAyABKAkSEgoKbWVkaWFfdHlwZRgEIAEoCRI4CghtZXRhZGF0YRgFIAMoCzImLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjLk1ldGFkYXRhRW50cnkSLQoMb25fZHVwbGljYXRlGAYgASgOMhcuZ3JhbmFyeS52MS5PbkR1cGxpY2F0ZRIsCghjaHVua2luZxgHIAEoCzIaLmdyYW5hcnkudjEuQ2h1bmtpbmdDb25maWcSEgoKcmVxdWVzdF9pZBgIIAEoCRIxCgtleHBpcmVfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIoCgN0dGwYCiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb25IABIOCgZvcmlnaW4YCyABKAkSQwoOdHlwZWRfbWV0YWRhdGEYDCADKAsyKy5ncmFuYXJ5LnYxLkRvY3VtZW50U3BlYy5UeXBlZE1ldGFkYXRhRW50cnkSDQoFYmF0Y2gYDSABKAkaLwoNTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGk8KElR5cGVkTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWU6AjgBQgwKCmV4cGlyYXRpb24itwEKFUNyZWF0ZURvY3VtZW50UmVxdWVzdBImCgRzcGVjGAEgASgLMhguZ3JhbmFyeS52MS5Eb2N1bWVudFNwZWMSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABINCgN1cmwYBCABKAlIABIWCgx1cGxvYWRfdG9rZW4YBSABKAlIABIOCgRmaWxlGAcgASgJSAASFQoNdmFsaWRhdGVfb25seRgGIAEoCEIICgZzb3VyY2UiZAoWQ3JlYXRlRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSEQoJZHVwbGljYXRlGAIgASgIEg8KB3VwZGF0ZWQYAyABKAgifQobQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRIrCglkb2N1bWVudHMYAiADKAsyGC5ncmFuYXJ5LnYxLkZpbGVEb2N1bWVudBINCgViYXRjaBgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIssCCgxGaWxlRG9jdW1lbnQSDAoEZmlsZRgBIAEoCRI4CghtZXRhZGF0YRgCIAMoCzImLmdyYW5hcnkudjEuRmlsZURvY3VtZW50Lk1ldGFkYXRhRW50cnkSQwoOdHlwZWRfbWV0YWRhdGEYAyADKAsyKy5ncmFuYXJ5LnYxLkZpbGVEb2N1bWVudC5UeXBlZE1ldGFkYXRhRW50cnkSLAoIY2h1bmtpbmcYBCABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnGi8KDU1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARpPChJUeXBlZE1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEigKBXZhbHVlGAIgASgLMhkuZ3JhbmFyeS52MS5NZXRhZGF0YVZhbHVlOgI4ASKyAQocQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXNwb25zZRINCgViYXRjaBgBIAEoCRJPCgxzdGF0ZV9jb3VudHMYAiADKAsyOS5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVzcG9uc2UuU3RhdGVDb3VudHNFbnRyeRoyChBTdGF0ZUNvdW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAzoCOAEiUAobQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRINCgViYXRjaBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJIqMBChxCYXRjaENhbmNlbERvY3VtZW50c1Jlc3BvbnNlEk8KDHN0YXRlX2NvdW50cxgBIAMoCzI5LmdyYW5hcnkudjEuQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXNwb25zZS5TdGF0ZUNvdW50c0VudHJ5GjIKEFN0YXRlQ291bnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4ASJZChVVcGxvYWREb2N1bWVudFJlcXVlc3QSKAoEc3BlYxgBIAEoCzIYLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjSAASDgoEZGF0YRgCIAEoDEgAQgYKBHBhcnQiZAoWVXBsb2FkRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSEQoJZHVwbGljYXRlGAIgASgIEg8KB3VwZGF0ZWQYAyABKAgiOQoTQXBwZW5kVXBsb2FkUmVxdWVzdBIUCgx1cGxvYWRfdG9rZW4YASABKAkSDAoEZGF0YRgCIAEoDCJAChRBcHBlbmRVcGxvYWRSZXNwb25zZRIUCgx1cGxvYWRfdG9rZW4YASABKAkSEgoKc2l6ZV9ieXRlcxgCIAEoAyIiChJHZXREb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCSI9ChNHZXREb2N1bWVudFJlc3BvbnNlEiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudCLFAgoUTGlzdERvY3VtZW50c1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoBRISCgpwYWdlX3Rva2VuGAMgASgJEikKBnN0YXRlcxgEIAMoDjIZLmdyYW5hcnkudjEuRG9jdW1lbnRTdGF0ZRIVCg1vcmlnaW5fcHJlZml4GAUgASgJEhYKDndpdGhvdXRfb3JpZ2luGAYgASgIEg4KBnNoYTI1NhgHIAMoCRIUCgxkaXNwbGF5X25hbWUYCCABKAkSDQoFYmF0Y2gYCSABKAkSJAoFb3JkZXIYCiABKA4yFS5ncmFuYXJ5LnYxLkxpc3RPcmRlchINCgVhZnRlchgLIAEoCRIMCgRza2lwGAwgASgFEhUKDW5hbWVfY29udGFpbnMYDSABKAkSDQoFY291bnQYDiABKAgi6QEKFUxpc3REb2N1bWVudHNSZXNwb25zZRInCglkb2N1bWVudHMYASADKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAxJICgxzdGF0ZV9jb3VudHMYBCADKAsyMi5ncmFuYXJ5LnYxLkxpc3REb2N1bWVudHNSZXNwb25zZS5TdGF0ZUNvdW50c0VudHJ5GjIKEFN0YXRlQ291bnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4ASKWAQoVVXBkYXRlRG9jdW1lbnRSZXF1ZXN0EiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudBIvCgt1cGRhdGVfbWFzaxgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5GaWVsZE1hc2sSEgoKcmVxdWVzdF9pZBgDIAEoCRIQCghyZXZpc2lvbhgEIAEoAyJAChZVcGRhdGVEb2N1bWVudFJlc3BvbnNlEiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudCI5ChVEZWxldGVEb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJIlAKG0JhdGNoRGVsZXRlRG9jdW1lbnRzUmVxdWVzdBIOCgZwYXJlbnQYASABKAkSDQoFbmFtZXMYAiADKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSIvChxCYXRjaERlbGV0ZURvY3VtZW50c1Jlc3BvbnNlEg8KB21pc3NpbmcYASADKAkiegoORG9jdW1lbnRGaWx0ZXISKQoGc3RhdGVzGAEgAygOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhUKDW5hbWVfY29udGFpbnMYAiABKAkSEAoIcmV2aXNpb24YAyABKAMSFAoMZXhjZXB0X25hbWVzGAQgAygJIvQCChtCYXRjaENoYW5nZURvY3VtZW50c1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEg0KBW5hbWVzGAIgAygJEioKBmZpbHRlchgDIAEoCzIaLmdyYW5hcnkudjEuRG9jdW1lbnRGaWx0ZXISKgoGYWN0aW9uGAQgASgOMhouZ3JhbmFyeS52MS5Eb2N1bWVudEFjdGlvbhJOCgxzZXRfbWV0YWRhdGEYBSADKAsyOC5ncmFuYXJ5LnYxLkJhdGNoQ2hhbmdlRG9jdW1lbnRzUmVxdWVzdC5TZXRNZXRhZGF0YUVudHJ5EhcKD3JlbW92ZV9tZXRhZGF0YRgGIAMoCRISCgpwYWdlX3Rva2VuGAcgASgJEhIKCnJlcXVlc3RfaWQYCCABKAkaTQoQU2V0TWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWU6AjgBImUKHEJhdGNoQ2hhbmdlRG9jdW1lbnRzUmVzcG9uc2USFQoNY2hhbmdlZF9jb3VudBgBIAEoBRIVCg1za2lwcGVkX2NvdW50GAIgASgFEhcKD25leHRfcGFnZV90b2tlbhgDIAEoCSI5ChVDYW5jZWxEb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJIkAKFkNhbmNlbERvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50ImoKGFJlcHJvY2Vzc0RvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEiwKCGNodW5raW5nGAIgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxISCgpyZXF1ZXN0X2lkGAMgASgJIkMKGVJlcHJvY2Vzc0RvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50IoYBCgVDaHVuaxIPCgdvcmRpbmFsGAEgASgFEgwKBHRleHQYAiABKAkSDQoFc3RhcnQYAyABKAMSCwoDZW5kGAQgASgDEgwKBHBhZ2UYBSABKAUSEAoIaGVhZGluZ3MYBiADKAkSEAoIbGFuZ3VhZ2UYByABKAkSEAoIZW1iZWRkZWQYCCABKAgilgEKEUxpc3RDaHVua3NSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCRIWCgxmcm9tX29yZGluYWwYBCABKAVIABIVCgtmcm9tX29mZnNldBgFIAEoA0gAEhMKCWZyb21fcGFnZRgGIAEoBUgAQgYKBGZyb20idQoSTGlzdENodW5rc1Jlc3BvbnNlEiEKBmNodW5rcxgBIAMoCzIRLmdyYW5hcnkudjEuQ2h1bmsSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEg8KB3ZlcnNpb24YAyABKAMSEgoKdG90YWxfc2l6ZRgEIAEoBSJaChZHZXREb2N1bWVudFRleHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSDgoGb2Zmc2V0GAIgASgDEhEKCW1heF9ieXRlcxgDIAEoBRIPCgd2ZXJzaW9uGAQgASgDIl0KF0dldERvY3VtZW50VGV4dFJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGb2Zmc2V0GAIgASgDEhMKC3RvdGFsX2J5dGVzGAMgASgDEg8KB3ZlcnNpb24YBCABKAMiOAoXRG93bmxvYWREb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDImEKGERvd25sb2FkRG9jdW1lbnRSZXNwb25zZRIMCgRkYXRhGAEgASgMEg8KB3ZlcnNpb24YAiABKAMSEgoKc2l6ZV9ieXRlcxgDIAEoAxISCgptZWRpYV90eXBlGAQgASgJKusCCg1Eb2N1bWVudFN0YXRlEh4KGkRPQ1VNRU5UX1NUQVRFX1VOU1BFQ0lGSUVEEAASGQoVRE9DVU1FTlRfU1RBVEVfUVVFVUVEEAESGwoXRE9DVU1FTlRfU1RBVEVfRkVUQ0hJTkcQAhIaChZET0NVTUVOVF9TVEFURV9QQVJTSU5HEAMSGwoXRE9DVU1FTlRfU1RBVEVfQ0hVTktJTkcQBBIcChhET0NVTUVOVF9TVEFURV9FTUJFRERJTkcQBRIbChdET0NVTUVOVF9TVEFURV9JTkRFWElORxAGEhgKFERPQ1VNRU5UX1NUQVRFX1JFQURZEAcSHgoaRE9DVU1FTlRfU1RBVEVfUkVBRFlfRU1QVFkQCBIZChVET0NVTUVOVF9TVEFURV9GQUlMRUQQCRIcChhET0NVTUVOVF9TVEFURV9DQU5DRUxMRUQQChIbChdET0NVTUVOVF9TVEFURV9ERUxFVElORxALKnkKC09uRHVwbGljYXRlEhwKGE9OX0RVUExJQ0FURV9VTlNQRUNJRklFRBAAEhcKE09OX0RVUExJQ0FURV9SRVRVUk4QARIcChhPTl9EVVBMSUNBVEVfTkVXX1ZFUlNJT04QAhIVChFPTl9EVVBMSUNBVEVfRkFJTBADKsYBCg5Eb2N1bWVudEFjdGlvbhIfChtET0NVTUVOVF9BQ1RJT05fVU5TUEVDSUZJRUQQABIZChVET0NVTUVOVF9BQ1RJT05fUkVUUlkQARIdChlET0NVTUVOVF9BQ1RJT05fUkVQUk9DRVNTEAISGgoWRE9DVU1FTlRfQUNUSU9OX0NBTkNFTBADEhoKFkRPQ1VNRU5UX0FDVElPTl9ERUxFVEUQBBIhCh1ET0NVTUVOVF9BQ1RJT05fRURJVF9NRVRBREFUQRAFMpsMCg9Eb2N1bWVudFNlcnZpY2USXAoOQ3JlYXRlRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLkNyZWF0ZURvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuQ3JlYXRlRG9jdW1lbnRSZXNwb25zZSIDkAICEm4KFEJhdGNoQ3JlYXRlRG9jdW1lbnRzEicuZ3JhbmFyeS52MS5CYXRjaENyZWF0ZURvY3VtZW50c1JlcXVlc3QaKC5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVzcG9uc2UiA5ACAhJZCg5VcGxvYWREb2N1bWVudBIhLmdyYW5hcnkudjEuVXBsb2FkRG9jdW1lbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5VcGxvYWREb2N1bWVudFJlc3BvbnNlKAESVgoMQXBwZW5kVXBsb2FkEh8uZ3JhbmFyeS52MS5BcHBlbmRVcGxvYWRSZXF1ZXN0GiAuZ3JhbmFyeS52MS5BcHBlbmRVcGxvYWRSZXNwb25zZSIDkAICElMKC0dldERvY3VtZW50Eh4uZ3JhbmFyeS52MS5HZXREb2N1bWVudFJlcXVlc3QaHy5ncmFuYXJ5LnYxLkdldERvY3VtZW50UmVzcG9uc2UiA5ACARJZCg1MaXN0RG9jdW1lbnRzEiAuZ3JhbmFyeS52MS5MaXN0RG9jdW1lbnRzUmVxdWVzdBohLmdyYW5hcnkudjEuTGlzdERvY3VtZW50c1Jlc3BvbnNlIgOQAgESXAoOVXBkYXRlRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLlVwZGF0ZURvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuVXBkYXRlRG9jdW1lbnRSZXNwb25zZSIDkAICElAKDkRlbGV0ZURvY3VtZW50EiEuZ3JhbmFyeS52MS5EZWxldGVEb2N1bWVudFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJuChRCYXRjaERlbGV0ZURvY3VtZW50cxInLmdyYW5hcnkudjEuQmF0Y2hEZWxldGVEb2N1bWVudHNSZXF1ZXN0GiguZ3JhbmFyeS52MS5CYXRjaERlbGV0ZURvY3VtZW50c1Jlc3BvbnNlIgOQAgISbgoUQmF0Y2hDaGFuZ2VEb2N1bWVudHMSJy5ncmFuYXJ5LnYxLkJhdGNoQ2hhbmdlRG9jdW1lbnRzUmVxdWVzdBooLmdyYW5hcnkudjEuQmF0Y2hDaGFuZ2VEb2N1bWVudHNSZXNwb25zZSIDkAICElwKDkNhbmNlbERvY3VtZW50EiEuZ3JhbmFyeS52MS5DYW5jZWxEb2N1bWVudFJlcXVlc3QaIi5ncmFuYXJ5LnYxLkNhbmNlbERvY3VtZW50UmVzcG9uc2UiA5ACAhJuChRCYXRjaENhbmNlbERvY3VtZW50cxInLmdyYW5hcnkudjEuQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXF1ZXN0GiguZ3JhbmFyeS52MS5CYXRjaENhbmNlbERvY3VtZW50c1Jlc3BvbnNlIgOQAgISZQoRUmVwcm9jZXNzRG9jdW1lbnQSJC5ncmFuYXJ5LnYxLlJlcHJvY2Vzc0RvY3VtZW50UmVxdWVzdBolLmdyYW5hcnkudjEuUmVwcm9jZXNzRG9jdW1lbnRSZXNwb25zZSIDkAICElAKCkxpc3RDaHVua3MSHS5ncmFuYXJ5LnYxLkxpc3RDaHVua3NSZXF1ZXN0Gh4uZ3JhbmFyeS52MS5MaXN0Q2h1bmtzUmVzcG9uc2UiA5ACARJfCg9HZXREb2N1bWVudFRleHQSIi5ncmFuYXJ5LnYxLkdldERvY3VtZW50VGV4dFJlcXVlc3QaIy5ncmFuYXJ5LnYxLkdldERvY3VtZW50VGV4dFJlc3BvbnNlIgOQAgESXwoQRG93bmxvYWREb2N1bWVudBIjLmdyYW5hcnkudjEuRG93bmxvYWREb2N1bWVudFJlcXVlc3QaJC5ncmFuYXJ5LnYxLkRvd25sb2FkRG9jdW1lbnRSZXNwb25zZTABQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_order]);
 
 /**
- * A metadata value with its type, which filters go by: numbers compare as numbers, times
- * as times whatever their offset.
+ * A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
+ * regardless of their UTC offset.
  *
  * @generated from message granary.v1.MetadataValue
  */
@@ -63,13 +63,13 @@ export const MetadataValueSchema: GenMessage<MetadataValue> = /*@__PURE__*/
   messageDesc(file_granary_v1_document, 0);
 
 /**
- * Why a document version failed, or waits for its next try.
+ * The error that made a document version fail or wait for a retry.
  *
  * @generated from message granary.v1.DocumentError
  */
 export type DocumentError = Message<"granary.v1.DocumentError"> & {
   /**
-   * Stable, for example MALFORMED, ENCRYPTED, OUT_OF_MEMORY, ADDRESS_NOT_ALLOWED.
+   * A stable code, for example MALFORMED, ENCRYPTED, OUT_OF_MEMORY or ADDRESS_NOT_ALLOWED.
    *
    * @generated from field: string reason = 1;
    */
@@ -81,7 +81,7 @@ export type DocumentError = Message<"granary.v1.DocumentError"> & {
   message: string;
 
   /**
-   * fetch, parse, chunk, embed or index.
+   * The stage that failed: fetch, parse, chunk, embed or index.
    *
    * @generated from field: string stage = 3;
    */
@@ -93,7 +93,7 @@ export type DocumentError = Message<"granary.v1.DocumentError"> & {
   retryable: boolean;
 
   /**
-   * When the next try starts, if one is planned.
+   * When the next attempt starts, if one is scheduled.
    *
    * @generated from field: google.protobuf.Timestamp retry_time = 5;
    */
@@ -108,13 +108,13 @@ export const DocumentErrorSchema: GenMessage<DocumentError> = /*@__PURE__*/
   messageDesc(file_granary_v1_document, 1);
 
 /**
- * A document.
+ * A document in a knowledge base.
  *
  * @generated from message granary.v1.Document
  */
 export type Document = Message<"granary.v1.Document"> & {
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string name = 1;
    */
@@ -126,28 +126,29 @@ export type Document = Message<"granary.v1.Document"> & {
   displayName: string;
 
   /**
-   * 1 at creation; NEW_VERSION, a changed source and reprocessing raise it.
+   * The latest version. Starts at 1 and is incremented by changed content, reprocessing and
+   * NEW_VERSION.
    *
    * @generated from field: int64 version = 3;
    */
   version: bigint;
 
   /**
-   * State of the newest version.
+   * Processing state of the latest version.
    *
    * @generated from field: granary.v1.DocumentState state = 4;
    */
   state: DocumentState;
 
   /**
-   * Version that searches see, 0 when none.
+   * The version that searches return. 0 if no version is indexed.
    *
    * @generated from field: int64 searchable_version = 5;
    */
   searchableVersion: bigint;
 
   /**
-   * The newest version is found by keywords although its vectors are not complete.
+   * Keyword search already finds the latest version, although its embeddings are incomplete.
    *
    * @generated from field: bool keyword_searchable = 6;
    */
@@ -159,7 +160,7 @@ export type Document = Message<"granary.v1.Document"> & {
   mediaType: string;
 
   /**
-   * ISO 639-1, when known.
+   * The language as an ISO 639-1 code, if known.
    *
    * @generated from field: string language = 8;
    */
@@ -176,14 +177,14 @@ export type Document = Message<"granary.v1.Document"> & {
   sizeBytes: bigint;
 
   /**
-   * SHA-256 of the source in hex.
+   * SHA-256 hash of the source, in hex.
    *
    * @generated from field: string sha256 = 11;
    */
   sha256: string;
 
   /**
-   * Set for URL sources.
+   * The URL of the source. Set for URL sources only.
    *
    * @generated from field: string source_url = 12;
    */
@@ -205,7 +206,8 @@ export type Document = Message<"granary.v1.Document"> & {
   embeddedChunkCount: number;
 
   /**
-   * Processing runs of this version so far. One that made way, or was stopped in order, goes on and counts once.
+   * Number of processing attempts for this version. An attempt that is preempted or stopped
+   * gracefully resumes and counts once.
    *
    * @generated from field: int32 attempts = 16;
    */
@@ -217,7 +219,7 @@ export type Document = Message<"granary.v1.Document"> & {
   error?: DocumentError;
 
   /**
-   * All as text, numbers and times too.
+   * All metadata as strings, including numbers and timestamps.
    *
    * @generated from field: map<string, string> metadata = 18;
    */
@@ -239,87 +241,89 @@ export type Document = Message<"granary.v1.Document"> & {
   updateTime?: Timestamp;
 
   /**
-   * Revision of the knowledge base at the document's last change.
+   * The knowledge base revision at which the document last changed.
    *
    * @generated from field: int64 revision = 22;
    */
   revision: bigint;
 
   /**
-   * Share of the current stage that is done, 0..1. Not durable.
+   * Progress of the current stage, from 0 to 1. Not persisted.
    *
    * @generated from field: double progress = 23;
    */
   progress: number;
 
   /**
-   * When its time is over: found no more from then on, and erased. The earlier of
-   * its own end and the one the knowledge base's retention sets; unset: never.
+   * When the document expires: it is then removed from search results and erased. This is the
+   * earlier of its own expiry and the one set by the retention policy. Unset if it never expires.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 30;
    */
   expireTime?: Timestamp;
 
   /**
-   * Why the document waits in its state although nothing is wrong with it, such as
-   * VECTOR_OPERATION_LIMIT or CONCURRENCY_LIMIT; empty when it does not. Not durable.
+   * Why processing is waiting although there is no error, such as VECTOR_OPERATION_LIMIT or
+   * CONCURRENCY_LIMIT. Empty if it is not waiting. Not persisted.
    *
    * @generated from field: string wait_reason = 24;
    */
   waitReason: string;
 
   /**
-   * When it goes on at the latest, if that is known.
+   * The latest time at which processing resumes, if known.
    *
    * @generated from field: google.protobuf.Timestamp wait_until = 25;
    */
   waitUntil?: Timestamp;
 
   /**
-   * Path or address the document comes from, as given when it was added; the URL of
-   * URL sources.
+   * The path or URL that the document came from, as given when it was added. For URL sources, the
+   * URL.
    *
    * @generated from field: string origin = 31;
    */
   origin: string;
 
   /**
-   * All of metadata with its types; empty when all values are text.
+   * All metadata with its types. Empty if all values are strings.
    *
    * @generated from field: map<string, granary.v1.MetadataValue> typed_metadata = 32;
    */
   typedMetadata: { [key: string]: MetadataValue };
 
   /**
-   * The URL delivered what was there already, so nothing of this version was processed.
+   * The URL returned unchanged content, so this version was not processed.
    *
    * @generated from field: bool unchanged = 33;
    */
   unchanged: boolean;
 
   /**
-   * knowledgeBases/{kb}/sites/{site}, of the site that brought the document.
+   * The website that the document was synced from: knowledgeBases/{kb}/sites/{site}.
    *
    * @generated from field: string site = 34;
    */
   site: string;
 
   /**
-   * Id of the batch that it was added with last.
+   * Id of the batch that the document was last added in.
    *
    * @generated from field: string batch = 35;
    */
   batch: string;
 
   /**
-   * files/{id}, of the tenant's file that it was made of. It goes when the file is deleted.
+   * The file that the document was created from: files/{id}. Deleting the file deletes the
+   * document.
    *
    * @generated from field: string file = 36;
    */
   file: string;
 
   /**
-   * As it was asked for when it was added; unset: the knowledge base's.
+   * The chunking settings requested when the document was added. Unset if it uses those of the
+   * knowledge base.
    *
    * @generated from field: granary.v1.ChunkingConfig chunking = 37;
    */
@@ -334,48 +338,50 @@ export const DocumentSchema: GenMessage<Document> = /*@__PURE__*/
   messageDesc(file_granary_v1_document, 2);
 
 /**
- * What CreateDocument and UploadDocument need beside the bytes.
+ * The properties of a document to add, apart from its content.
  *
  * @generated from message granary.v1.DocumentSpec
  */
 export type DocumentSpec = Message<"granary.v1.DocumentSpec"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
   knowledgeBase: string;
 
   /**
-   * Id chosen by the caller; assigned when empty.
+   * Id of the document. Generated if empty.
    *
    * @generated from field: string document_id = 2;
    */
   documentId: string;
 
   /**
-   * Usually the file name; also tells the type when nothing else does.
+   * Usually the file name. Also used as a fallback to detect the media type.
    *
    * @generated from field: string display_name = 3;
    */
   displayName: string;
 
   /**
-   * IANA media type; told from name and content when empty.
+   * IANA media type. Detected from the name and content if empty.
    *
    * @generated from field: string media_type = 4;
    */
   mediaType: string;
 
   /**
-   * For filters, such as metadata.team = "search" or metadata."due date" < 2027-01-01.
-   * A next version without any metadata keeps what the document has.
+   * String metadata for filters, such as metadata.team = "search" or metadata."due date" <
+   * 2027-01-01. A new version without any metadata keeps the existing metadata.
    *
    * @generated from field: map<string, string> metadata = 5;
    */
   metadata: { [key: string]: string };
 
   /**
+   * What to do if the document already exists with identical content.
+   *
    * @generated from field: granary.v1.OnDuplicate on_duplicate = 6;
    */
   onDuplicate: OnDuplicate;
@@ -388,21 +394,22 @@ export type DocumentSpec = Message<"granary.v1.DocumentSpec"> & {
   chunking?: ChunkingConfig;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 8;
    */
   requestId: string;
 
   /**
-   * When this document's time is over, whatever the knowledge base's retention allows
-   * beyond it. Other bytes set it again, and so does NEW_VERSION: without one, the new
-   * version has no end of its own. Else the same bytes, and a URL that is added again, keep
-   * it when there is none here.
+   * When the document expires, even if the retention policy would keep it longer. Changed content
+   * and NEW_VERSION reset the expiry: if none is given, the new version has none of its own.
+   * Identical content and a URL that is added again keep the existing expiry if none is given.
    *
    * @generated from oneof granary.v1.DocumentSpec.expiration
    */
   expiration: {
     /**
-     * A time to come.
+     * The expiry time. Must be in the future.
      *
      * @generated from field: google.protobuf.Timestamp expire_time = 9;
      */
@@ -410,7 +417,7 @@ export type DocumentSpec = Message<"granary.v1.DocumentSpec"> & {
     case: "expireTime";
   } | {
     /**
-     * From now: one second to a hundred years.
+     * Time to live, from now: 1 second to 100 years.
      *
      * @generated from field: google.protobuf.Duration ttl = 10;
      */
@@ -419,22 +426,23 @@ export type DocumentSpec = Message<"granary.v1.DocumentSpec"> & {
   } | { case: undefined; value?: undefined };
 
   /**
-   * Path or address the document comes from, such as file:///home/ann/notes.md. In a
-   * knowledge base an origin belongs to one document.
+   * The path or URL that the document comes from, such as file:///home/ann/notes.md. Unique within
+   * a knowledge base.
    *
    * @generated from field: string origin = 11;
    */
   origin: string;
 
   /**
-   * Metadata with types. Together with metadata at most 64; where both have a key, this counts.
+   * Typed metadata. Together with metadata, at most 64 keys. If a key is in both, this value takes
+   * precedence.
    *
    * @generated from field: map<string, granary.v1.MetadataValue> typed_metadata = 12;
    */
   typedMetadata: { [key: string]: MetadataValue };
 
   /**
-   * Id of a batch, chosen by the caller: documents that are added together have the same.
+   * A batch id of your choice. Use the same id for documents that are added together.
    *
    * @generated from field: string batch = 13;
    */
@@ -462,7 +470,7 @@ export type CreateDocumentRequest = Message<"granary.v1.CreateDocumentRequest"> 
    */
   source: {
     /**
-     * Inline text, treated as text/plain unless media_type says otherwise.
+     * Inline text. Treated as text/plain unless media_type is set.
      *
      * @generated from field: string text = 2;
      */
@@ -478,7 +486,7 @@ export type CreateDocumentRequest = Message<"granary.v1.CreateDocumentRequest"> 
     case: "data";
   } | {
     /**
-     * http or https; fetched by the owner of the knowledge base.
+     * An http or https URL. The node that owns the knowledge base fetches it.
      *
      * @generated from field: string url = 4;
      */
@@ -486,7 +494,7 @@ export type CreateDocumentRequest = Message<"granary.v1.CreateDocumentRequest"> 
     case: "url";
   } | {
     /**
-     * Token of the last AppendUpload.
+     * The token returned by the last AppendUpload call.
      *
      * @generated from field: string upload_token = 5;
      */
@@ -494,9 +502,9 @@ export type CreateDocumentRequest = Message<"granary.v1.CreateDocumentRequest"> 
     case: "uploadToken";
   } | {
     /**
-     * A file of the tenant: files/{id} or {id}. The document has the file's id, which
-     * document_id may repeat, and its name, type and end unless the spec has others. It is
-     * deleted with the file; the file stays when it is deleted.
+     * A file of the tenant: files/{id} or {id}. The document takes the file's id, which document_id
+     * may repeat. It also takes the file's name, media type and expiry unless the spec sets them.
+     * Deleting the file deletes the document; deleting the document keeps the file.
      *
      * @generated from field: string file = 7;
      */
@@ -505,7 +513,7 @@ export type CreateDocumentRequest = Message<"granary.v1.CreateDocumentRequest"> 
   } | { case: undefined; value?: undefined };
 
   /**
-   * Checks everything and changes nothing.
+   * Dry run: validates the request without changing anything.
    *
    * @generated from field: bool validate_only = 6;
    */
@@ -529,14 +537,14 @@ export type CreateDocumentResponse = Message<"granary.v1.CreateDocumentResponse"
   document?: Document;
 
   /**
-   * The document was there already with the same bytes: nothing is processed.
+   * The document already existed with identical content and is not processed again.
    *
    * @generated from field: bool duplicate = 2;
    */
   duplicate: boolean;
 
   /**
-   * With duplicate: its display name, metadata or expiry are new.
+   * With duplicate: the display name, metadata or expiry was updated.
    *
    * @generated from field: bool updated = 3;
    */
@@ -555,27 +563,29 @@ export const CreateDocumentResponseSchema: GenMessage<CreateDocumentResponse> = 
  */
 export type BatchCreateDocumentsRequest = Message<"granary.v1.BatchCreateDocumentsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * A file counts once; of several entries the last one.
+   * The files to add. If a file is listed more than once, the last entry is used.
    *
    * @generated from field: repeated granary.v1.FileDocument documents = 2;
    */
   documents: FileDocument[];
 
   /**
-   * Id of the batch; assigned when empty.
+   * Id of the batch. Generated if empty.
    *
    * @generated from field: string batch = 3;
    */
   batch: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
@@ -589,20 +599,20 @@ export const BatchCreateDocumentsRequestSchema: GenMessage<BatchCreateDocumentsR
   messageDesc(file_granary_v1_document, 6);
 
 /**
- * A document that is made of a file of the tenant.
+ * A document to create from a file of the tenant.
  *
  * @generated from message granary.v1.FileDocument
  */
 export type FileDocument = Message<"granary.v1.FileDocument"> & {
   /**
-   * files/{id} or {id}
+   * Format: files/{id} or {id}.
    *
    * @generated from field: string file = 1;
    */
   file: string;
 
   /**
-   * Both as in DocumentSpec.
+   * String metadata. This field and typed_metadata work as in DocumentSpec.
    *
    * @generated from field: map<string, string> metadata = 2;
    */
@@ -638,7 +648,7 @@ export type BatchCreateDocumentsResponse = Message<"granary.v1.BatchCreateDocume
   batch: string;
 
   /**
-   * Documents of the batch by state, for example {"QUEUED": 12}.
+   * Number of documents in the batch by state, for example {"QUEUED": 12}.
    *
    * @generated from field: map<string, int64> state_counts = 2;
    */
@@ -657,7 +667,7 @@ export const BatchCreateDocumentsResponseSchema: GenMessage<BatchCreateDocuments
  */
 export type BatchCancelDocumentsRequest = Message<"granary.v1.BatchCancelDocumentsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
@@ -669,6 +679,8 @@ export type BatchCancelDocumentsRequest = Message<"granary.v1.BatchCancelDocumen
   batch: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -686,7 +698,7 @@ export const BatchCancelDocumentsRequestSchema: GenMessage<BatchCancelDocumentsR
  */
 export type BatchCancelDocumentsResponse = Message<"granary.v1.BatchCancelDocumentsResponse"> & {
   /**
-   * Documents of the batch by state; empty when there are none.
+   * Number of documents in the batch by state. Empty if the batch has none.
    *
    * @generated from field: map<string, int64> state_counts = 1;
    */
@@ -709,7 +721,7 @@ export type UploadDocumentRequest = Message<"granary.v1.UploadDocumentRequest"> 
    */
   part: {
     /**
-     * First message.
+     * Sent in the first message.
      *
      * @generated from field: granary.v1.DocumentSpec spec = 1;
      */
@@ -717,7 +729,7 @@ export type UploadDocumentRequest = Message<"granary.v1.UploadDocumentRequest"> 
     case: "spec";
   } | {
     /**
-     * Every other message.
+     * The data, sent in all other messages.
      *
      * @generated from field: bytes data = 2;
      */
@@ -743,7 +755,7 @@ export type UploadDocumentResponse = Message<"granary.v1.UploadDocumentResponse"
   document?: Document;
 
   /**
-   * As in CreateDocumentResponse.
+   * This field and updated are the same as in CreateDocumentResponse.
    *
    * @generated from field: bool duplicate = 2;
    */
@@ -767,14 +779,14 @@ export const UploadDocumentResponseSchema: GenMessage<UploadDocumentResponse> = 
  */
 export type AppendUploadRequest = Message<"granary.v1.AppendUploadRequest"> & {
   /**
-   * Token of the previous answer, empty at first.
+   * The token from the previous response. Empty in the first call.
    *
    * @generated from field: string upload_token = 1;
    */
   uploadToken: string;
 
   /**
-   * 64 KiB..4 MiB a part but the last.
+   * The next part: 64 KiB to 4 MiB. The last part may be smaller.
    *
    * @generated from field: bytes data = 2;
    */
@@ -798,7 +810,7 @@ export type AppendUploadResponse = Message<"granary.v1.AppendUploadResponse"> & 
   uploadToken: string;
 
   /**
-   * Bytes received so far.
+   * Number of bytes received so far.
    *
    * @generated from field: int64 size_bytes = 2;
    */
@@ -817,7 +829,7 @@ export const AppendUploadResponseSchema: GenMessage<AppendUploadResponse> = /*@_
  */
 export type GetDocumentRequest = Message<"granary.v1.GetDocumentRequest"> & {
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string name = 1;
    */
@@ -853,99 +865,101 @@ export const GetDocumentResponseSchema: GenMessage<GetDocumentResponse> = /*@__P
  */
 export type ListDocumentsRequest = Message<"granary.v1.ListDocumentsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 2;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 3;
    */
   pageToken: string;
 
   /**
-   * Only documents in one of these states; all when empty.
+   * Returns only documents in one of these states. Default: all states.
    *
    * @generated from field: repeated granary.v1.DocumentState states = 4;
    */
   states: DocumentState[];
 
   /**
-   * Only documents whose origin begins so.
+   * Returns only documents whose origin starts with this prefix.
    *
    * @generated from field: string origin_prefix = 5;
    */
   originPrefix: string;
 
   /**
-   * Only documents without an origin.
+   * Returns only documents without an origin.
    *
    * @generated from field: bool without_origin = 6;
    */
   withoutOrigin: boolean;
 
   /**
-   * Only documents with one of these source hashes, in lower-case hex.
+   * Returns only documents with one of these source hashes, in lowercase hex.
    *
    * @generated from field: repeated string sha256 = 7;
    */
   sha256: string[];
 
   /**
-   * Only documents with exactly this display name.
+   * Returns only documents with exactly this display name.
    *
    * @generated from field: string display_name = 8;
    */
   displayName: string;
 
   /**
-   * Only documents of this batch.
+   * Returns only documents of this batch.
    *
    * @generated from field: string batch = 9;
    */
   batch: string;
 
   /**
-   * OLDEST_FIRST unless it is set.
+   * The sort order. Default: OLDEST_FIRST.
    *
    * @generated from field: granary.v1.ListOrder order = 10;
    */
   order: ListOrder;
 
   /**
-   * Only documents that come after this one in the list, by its id. It may have been deleted
-   * some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is not known.
+   * A cursor: returns only documents after the one with this id. That document may have been
+   * deleted in the last few minutes. An unknown id fails with INVALID_ARGUMENT
+   * (PAGE_TOKEN_INVALID).
    *
    * @generated from field: string after = 11;
    */
   after: string;
 
   /**
-   * So many documents of the list are left out before the page, counted from page_token or
-   * after if there is one.
+   * An offset: the number of documents to skip, counted from page_token or after if either is set.
    *
    * @generated from field: int32 skip = 12;
    */
   skip: number;
 
   /**
-   * Only documents whose display name has this in it, in upper or lower case; the id of one
-   * that has none.
+   * Returns only documents whose display name contains this text, ignoring case. Documents without
+   * a display name are matched by id.
    *
    * @generated from field: string name_contains = 13;
    */
   nameContains: string;
 
   /**
-   * The answer has state_counts.
+   * Includes state_counts in the response.
    *
    * @generated from field: bool count = 14;
    */
@@ -969,20 +983,22 @@ export type ListDocumentsResponse = Message<"granary.v1.ListDocumentsResponse"> 
   documents: Document[];
 
   /**
+   * Token for the next page. Empty on the last page.
+   *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
 
   /**
-   * Revision of the knowledge base the page was read at.
+   * The knowledge base revision that the page was read at.
    *
    * @generated from field: int64 revision = 3;
    */
   revision: bigint;
 
   /**
-   * With a batch: all of its documents by state, for example {"READY": 12}.
-   * With count: those that match the request but for its states, on all pages.
+   * Number of documents by state, for example {"READY": 12}. With batch, it covers the whole batch.
+   * With count, it covers the matching documents on all pages, ignoring the states filter.
    *
    * @generated from field: map<string, int64> state_counts = 4;
    */
@@ -1001,28 +1017,30 @@ export const ListDocumentsResponseSchema: GenMessage<ListDocumentsResponse> = /*
  */
 export type UpdateDocumentRequest = Message<"granary.v1.UpdateDocumentRequest"> & {
   /**
-   * name says which; of the rest, only what update_mask names counts.
+   * The document to update, identified by name. Only the fields in update_mask are applied.
    *
    * @generated from field: granary.v1.Document document = 1;
    */
   document?: Document;
 
   /**
-   * Paths among display_name, metadata, typed_metadata, expire_time and origin. Either
-   * path of metadata replaces all of it; with both, typed_metadata counts where both have
-   * a key. A path whose field is unset clears it.
+   * The fields to update: display_name, metadata, typed_metadata, expire_time and origin. Either
+   * metadata path replaces all metadata; if both are given, typed_metadata takes precedence for
+   * shared keys. A listed field that is unset is cleared.
    *
    * @generated from field: google.protobuf.FieldMask update_mask = 2;
    */
   updateMask?: FieldMask;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
 
   /**
-   * If set, the document's revision must still be this one.
+   * Optimistic concurrency control: if set, it must equal the document's current revision.
    *
    * @generated from field: int64 revision = 4;
    */
@@ -1063,6 +1081,8 @@ export type DeleteDocumentRequest = Message<"granary.v1.DeleteDocumentRequest"> 
   name: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -1080,20 +1100,22 @@ export const DeleteDocumentRequestSchema: GenMessage<DeleteDocumentRequest> = /*
  */
 export type BatchDeleteDocumentsRequest = Message<"granary.v1.BatchDeleteDocumentsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc}, all of the parent.
+   * The documents, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent.
    *
    * @generated from field: repeated string names = 2;
    */
   names: string[];
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -1111,7 +1133,7 @@ export const BatchDeleteDocumentsRequestSchema: GenMessage<BatchDeleteDocumentsR
  */
 export type BatchDeleteDocumentsResponse = Message<"granary.v1.BatchDeleteDocumentsResponse"> & {
   /**
-   * Names of documents that were not there; the others are deleted.
+   * Names of the documents that did not exist. All others were deleted.
    *
    * @generated from field: repeated string missing = 1;
    */
@@ -1126,13 +1148,13 @@ export const BatchDeleteDocumentsResponseSchema: GenMessage<BatchDeleteDocuments
   messageDesc(file_granary_v1_document, 23);
 
 /**
- * Documents that match all of this. An empty filter matches every document.
+ * Selects the documents that match all conditions. An empty filter matches every document.
  *
  * @generated from message granary.v1.DocumentFilter
  */
 export type DocumentFilter = Message<"granary.v1.DocumentFilter"> & {
   /**
-   * Both as in ListDocumentsRequest.
+   * This field and name_contains work as in ListDocumentsRequest.
    *
    * @generated from field: repeated granary.v1.DocumentState states = 1;
    */
@@ -1144,15 +1166,15 @@ export type DocumentFilter = Message<"granary.v1.DocumentFilter"> & {
   nameContains: string;
 
   /**
-   * If set, only those that were there at this revision, such as that of a list which
-   * somebody has looked at.
+   * If set, matches only documents that existed at this revision, such as the revision of a list
+   * that a user reviewed.
    *
    * @generated from field: int64 revision = 3;
    */
   revision: bigint;
 
   /**
-   * Not these: knowledgeBases/{kb}/documents/{doc}, all of the parent.
+   * Documents to exclude, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent.
    *
    * @generated from field: repeated string except_names = 4;
    */
@@ -1171,21 +1193,22 @@ export const DocumentFilterSchema: GenMessage<DocumentFilter> = /*@__PURE__*/
  */
 export type BatchChangeDocumentsRequest = Message<"granary.v1.BatchChangeDocumentsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc}, all of the parent. One that is not there is no error.
+   * The documents, as knowledgeBases/{kb}/documents/{doc}. All must belong to parent. Documents
+   * that do not exist are ignored.
    *
    * @generated from field: repeated string names = 2;
    */
   names: string[];
 
   /**
-   * In the place of names.
+   * Selects the documents by filter instead of by names.
    *
    * @generated from field: granary.v1.DocumentFilter filter = 3;
    */
@@ -1197,26 +1220,29 @@ export type BatchChangeDocumentsRequest = Message<"granary.v1.BatchChangeDocumen
   action: DocumentAction;
 
   /**
-   * With EDIT_METADATA: values that each document gets.
+   * With EDIT_METADATA: the values to set on each document.
    *
    * @generated from field: map<string, granary.v1.MetadataValue> set_metadata = 5;
    */
   setMetadata: { [key: string]: MetadataValue };
 
   /**
-   * With EDIT_METADATA: keys that each document loses, unless they are set.
+   * With EDIT_METADATA: the keys to remove from each document, unless they are also in
+   * set_metadata.
    *
    * @generated from field: repeated string remove_metadata = 6;
    */
   removeMetadata: string[];
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 7;
    */
   pageToken: string;
 
   /**
-   * Another for each page.
+   * Idempotency key. Use a different one for each page.
    *
    * @generated from field: string request_id = 8;
    */
@@ -1240,14 +1266,14 @@ export type BatchChangeDocumentsResponse = Message<"granary.v1.BatchChangeDocume
   changedCount: number;
 
   /**
-   * Documents that the action is not for, or that were so already.
+   * Number of documents that the action does not apply to or would not change.
    *
    * @generated from field: int32 skipped_count = 2;
    */
   skippedCount: number;
 
   /**
-   * Empty when all are done.
+   * Token for the next call. Empty when all documents are done.
    *
    * @generated from field: string next_page_token = 3;
    */
@@ -1271,6 +1297,8 @@ export type CancelDocumentRequest = Message<"granary.v1.CancelDocumentRequest"> 
   name: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -1317,6 +1345,8 @@ export type ReprocessDocumentRequest = Message<"granary.v1.ReprocessDocumentRequ
   chunking?: ChunkingConfig;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -1358,15 +1388,15 @@ export type Chunk = Message<"granary.v1.Chunk"> & {
   ordinal: number;
 
   /**
-   * Ends with the extracted text from start to end. Before that, a later part of
-   * a long table repeats the table's header.
+   * The chunk's text, which ends with the extracted text from start to end. A chunk that continues
+   * a long table begins with the repeated table header.
    *
    * @generated from field: string text = 2;
    */
   text: string;
 
   /**
-   * Byte offsets into the document's extracted text.
+   * Start and end of the chunk, as byte offsets into the document's extracted text.
    *
    * @generated from field: int64 start = 3;
    */
@@ -1378,7 +1408,7 @@ export type Chunk = Message<"granary.v1.Chunk"> & {
   end: bigint;
 
   /**
-   * 1-based page, slide or sheet; 0 when the format has none.
+   * Page, slide or sheet number, starting at 1. 0 if the format has no pages.
    *
    * @generated from field: int32 page = 5;
    */
@@ -1395,7 +1425,7 @@ export type Chunk = Message<"granary.v1.Chunk"> & {
   language: string;
 
   /**
-   * Its vectors are there.
+   * Whether the chunk has been embedded.
    *
    * @generated from field: bool embedded = 8;
    */
@@ -1414,32 +1444,34 @@ export const ChunkSchema: GenMessage<Chunk> = /*@__PURE__*/
  */
 export type ListChunksRequest = Message<"granary.v1.ListChunksRequest"> & {
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 2;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 3;
    */
   pageToken: string;
 
   /**
-   * Where the list begins when there is no page_token; unset: with the first chunk.
+   * Where the list starts if page_token is empty. Default: the first chunk.
    *
    * @generated from oneof granary.v1.ListChunksRequest.from
    */
   from: {
     /**
-     * With this chunk.
+     * Starts at the chunk with this ordinal.
      *
      * @generated from field: int32 from_ordinal = 4;
      */
@@ -1447,7 +1479,7 @@ export type ListChunksRequest = Message<"granary.v1.ListChunksRequest"> & {
     case: "fromOrdinal";
   } | {
     /**
-     * With the first chunk that ends after this byte offset of the extracted text.
+     * Starts at the first chunk that ends after this byte offset in the extracted text.
      *
      * @generated from field: int64 from_offset = 5;
      */
@@ -1455,7 +1487,7 @@ export type ListChunksRequest = Message<"granary.v1.ListChunksRequest"> & {
     case: "fromOffset";
   } | {
     /**
-     * With the first chunk of this page, slide or sheet, or of a later one.
+     * Starts at the first chunk on or after this page, slide or sheet.
      *
      * @generated from field: int32 from_page = 6;
      */
@@ -1481,19 +1513,21 @@ export type ListChunksResponse = Message<"granary.v1.ListChunksResponse"> & {
   chunks: Chunk[];
 
   /**
+   * Token for the next page. Empty on the last page.
+   *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
 
   /**
-   * Version of the document the chunks belong to.
+   * The document version that the chunks belong to.
    *
    * @generated from field: int64 version = 3;
    */
   version: bigint;
 
   /**
-   * How many chunks that version has.
+   * Total number of chunks in that version.
    *
    * @generated from field: int32 total_size = 4;
    */
@@ -1524,15 +1558,15 @@ export type GetDocumentTextRequest = Message<"granary.v1.GetDocumentTextRequest"
   offset: bigint;
 
   /**
-   * Most bytes returned; 0 means 64 KiB.
+   * Maximum number of bytes to return. Default: 64 KiB.
    *
    * @generated from field: int32 max_bytes = 3;
    */
   maxBytes: number;
 
   /**
-   * The version that is wanted. One that was replaced can be had for some minutes more; after
-   * that the text is that of the newest version, as the answer says. 0: the newest.
+   * The version to read. Default: the latest. A replaced version stays available for a few minutes;
+   * after that the latest is returned, as the response's version shows.
    *
    * @generated from field: int64 version = 4;
    */
@@ -1551,7 +1585,8 @@ export const GetDocumentTextRequestSchema: GenMessage<GetDocumentTextRequest> = 
  */
 export type GetDocumentTextResponse = Message<"granary.v1.GetDocumentTextResponse"> & {
   /**
-   * White space between chunks is not kept to the letter; offsets are.
+   * The extracted text. Whitespace between chunks may differ from the original, but offsets are
+   * exact.
    *
    * @generated from field: string text = 1;
    */
@@ -1587,14 +1622,14 @@ export const GetDocumentTextResponseSchema: GenMessage<GetDocumentTextResponse> 
  */
 export type DownloadDocumentRequest = Message<"granary.v1.DownloadDocumentRequest"> & {
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * The newest version, or the one that searches see. 0: the newest.
+   * The version to download: the latest or the searchable one. Default: the latest.
    *
    * @generated from field: int64 version = 2;
    */
@@ -1613,14 +1648,14 @@ export const DownloadDocumentRequestSchema: GenMessage<DownloadDocumentRequest> 
  */
 export type DownloadDocumentResponse = Message<"granary.v1.DownloadDocumentResponse"> & {
   /**
-   * The next bytes.
+   * The next part of the content.
    *
    * @generated from field: bytes data = 1;
    */
   data: Uint8Array;
 
   /**
-   * The rest is in the first message only.
+   * The version. This field, size_bytes and media_type are set in the first message only.
    *
    * @generated from field: int64 version = 2;
    */
@@ -1632,7 +1667,7 @@ export type DownloadDocumentResponse = Message<"granary.v1.DownloadDocumentRespo
   sizeBytes: bigint;
 
   /**
-   * Empty when it is not known.
+   * The media type. Empty if unknown.
    *
    * @generated from field: string media_type = 4;
    */
@@ -1647,7 +1682,7 @@ export const DownloadDocumentResponseSchema: GenMessage<DownloadDocumentResponse
   messageDesc(file_granary_v1_document, 37);
 
 /**
- * Where a document version stands.
+ * The processing state of a document version.
  *
  * @generated from enum granary.v1.DocumentState
  */
@@ -1678,7 +1713,8 @@ export enum DocumentState {
   CHUNKING = 4,
 
   /**
-   * Already found by keywords; see keyword_searchable.
+   * Embeddings are being computed. Keyword search already finds the document; see
+   * keyword_searchable.
    *
    * @generated from enum value: DOCUMENT_STATE_EMBEDDING = 5;
    */
@@ -1695,7 +1731,7 @@ export enum DocumentState {
   READY = 7,
 
   /**
-   * Processed, and there is no text in it.
+   * The document was processed but contains no text.
    *
    * @generated from enum value: DOCUMENT_STATE_READY_EMPTY = 8;
    */
@@ -1724,35 +1760,35 @@ export const DocumentStateSchema: GenEnum<DocumentState> = /*@__PURE__*/
   enumDesc(file_granary_v1_document, 0);
 
 /**
- * What to do when the document is there already with the same bytes. CreateDocument says
- * which document that is.
+ * What to do if the document already exists with identical content. See CreateDocument for how
+ * documents are matched.
  *
  * @generated from enum granary.v1.OnDuplicate
  */
 export enum OnDuplicate {
   /**
-   * RETURN.
+   * Defaults to RETURN.
    *
    * @generated from enum value: ON_DUPLICATE_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Answer with the document that is there; nothing is processed again.
+   * Return the existing document without processing it again.
    *
    * @generated from enum value: ON_DUPLICATE_RETURN = 1;
    */
   RETURN = 1,
 
   /**
-   * Process it again as the next version of the document that is there.
+   * Process the content again as a new version of the existing document.
    *
    * @generated from enum value: ON_DUPLICATE_NEW_VERSION = 2;
    */
   NEW_VERSION = 2,
 
   /**
-   * ALREADY_EXISTS, also when any other document has the same bytes.
+   * Fail with ALREADY_EXISTS, also if any other document has identical content.
    *
    * @generated from enum value: ON_DUPLICATE_FAIL = 3;
    */
@@ -1766,7 +1802,7 @@ export const OnDuplicateSchema: GenEnum<OnDuplicate> = /*@__PURE__*/
   enumDesc(file_granary_v1_document, 1);
 
 /**
- * What BatchChangeDocuments does.
+ * The action that BatchChangeDocuments applies.
  *
  * @generated from enum granary.v1.DocumentAction
  */
@@ -1777,21 +1813,21 @@ export enum DocumentAction {
   UNSPECIFIED = 0,
 
   /**
-   * ReprocessDocument, for those that failed or were cancelled.
+   * Reprocesses failed and cancelled documents.
    *
    * @generated from enum value: DOCUMENT_ACTION_RETRY = 1;
    */
   RETRY = 1,
 
   /**
-   * ReprocessDocument, for those that are not being processed.
+   * Reprocesses all documents that are not being processed.
    *
    * @generated from enum value: DOCUMENT_ACTION_REPROCESS = 2;
    */
   REPROCESS = 2,
 
   /**
-   * CancelDocument, for those that are not done.
+   * Cancels unfinished documents.
    *
    * @generated from enum value: DOCUMENT_ACTION_CANCEL = 3;
    */
@@ -1803,7 +1839,7 @@ export enum DocumentAction {
   DELETE = 4,
 
   /**
-   * Sets and removes metadata values; the others stay.
+   * Sets and removes metadata keys. Other keys are unchanged.
    *
    * @generated from enum value: DOCUMENT_ACTION_EDIT_METADATA = 5;
    */
@@ -1817,31 +1853,31 @@ export const DocumentActionSchema: GenEnum<DocumentAction> = /*@__PURE__*/
   enumDesc(file_granary_v1_document, 2);
 
 /**
- * Documents of a knowledge base.
+ * Adds, reads, updates and deletes the documents of a knowledge base.
  *
  * @generated from service granary.v1.DocumentService
  */
 export const DocumentService: GenService<{
   /**
-   * Adds a document from inline text or bytes, a URL, or a finished upload, and
-   * answers when it is durably queued. Which document it is, new or known:
+   * Adds or updates a document from inline text, inline bytes, a URL or a completed upload. Returns
+   * when the document is durably queued for processing. The request is matched to an existing
+   * document as follows:
    *
-   *  1. With an origin: the one with this origin. If there is none, the one with
-   *     this document_id, provided that it has no origin yet: it gets this one.
-   *     Else a new one, with an id made of document_id and origin if another
-   *     document has the document_id.
-   *  2. With a document_id only: the one with this id.
-   *  3. With neither: the one with the same bytes and display name.
+   *  1. With an origin: the document with that origin. Otherwise the document with that
+   *     document_id, if it has no origin yet; it then takes this origin. Otherwise a new document
+   *     is created; if the document_id is taken, its id is derived from document_id and origin.
+   *  2. With only a document_id: the document with that id.
+   *  3. With neither: the document with the same content and display name.
    *
-   * Other bytes make the next version of a known document. The same bytes change its
-   * display name, metadata and expiry if the request has others, and nothing is
-   * processed again. A URL without an origin is its own origin, unless document_id
-   * names a document that is there. It is fetched again each time it is added; when
-   * the page is the same, the new version keeps what is there.
+   * Changed content creates a new version of the matched document. Identical content is not
+   * processed again, but the display name, metadata and expiry are updated from the request. A URL
+   * without an origin serves as its own origin, unless document_id names an existing document. A
+   * URL is fetched each time it is added; if the page is unchanged, the new version reuses the
+   * indexed content.
    *
    * Errors: ALREADY_EXISTS (DOCUMENT_DUPLICATE), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT,
-   * STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
-   * (UPLOAD_INVALID, URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
+   * STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (UPLOAD_INVALID,
+   * URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
    *
    * @generated from rpc granary.v1.DocumentService.CreateDocument
    */
@@ -1851,9 +1887,9 @@ export const DocumentService: GenService<{
     output: typeof CreateDocumentResponseSchema;
   },
   /**
-   * CreateDocument for many files of the tenant at once: all or none. The documents form a
-   * batch, which ListDocuments and BatchCancelDocuments know by its id. Errors: as
-   * CreateDocument; metadata of the error names the file.
+   * Creates documents from several files of the tenant, atomically. The documents form a batch,
+   * whose id you can pass to ListDocuments and BatchCancelDocuments. Errors: those of
+   * CreateDocument; the error metadata names the file.
    *
    * @generated from rpc granary.v1.DocumentService.BatchCreateDocuments
    */
@@ -1863,9 +1899,9 @@ export const DocumentService: GenService<{
     output: typeof BatchCreateDocumentsResponseSchema;
   },
   /**
-   * CreateDocument with the bytes streamed: first the header, then data of at
-   * most 1 MiB a message, 64 to 512 MiB in total. Errors: as CreateDocument, and
-   * INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
+   * Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
+   * in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
+   * Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
    *
    * @generated from rpc granary.v1.DocumentService.UploadDocument
    */
@@ -1875,10 +1911,9 @@ export const DocumentService: GenService<{
     output: typeof UploadDocumentResponseSchema;
   },
   /**
-   * Appends a part of an upload for clients that cannot stream. The first call
-   * has no token; each answer brings the token of the next call. Nothing of it
-   * is kept longer than 24 hours unless CreateDocument uses it.
-   * Errors: INVALID_ARGUMENT (UPLOAD_TOO_LARGE, UPLOAD_INVALID).
+   * Uploads a document in parts, for clients that cannot stream. Omit the token in the first call;
+   * each response returns the token for the next call. An upload that CreateDocument does not use
+   * is deleted within 24 hours. Errors: INVALID_ARGUMENT (UPLOAD_TOO_LARGE, UPLOAD_INVALID).
    *
    * @generated from rpc granary.v1.DocumentService.AppendUpload
    */
@@ -1888,7 +1923,7 @@ export const DocumentService: GenService<{
     output: typeof AppendUploadResponseSchema;
   },
   /**
-   * Reads a document. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+   * Returns a document and its processing state. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
    *
    * @generated from rpc granary.v1.DocumentService.GetDocument
    */
@@ -1908,10 +1943,10 @@ export const DocumentService: GenService<{
     output: typeof ListDocumentsResponseSchema;
   },
   /**
-   * Changes display name, metadata, expiry or origin of a document. Nothing is
-   * processed again; searches and filters see the change at once. Errors: NOT_FOUND
-   * (DOCUMENT_NOT_FOUND), ALREADY_EXISTS (DOCUMENT_DUPLICATE) when another document has
-   * the origin, ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (FIELD_MASK_INVALID).
+   * Updates the display name, metadata, expiry or origin of a document. The document is not
+   * processed again, and the change is visible to searches and filters immediately.
+   * Errors: NOT_FOUND (DOCUMENT_NOT_FOUND), ALREADY_EXISTS (DOCUMENT_DUPLICATE) if another document
+   * has that origin, ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (FIELD_MASK_INVALID).
    *
    * @generated from rpc granary.v1.DocumentService.UpdateDocument
    */
@@ -1921,8 +1956,8 @@ export const DocumentService: GenService<{
     output: typeof UpdateDocumentResponseSchema;
   },
   /**
-   * Deletes a document in any state. Searches find nothing of it from the
-   * acknowledgement on.
+   * Deletes a document in any state. It is excluded from search results as soon as the call
+   * returns.
    *
    * @generated from rpc granary.v1.DocumentService.DeleteDocument
    */
@@ -1932,7 +1967,7 @@ export const DocumentService: GenService<{
     output: typeof EmptySchema;
   },
   /**
-   * DeleteDocument for many documents at once: all or none.
+   * Deletes several documents atomically.
    *
    * @generated from rpc granary.v1.DocumentService.BatchDeleteDocuments
    */
@@ -1942,10 +1977,10 @@ export const DocumentService: GenService<{
     output: typeof BatchDeleteDocumentsResponseSchema;
   },
   /**
-   * Processes again, cancels, deletes or changes the metadata of many documents: those that
-   * are named, or all that match a filter. One call does so for up to 500 of them, all or
-   * none; call again with its token for the rest. Errors: INVALID_ARGUMENT when a document
-   * would have more than 64 metadata values; metadata of the error names it.
+   * Reprocesses, cancels, deletes or edits the metadata of documents in bulk. Select the documents
+   * by name or by filter. One call changes up to 500 documents atomically; call again with
+   * next_page_token for the rest. Errors: INVALID_ARGUMENT if a document would have more than 64
+   * metadata values; the error metadata names the document.
    *
    * @generated from rpc granary.v1.DocumentService.BatchChangeDocuments
    */
@@ -1955,7 +1990,8 @@ export const DocumentService: GenService<{
     output: typeof BatchChangeDocumentsResponseSchema;
   },
   /**
-   * Stops processing. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) when there is nothing to stop.
+   * Cancels the processing of a document. Errors: FAILED_PRECONDITION (DOCUMENT_STATE) if it is not
+   * being processed.
    *
    * @generated from rpc granary.v1.DocumentService.CancelDocument
    */
@@ -1965,7 +2001,7 @@ export const DocumentService: GenService<{
     output: typeof CancelDocumentResponseSchema;
   },
   /**
-   * CancelDocument for all documents of a batch that are not done.
+   * Cancels all unfinished documents of a batch.
    *
    * @generated from rpc granary.v1.DocumentService.BatchCancelDocuments
    */
@@ -1975,9 +2011,9 @@ export const DocumentService: GenService<{
     output: typeof BatchCancelDocumentsResponseSchema;
   },
   /**
-   * Processes a document again from its stored source, as a new version, with
-   * the configuration now in force. What is searchable stays so meanwhile.
-   * Errors: FAILED_PRECONDITION (DOCUMENT_STATE) while it is being processed.
+   * Reprocesses a document from its stored source with the current configuration. This creates a
+   * new version; the previous one stays searchable in the meantime. Errors: FAILED_PRECONDITION
+   * (DOCUMENT_STATE) if the document is being processed.
    *
    * @generated from rpc granary.v1.DocumentService.ReprocessDocument
    */
@@ -1987,7 +2023,7 @@ export const DocumentService: GenService<{
     output: typeof ReprocessDocumentResponseSchema;
   },
   /**
-   * Lists the chunks searches see, in order.
+   * Lists the chunks of a document's searchable version, in document order.
    *
    * @generated from rpc granary.v1.DocumentService.ListChunks
    */
@@ -1997,7 +2033,8 @@ export const DocumentService: GenService<{
     output: typeof ListChunksResponseSchema;
   },
   /**
-   * Reads extracted text, the text that byte offsets of chunks and hits point into.
+   * Returns the extracted text of a document. The byte offsets of chunks and hits refer to this
+   * text.
    *
    * @generated from rpc granary.v1.DocumentService.GetDocumentText
    */
@@ -2007,9 +2044,9 @@ export const DocumentService: GenService<{
     output: typeof GetDocumentTextResponseSchema;
   },
   /**
-   * Streams the source of a document: the bytes that were added or fetched. Errors: NOT_FOUND
-   * (DOCUMENT_NOT_FOUND), FAILED_PRECONDITION (DOCUMENT_STATE) when the version was replaced,
-   * or its URL has not been fetched.
+   * Downloads the source of a document, as it was uploaded or fetched. Errors: NOT_FOUND
+   * (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
+   * URL has not been fetched.
    *
    * @generated from rpc granary.v1.DocumentService.DownloadDocument
    */

@@ -19,13 +19,13 @@ export const file_granary_v1_draft: GenFile = /*@__PURE__*/
   fileDesc("ChZncmFuYXJ5L3YxL2RyYWZ0LnByb3RvEgpncmFuYXJ5LnYxIuEBCgVEcmFmdBIMCgRuYW1lGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIvCgtjcmVhdGVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLZXhwaXJlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhQKDHNvdXJjZV9jb3VudBgFIAEoBRISCgpzaXplX2J5dGVzGAYgASgDEigKB3NvdXJjZXMYByADKAsyFy5ncmFuYXJ5LnYxLkRyYWZ0U291cmNlIu4CCgtEcmFmdFNvdXJjZRIMCgRuYW1lGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIOCgZvcmlnaW4YAyABKAkSEwoLZG9jdW1lbnRfaWQYBCABKAkSEgoKc2l6ZV9ieXRlcxgFIAEoAxIOCgZzaGEyNTYYBiABKAkSEgoKc291cmNlX3VybBgHIAEoCRIMCgRyZWFkGAggASgIEhIKCm1lZGlhX3R5cGUYCSABKAkSEAoIbGFuZ3VhZ2UYCiABKAkSDQoFdGl0bGUYCyABKAkSDQoFcGFnZXMYDCABKAUSEAoId2FybmluZ3MYDSADKAkSEgoKdGV4dF9ieXRlcxgOIAEoAxIoCgVlcnJvchgPIAEoCzIZLmdyYW5hcnkudjEuRG9jdW1lbnRFcnJvchITCgtjaHVua19jb3VudBgQIAEoBRInCgZlZmZlY3QYESABKA4yFy5ncmFuYXJ5LnYxLkRyYWZ0RWZmZWN0IogBChJDcmVhdGVEcmFmdFJlcXVlc3QSDgoGcGFyZW50GAEgASgJEhAKCGRyYWZ0X2lkGAIgASgJEhQKDGRpc3BsYXlfbmFtZRgDIAEoCRImCgN0dGwYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKcmVxdWVzdF9pZBgFIAEoCSI3ChNDcmVhdGVEcmFmdFJlc3BvbnNlEiAKBWRyYWZ0GAEgASgLMhEuZ3JhbmFyeS52MS5EcmFmdCIfCg9HZXREcmFmdFJlcXVlc3QSDAoEbmFtZRgBIAEoCSI0ChBHZXREcmFmdFJlc3BvbnNlEiAKBWRyYWZ0GAEgASgLMhEuZ3JhbmFyeS52MS5EcmFmdCIjChFMaXN0RHJhZnRzUmVxdWVzdBIOCgZwYXJlbnQYASABKAkiNwoSTGlzdERyYWZ0c1Jlc3BvbnNlEiEKBmRyYWZ0cxgBIAMoCzIRLmdyYW5hcnkudjEuRHJhZnQioAEKFUFkZERyYWZ0U291cmNlUmVxdWVzdBIOCgZwYXJlbnQYASABKAkSJgoEc3BlYxgCIAEoCzIYLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjEg4KBHRleHQYAyABKAlIABIOCgRkYXRhGAQgASgMSAASDQoDdXJsGAUgASgJSAASFgoMdXBsb2FkX3Rva2VuGAYgASgJSABCCAoGc291cmNlIlMKFkFkZERyYWZ0U291cmNlUmVzcG9uc2USJwoGc291cmNlGAEgASgLMhcuZ3JhbmFyeS52MS5EcmFmdFNvdXJjZRIQCghyZXBsYWNlZBgCIAEoCCIoChhSZW1vdmVEcmFmdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSKhAQoTUHJldmlld0RyYWZ0UmVxdWVzdBIMCgRuYW1lGAEgASgJEiwKCGNodW5raW5nGAIgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCRISCgp0ZXh0X2J5dGVzGAUgASgFEhMKC3RleHRfb2Zmc2V0GAYgASgDIuEBChRQcmV2aWV3RHJhZnRSZXNwb25zZRInCgZzb3VyY2UYASABKAsyFy5ncmFuYXJ5LnYxLkRyYWZ0U291cmNlEiEKBmNodW5rcxgCIAMoCzIRLmdyYW5hcnkudjEuQ2h1bmsSFwoPbmV4dF9wYWdlX3Rva2VuGAMgASgJEhMKC2NodW5rX2NvdW50GAQgASgFEiwKCGNodW5raW5nGAUgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxIMCgR0ZXh0GAYgASgJEhMKC3dvcmRfY291bnRzGAcgAygFIlIKFEVzdGltYXRlRHJhZnRSZXF1ZXN0EgwKBG5hbWUYASABKAkSLAoIY2h1bmtpbmcYAiABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnIqMDChVFc3RpbWF0ZURyYWZ0UmVzcG9uc2USFQoNcGVuZGluZ19jb3VudBgBIAEoBRIRCgluZXdfY291bnQYAiABKAUSFQoNY2hhbmdlZF9jb3VudBgDIAEoBRIXCg91bmNoYW5nZWRfY291bnQYBCABKAUSFAoMZmFpbGVkX2NvdW50GAUgASgFEhMKC2NodW5rX2NvdW50GAYgASgDEhIKCndvcmRfY291bnQYByABKAMSFQoNc3RvcmFnZV9ieXRlcxgIIAEoAxIZChF2ZWN0b3Jfb3BlcmF0aW9ucxgJIAEoAxIyCg9wcm9jZXNzaW5nX3RpbWUYCiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SHwoXcHJvY2Vzc2luZ190aW1lX2d1ZXNzZWQYCyABKAgSDwoHcmVmdXNlZBgMIAEoCBIWCg5yZWZ1c2FsX3JlYXNvbhgNIAEoCRIXCg9yZWZ1c2FsX21lc3NhZ2UYDiABKAkSKAoHc291cmNlcxgPIAMoCzIXLmdyYW5hcnkudjEuRHJhZnRTb3VyY2UiZAoSQ29tbWl0RHJhZnRSZXF1ZXN0EgwKBG5hbWUYASABKAkSLAoIY2h1bmtpbmcYAiABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnEhIKCnJlcXVlc3RfaWQYAyABKAkiRQoTQ29tbWl0RHJhZnRSZXNwb25zZRIuCglkb2N1bWVudHMYASADKAsyGy5ncmFuYXJ5LnYxLkNvbW1pdHRlZFNvdXJjZSJdCg9Db21taXR0ZWRTb3VyY2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50EhEKCWR1cGxpY2F0ZRgCIAEoCBIPCgd1cGRhdGVkGAMgASgIIiIKEkRlbGV0ZURyYWZ0UmVxdWVzdBIMCgRuYW1lGAEgASgJKncKC0RyYWZ0RWZmZWN0EhwKGERSQUZUX0VGRkVDVF9VTlNQRUNJRklFRBAAEhQKEERSQUZUX0VGRkVDVF9ORVcQARIYChREUkFGVF9FRkZFQ1RfQ0hBTkdFRBACEhoKFkRSQUZUX0VGRkVDVF9VTkNIQU5HRUQQAzKLBgoMRHJhZnRTZXJ2aWNlElMKC0NyZWF0ZURyYWZ0Eh4uZ3JhbmFyeS52MS5DcmVhdGVEcmFmdFJlcXVlc3QaHy5ncmFuYXJ5LnYxLkNyZWF0ZURyYWZ0UmVzcG9uc2UiA5ACAhJKCghHZXREcmFmdBIbLmdyYW5hcnkudjEuR2V0RHJhZnRSZXF1ZXN0GhwuZ3JhbmFyeS52MS5HZXREcmFmdFJlc3BvbnNlIgOQAgESUAoKTGlzdERyYWZ0cxIdLmdyYW5hcnkudjEuTGlzdERyYWZ0c1JlcXVlc3QaHi5ncmFuYXJ5LnYxLkxpc3REcmFmdHNSZXNwb25zZSIDkAIBElwKDkFkZERyYWZ0U291cmNlEiEuZ3JhbmFyeS52MS5BZGREcmFmdFNvdXJjZVJlcXVlc3QaIi5ncmFuYXJ5LnYxLkFkZERyYWZ0U291cmNlUmVzcG9uc2UiA5ACAhJWChFSZW1vdmVEcmFmdFNvdXJjZRIkLmdyYW5hcnkudjEuUmVtb3ZlRHJhZnRTb3VyY2VSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISVgoMUHJldmlld0RyYWZ0Eh8uZ3JhbmFyeS52MS5QcmV2aWV3RHJhZnRSZXF1ZXN0GiAuZ3JhbmFyeS52MS5QcmV2aWV3RHJhZnRSZXNwb25zZSIDkAICElkKDUVzdGltYXRlRHJhZnQSIC5ncmFuYXJ5LnYxLkVzdGltYXRlRHJhZnRSZXF1ZXN0GiEuZ3JhbmFyeS52MS5Fc3RpbWF0ZURyYWZ0UmVzcG9uc2UiA5ACAhJTCgtDb21taXREcmFmdBIeLmdyYW5hcnkudjEuQ29tbWl0RHJhZnRSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5Db21taXREcmFmdFJlc3BvbnNlIgOQAgISSgoLRGVsZXRlRHJhZnQSHi5ncmFuYXJ5LnYxLkRlbGV0ZURyYWZ0UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_document]);
 
 /**
- * Sources that are put together for a knowledge base.
+ * A set of sources staged for a knowledge base.
  *
  * @generated from message granary.v1.Draft
  */
 export type Draft = Message<"granary.v1.Draft"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}
+   * Format: knowledgeBases/{kb}/drafts/{draft}.
    *
    * @generated from field: string name = 1;
    */
@@ -42,7 +42,7 @@ export type Draft = Message<"granary.v1.Draft"> & {
   createTime?: Timestamp;
 
   /**
-   * When its time is over.
+   * When the draft expires.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 4;
    */
@@ -54,14 +54,14 @@ export type Draft = Message<"granary.v1.Draft"> & {
   sourceCount: number;
 
   /**
-   * Bytes of all sources, as far as they are known: those of a URL are once it was fetched.
+   * Total size of the sources, in bytes. A URL counts only after it has been fetched.
    *
    * @generated from field: int64 size_bytes = 6;
    */
   sizeBytes: bigint;
 
   /**
-   * In the order they were added. Not in lists of drafts.
+   * The sources, in the order they were added. Omitted by ListDrafts.
    *
    * @generated from field: repeated granary.v1.DraftSource sources = 7;
    */
@@ -76,13 +76,13 @@ export const DraftSchema: GenMessage<Draft> = /*@__PURE__*/
   messageDesc(file_granary_v1_draft, 0);
 
 /**
- * A source of a draft.
+ * A source in a draft.
  *
  * @generated from message granary.v1.DraftSource
  */
 export type DraftSource = Message<"granary.v1.DraftSource"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+   * Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
    *
    * @generated from field: string name = 1;
    */
@@ -94,14 +94,14 @@ export type DraftSource = Message<"granary.v1.DraftSource"> & {
   displayName: string;
 
   /**
-   * As it was given; that of a URL is its address.
+   * The origin, as given in the request. For URL sources, the URL.
    *
    * @generated from field: string origin = 3;
    */
   origin: string;
 
   /**
-   * As it was given.
+   * The document id, as given in the request.
    *
    * @generated from field: string document_id = 4;
    */
@@ -113,21 +113,21 @@ export type DraftSource = Message<"granary.v1.DraftSource"> & {
   sizeBytes: bigint;
 
   /**
-   * SHA-256 of the source in hex.
+   * SHA-256 hash of the source, in hex.
    *
    * @generated from field: string sha256 = 6;
    */
   sha256: string;
 
   /**
-   * Set for URL sources.
+   * The URL of the source. Set for URL sources only.
    *
    * @generated from field: string source_url = 7;
    */
   sourceUrl: string;
 
   /**
-   * It was read: what follows is known.
+   * Whether the source has been parsed. The following fields are set only then.
    *
    * @generated from field: bool read = 8;
    */
@@ -139,7 +139,7 @@ export type DraftSource = Message<"granary.v1.DraftSource"> & {
   mediaType: string;
 
   /**
-   * ISO 639-1, when known.
+   * The language as an ISO 639-1 code, if known.
    *
    * @generated from field: string language = 10;
    */
@@ -168,14 +168,15 @@ export type DraftSource = Message<"granary.v1.DraftSource"> & {
   textBytes: bigint;
 
   /**
-   * Why it cannot be read. Committed, its document would fail with this.
+   * Why the source cannot be parsed. If committed, its document would fail with this error.
    *
    * @generated from field: granary.v1.DocumentError error = 15;
    */
   error?: DocumentError;
 
   /**
-   * In answers of EstimateDraft: chunks that it would be cut into, and what would become of it.
+   * Number of chunks that the source would produce. This field and effect are set by EstimateDraft
+   * only.
    *
    * @generated from field: int32 chunk_count = 16;
    */
@@ -199,14 +200,14 @@ export const DraftSourceSchema: GenMessage<DraftSource> = /*@__PURE__*/
  */
 export type CreateDraftRequest = Message<"granary.v1.CreateDraftRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * Assigned when empty.
+   * Id of the draft. Generated if empty.
    *
    * @generated from field: string draft_id = 2;
    */
@@ -218,13 +219,15 @@ export type CreateDraftRequest = Message<"granary.v1.CreateDraftRequest"> & {
   displayName: string;
 
   /**
-   * How long it is kept: a minute to 23 hours. Unset: 20 hours.
+   * Time to live: 1 minute to 23 hours. Default: 20 hours.
    *
    * @generated from field: google.protobuf.Duration ttl = 4;
    */
   ttl?: Duration;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 5;
    */
   requestId: string;
@@ -259,7 +262,7 @@ export const CreateDraftResponseSchema: GenMessage<CreateDraftResponse> = /*@__P
  */
 export type GetDraftRequest = Message<"granary.v1.GetDraftRequest"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}
+   * Format: knowledgeBases/{kb}/drafts/{draft}.
    *
    * @generated from field: string name = 1;
    */
@@ -295,7 +298,7 @@ export const GetDraftResponseSchema: GenMessage<GetDraftResponse> = /*@__PURE__*
  */
 export type ListDraftsRequest = Message<"granary.v1.ListDraftsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
@@ -314,7 +317,7 @@ export const ListDraftsRequestSchema: GenMessage<ListDraftsRequest> = /*@__PURE_
  */
 export type ListDraftsResponse = Message<"granary.v1.ListDraftsResponse"> & {
   /**
-   * All of them: there are 100 at most.
+   * All drafts, at most 100. The list is not paginated.
    *
    * @generated from field: repeated granary.v1.Draft drafts = 1;
    */
@@ -333,14 +336,14 @@ export const ListDraftsResponseSchema: GenMessage<ListDraftsResponse> = /*@__PUR
  */
 export type AddDraftSourceRequest = Message<"granary.v1.AddDraftSourceRequest"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}
+   * Format: knowledgeBases/{kb}/drafts/{draft}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * As for CreateDocument; the knowledge base is the draft's. A ttl counts from the commit.
+   * As in CreateDocument; the knowledge base is that of the draft. A ttl starts at the commit.
    *
    * @generated from field: granary.v1.DocumentSpec spec = 2;
    */
@@ -351,7 +354,7 @@ export type AddDraftSourceRequest = Message<"granary.v1.AddDraftSourceRequest"> 
    */
   source: {
     /**
-     * Inline text, treated as text/plain unless media_type says otherwise.
+     * Inline text. Treated as text/plain unless media_type is set.
      *
      * @generated from field: string text = 3;
      */
@@ -367,7 +370,8 @@ export type AddDraftSourceRequest = Message<"granary.v1.AddDraftSourceRequest"> 
     case: "data";
   } | {
     /**
-     * http or https; fetched when the draft is previewed or estimated, else after the commit.
+     * An http or https URL. It is fetched when the draft is previewed or estimated, otherwise after
+     * the commit.
      *
      * @generated from field: string url = 5;
      */
@@ -375,7 +379,7 @@ export type AddDraftSourceRequest = Message<"granary.v1.AddDraftSourceRequest"> 
     case: "url";
   } | {
     /**
-     * Token of the last DocumentService.AppendUpload.
+     * The token returned by the last DocumentService.AppendUpload call.
      *
      * @generated from field: string upload_token = 6;
      */
@@ -401,7 +405,7 @@ export type AddDraftSourceResponse = Message<"granary.v1.AddDraftSourceResponse"
   source?: DraftSource;
 
   /**
-   * It took the place of a source that would be the same document.
+   * The source replaced an existing source for the same document.
    *
    * @generated from field: bool replaced = 2;
    */
@@ -420,7 +424,7 @@ export const AddDraftSourceResponseSchema: GenMessage<AddDraftSourceResponse> = 
  */
 export type RemoveDraftSourceRequest = Message<"granary.v1.RemoveDraftSourceRequest"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+   * Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
    *
    * @generated from field: string name = 1;
    */
@@ -439,42 +443,43 @@ export const RemoveDraftSourceRequestSchema: GenMessage<RemoveDraftSourceRequest
  */
 export type PreviewDraftRequest = Message<"granary.v1.PreviewDraftRequest"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}/sources/{source}
+   * Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Settings to try. An unset one is that of the source, else of the knowledge base.
+   * Chunking settings to try. An unset field falls back to the source's setting, then to the
+   * knowledge base's.
    *
    * @generated from field: granary.v1.ChunkingConfig chunking = 2;
    */
   chunking?: ChunkingConfig;
 
   /**
-   * Most chunks of a page; 0 means 50.
+   * Maximum number of chunks per page. Default: 50.
    *
    * @generated from field: int32 page_size = 3;
    */
   pageSize: number;
 
   /**
-   * To be sent with the same settings as before.
+   * The next_page_token of the previous page. Send it with the same chunking settings.
    *
    * @generated from field: string page_token = 4;
    */
   pageToken: string;
 
   /**
-   * Most bytes of the extracted text to return; 0: none.
+   * Maximum number of bytes of extracted text to return. Default: no text.
    *
    * @generated from field: int32 text_bytes = 5;
    */
   textBytes: number;
 
   /**
-   * Byte offset of the text to start from.
+   * Byte offset at which the returned text starts.
    *
    * @generated from field: int64 text_offset = 6;
    */
@@ -498,40 +503,42 @@ export type PreviewDraftResponse = Message<"granary.v1.PreviewDraftResponse"> & 
   source?: DraftSource;
 
   /**
-   * As the document would have them, but for vectors.
+   * The chunks that the document would have, without embeddings.
    *
    * @generated from field: repeated granary.v1.Chunk chunks = 2;
    */
   chunks: Chunk[];
 
   /**
+   * Token for the next page. Empty on the last page.
+   *
    * @generated from field: string next_page_token = 3;
    */
   nextPageToken: string;
 
   /**
-   * All of the source.
+   * Total number of chunks in the source.
    *
    * @generated from field: int32 chunk_count = 4;
    */
   chunkCount: number;
 
   /**
-   * Settings that the chunks were made with.
+   * The chunking settings that were applied.
    *
    * @generated from field: granary.v1.ChunkingConfig chunking = 5;
    */
   chunking?: ChunkingConfig;
 
   /**
-   * The extracted text from text_offset on.
+   * The extracted text, starting at text_offset.
    *
    * @generated from field: string text = 6;
    */
   text: string;
 
   /**
-   * Size of each of these chunks, in words as ChunkingConfig counts them.
+   * Size of each returned chunk, in words as defined by ChunkingConfig.
    *
    * @generated from field: repeated int32 word_counts = 7;
    */
@@ -550,14 +557,14 @@ export const PreviewDraftResponseSchema: GenMessage<PreviewDraftResponse> = /*@_
  */
 export type EstimateDraftRequest = Message<"granary.v1.EstimateDraftRequest"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}
+   * Format: knowledgeBases/{kb}/drafts/{draft}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Settings to try, as in PreviewDraftRequest.
+   * Chunking settings to try, as in PreviewDraftRequest.
    *
    * @generated from field: granary.v1.ChunkingConfig chunking = 2;
    */
@@ -576,7 +583,8 @@ export const EstimateDraftRequestSchema: GenMessage<EstimateDraftRequest> = /*@_
  */
 export type EstimateDraftResponse = Message<"granary.v1.EstimateDraftResponse"> & {
   /**
-   * Sources that are still being read. The numbers below are without them: ask again.
+   * Number of sources still being parsed. They are excluded from the other figures; call again for
+   * a complete estimate.
    *
    * @generated from field: int32 pending_count = 1;
    */
@@ -598,66 +606,66 @@ export type EstimateDraftResponse = Message<"granary.v1.EstimateDraftResponse"> 
   unchangedCount: number;
 
   /**
-   * Sources that cannot be read. Their documents would fail.
+   * Number of sources that cannot be parsed. Their documents would fail.
    *
    * @generated from field: int32 failed_count = 5;
    */
   failedCount: number;
 
   /**
-   * Chunks of new documents and new versions.
+   * Number of chunks in new documents and new versions.
    *
    * @generated from field: int64 chunk_count = 6;
    */
   chunkCount: bigint;
 
   /**
-   * Words that would be embedded: those of the chunks with the titles and headings before
-   * them, without texts that are embedded already.
+   * Number of words that would be embedded: the chunks with their title and heading prefixes,
+   * excluding text that is already embedded.
    *
    * @generated from field: int64 word_count = 7;
    */
   wordCount: bigint;
 
   /**
-   * Bytes by which the stored sources grow; below 0 when they shrink.
+   * Change in source storage, in bytes. Negative if storage would shrink.
    *
    * @generated from field: int64 storage_bytes = 8;
    */
   storageBytes: bigint;
 
   /**
-   * Out of the tenant's limit of vector operations.
+   * Number of vector operations that would count against the tenant's rate limit.
    *
    * @generated from field: int64 vector_operations = 9;
    */
   vectorOperations: bigint;
 
   /**
-   * Time until all documents are ready, if nobody else has work for this server: from the time
-   * that reading the sources took, and the pace at which it has embedded texts lately. Unset
-   * while that is not known.
+   * Estimated time until all documents are ready on an otherwise idle server. Based on the measured
+   * parsing time and recent embedding throughput. Unset if unknown.
    *
    * @generated from field: google.protobuf.Duration processing_time = 10;
    */
   processingTime?: Duration;
 
   /**
-   * The pace was measured with a few chunks only.
+   * The estimate is rough because throughput was measured on only a few chunks.
    *
    * @generated from field: bool processing_time_guessed = 11;
    */
   processingTimeGuessed: boolean;
 
   /**
-   * CommitDraft would be refused, by the limits of the tenant or for another reason.
+   * CommitDraft would be rejected, for example because of a tenant limit.
    *
    * @generated from field: bool refused = 12;
    */
   refused: boolean;
 
   /**
-   * With refused: the reason, such as DOCUMENT_LIMIT or STORAGE_LIMIT, and what it means.
+   * With refused: the error reason, such as DOCUMENT_LIMIT or STORAGE_LIMIT. refusal_message
+   * explains it.
    *
    * @generated from field: string refusal_reason = 13;
    */
@@ -669,7 +677,7 @@ export type EstimateDraftResponse = Message<"granary.v1.EstimateDraftResponse"> 
   refusalMessage: string;
 
   /**
-   * Sources of the draft, with chunk_count and effect.
+   * The draft's sources, with chunk_count and effect set.
    *
    * @generated from field: repeated granary.v1.DraftSource sources = 15;
    */
@@ -688,21 +696,22 @@ export const EstimateDraftResponseSchema: GenMessage<EstimateDraftResponse> = /*
  */
 export type CommitDraftRequest = Message<"granary.v1.CommitDraftRequest"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}
+   * Format: knowledgeBases/{kb}/drafts/{draft}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * As in PreviewDraftRequest: the documents are cut as they were shown with it.
+   * Chunking settings, as in PreviewDraftRequest. The same settings produce the chunks that the
+   * preview showed.
    *
    * @generated from field: granary.v1.ChunkingConfig chunking = 2;
    */
   chunking?: ChunkingConfig;
 
   /**
-   * Makes a retry safe for 72 hours; the Idempotency-Key header does the same.
+   * Idempotency key: makes retries safe for 72 hours. Equivalent to the Idempotency-Key header.
    *
    * @generated from field: string request_id = 3;
    */
@@ -721,7 +730,7 @@ export const CommitDraftRequestSchema: GenMessage<CommitDraftRequest> = /*@__PUR
  */
 export type CommitDraftResponse = Message<"granary.v1.CommitDraftResponse"> & {
   /**
-   * One for each source, in their order.
+   * One result per source, in the order of the sources.
    *
    * @generated from field: repeated granary.v1.CommittedSource documents = 1;
    */
@@ -736,7 +745,7 @@ export const CommitDraftResponseSchema: GenMessage<CommitDraftResponse> = /*@__P
   messageDesc(file_granary_v1_draft, 16);
 
 /**
- * What became of a source.
+ * The result of committing one source.
  *
  * @generated from message granary.v1.CommittedSource
  */
@@ -747,7 +756,7 @@ export type CommittedSource = Message<"granary.v1.CommittedSource"> & {
   document?: Document;
 
   /**
-   * As in CreateDocumentResponse.
+   * This field and updated are the same as in CreateDocumentResponse.
    *
    * @generated from field: bool duplicate = 2;
    */
@@ -771,7 +780,7 @@ export const CommittedSourceSchema: GenMessage<CommittedSource> = /*@__PURE__*/
  */
 export type DeleteDraftRequest = Message<"granary.v1.DeleteDraftRequest"> & {
   /**
-   * knowledgeBases/{kb}/drafts/{draft}
+   * Format: knowledgeBases/{kb}/drafts/{draft}.
    *
    * @generated from field: string name = 1;
    */
@@ -786,7 +795,7 @@ export const DeleteDraftRequestSchema: GenMessage<DeleteDraftRequest> = /*@__PUR
   messageDesc(file_granary_v1_draft, 18);
 
 /**
- * What committing a source would do.
+ * The effect that committing a source would have.
  *
  * @generated from enum granary.v1.DraftEffect
  */
@@ -797,21 +806,21 @@ export enum DraftEffect {
   UNSPECIFIED = 0,
 
   /**
-   * Make a new document.
+   * Creates a new document.
    *
    * @generated from enum value: DRAFT_EFFECT_NEW = 1;
    */
   NEW = 1,
 
   /**
-   * Make the next version of a document.
+   * Creates a new version of an existing document.
    *
    * @generated from enum value: DRAFT_EFFECT_CHANGED = 2;
    */
   CHANGED = 2,
 
   /**
-   * Process nothing: the document is there with the same bytes.
+   * Processes nothing: the document exists with identical content.
    *
    * @generated from enum value: DRAFT_EFFECT_UNCHANGED = 3;
    */
@@ -825,17 +834,17 @@ export const DraftEffectSchema: GenEnum<DraftEffect> = /*@__PURE__*/
   enumDesc(file_granary_v1_draft, 0);
 
 /**
- * Drafts: sources that are put together beside a knowledge base, to see what they would
- * come to before any of it is added. A draft is kept for a set time and may be lost
- * before; what must last is to be committed. Everybody who may add documents to the
- * knowledge base may use its drafts.
+ * Stages sources in a draft, so that you can preview their chunks and estimate their cost before
+ * adding them to a knowledge base. Drafts are temporary and may be lost before they expire: commit
+ * anything that you need to keep. Anyone who can add documents to a knowledge base can use its
+ * drafts.
  *
  * @generated from service granary.v1.DraftService
  */
 export const DraftService: GenService<{
   /**
-   * Begins a draft. Errors: ALREADY_EXISTS (DRAFT_EXISTS), RESOURCE_EXHAUSTED (TOO_MANY)
-   * when the tenant has 100 drafts.
+   * Creates a draft. Errors: ALREADY_EXISTS (DRAFT_EXISTS), RESOURCE_EXHAUSTED (TOO_MANY) if the
+   * tenant already has 100 drafts.
    *
    * @generated from rpc granary.v1.DraftService.CreateDraft
    */
@@ -845,8 +854,7 @@ export const DraftService: GenService<{
     output: typeof CreateDraftResponseSchema;
   },
   /**
-   * Reads a draft with its sources. Errors: NOT_FOUND (DRAFT_NOT_FOUND), also when its time
-   * is over.
+   * Returns a draft and its sources. Errors: NOT_FOUND (DRAFT_NOT_FOUND), also if it has expired.
    *
    * @generated from rpc granary.v1.DraftService.GetDraft
    */
@@ -856,7 +864,7 @@ export const DraftService: GenService<{
     output: typeof GetDraftResponseSchema;
   },
   /**
-   * Lists the drafts of a knowledge base, the oldest first, without their sources.
+   * Lists the drafts of a knowledge base, oldest first, without their sources.
    *
    * @generated from rpc granary.v1.DraftService.ListDrafts
    */
@@ -866,10 +874,10 @@ export const DraftService: GenService<{
     output: typeof ListDraftsResponseSchema;
   },
   /**
-   * Adds a source to a draft, as CreateDocument takes it. One that would be the same document
-   * as a source of the draft (same origin; else same document_id; else same bytes and display
-   * name) takes that one's place. Errors: RESOURCE_EXHAUSTED (TOO_MANY) beyond 1,000 sources
-   * or 4 GiB, and those of CreateDocument.
+   * Adds a source to a draft, with the same inputs as CreateDocument. It replaces an existing
+   * source for the same document, matched by origin, then by document_id, then by content and
+   * display name. Errors: RESOURCE_EXHAUSTED (TOO_MANY) above 1,000 sources or 4 GiB, and those of
+   * CreateDocument.
    *
    * @generated from rpc granary.v1.DraftService.AddDraftSource
    */
@@ -879,7 +887,7 @@ export const DraftService: GenService<{
     output: typeof AddDraftSourceResponseSchema;
   },
   /**
-   * Takes a source out of a draft. Errors: NOT_FOUND (DRAFT_NOT_FOUND).
+   * Removes a source from a draft. Errors: NOT_FOUND (DRAFT_NOT_FOUND).
    *
    * @generated from rpc granary.v1.DraftService.RemoveDraftSource
    */
@@ -889,11 +897,11 @@ export const DraftService: GenService<{
     output: typeof EmptySchema;
   },
   /**
-   * Shows the text of a source and the chunks it would be cut into, by the settings of the
-   * knowledge base or those given here. A URL is fetched the first time. What takes longer
-   * than the call goes on behind it: the error is UNAVAILABLE (DRAFT_READING) then, and the
-   * same call finds the result later. Errors: FAILED_PRECONDITION (DRAFT_SOURCE_UNREADABLE)
-   * with the cause, as in DocumentError.
+   * Previews the extracted text and chunks of a source. Uses the knowledge base's chunking settings
+   * unless the request overrides them. A URL is fetched on first use. If parsing outlasts the call,
+   * it continues in the background and the call fails with UNAVAILABLE (DRAFT_READING); retry to
+   * get the result. Errors: FAILED_PRECONDITION (DRAFT_SOURCE_UNREADABLE) with the cause, as in
+   * DocumentError.
    *
    * @generated from rpc granary.v1.DraftService.PreviewDraft
    */
@@ -903,8 +911,9 @@ export const DraftService: GenService<{
     output: typeof PreviewDraftResponseSchema;
   },
   /**
-   * Tells what committing the draft would come to. All sources are read and cut for it; what
-   * is not read when the call must answer is counted as pending, and reading goes on.
+   * Estimates the result and cost of committing a draft. All sources are parsed and chunked. Those
+   * that are unfinished when the call returns are counted as pending and continue in the
+   * background.
    *
    * @generated from rpc granary.v1.DraftService.EstimateDraft
    */
@@ -914,10 +923,9 @@ export const DraftService: GenService<{
     output: typeof EstimateDraftResponseSchema;
   },
   /**
-   * Adds all sources of a draft to the knowledge base, as CreateDocument would one after the
-   * other, and ends the draft. All documents are added or none. A page that was fetched for
-   * the draft is added as it was then. Errors: as CreateDocument; FAILED_PRECONDITION
-   * (DRAFT_EMPTY).
+   * Adds all sources of a draft to the knowledge base atomically, and deletes the draft. Each
+   * source is added in order, as by CreateDocument. A page that was fetched for the draft is not
+   * fetched again. Errors: those of CreateDocument; FAILED_PRECONDITION (DRAFT_EMPTY).
    *
    * @generated from rpc granary.v1.DraftService.CommitDraft
    */
@@ -927,8 +935,8 @@ export const DraftService: GenService<{
     output: typeof CommitDraftResponseSchema;
   },
   /**
-   * Deletes a draft with its sources. Nothing of the knowledge base changes. Errors:
-   * NOT_FOUND (DRAFT_NOT_FOUND).
+   * Deletes a draft and its sources. The knowledge base is unchanged. Errors: NOT_FOUND
+   * (DRAFT_NOT_FOUND).
    *
    * @generated from rpc granary.v1.DraftService.DeleteDraft
    */

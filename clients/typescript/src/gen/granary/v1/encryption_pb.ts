@@ -15,55 +15,55 @@ export const file_granary_v1_encryption: GenFile = /*@__PURE__*/
   fileDesc("ChtncmFuYXJ5L3YxL2VuY3J5cHRpb24ucHJvdG8SCmdyYW5hcnkudjEiyQEKClRlbmFudEtleXMSDgoGdGVuYW50GAEgASgJEg8KB3ZlcnNpb24YAiABKAMSDgoGa2V5X2lkGAMgASgJEhUKDW1hc3Rlcl9rZXlfaWQYBCABKAkSLwoLY3JlYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3JvdGF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglkZXN0cm95ZWQYByABKAgiOAoPTGlzdEtleXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIlEKEExpc3RLZXlzUmVzcG9uc2USJAoEa2V5cxgBIAMoCzIWLmdyYW5hcnkudjEuVGVuYW50S2V5cxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiIgoQUm90YXRlS2V5UmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkiOQoRUm90YXRlS2V5UmVzcG9uc2USJAoEa2V5cxgBIAEoCzIWLmdyYW5hcnkudjEuVGVuYW50S2V5cyIYChZSb3RhdGVNYXN0ZXJLZXlSZXF1ZXN0IlkKF1JvdGF0ZU1hc3RlcktleVJlc3BvbnNlEhUKDW1hc3Rlcl9rZXlfaWQYASABKAkSFQoNd3JhcHBlZF9jb3VudBgCIAEoBRIQCghjb21wbGV0ZRgDIAEoCCI8ChZSZWVuY3J5cHRUZW5hbnRSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRISCgpwYWdlX3Rva2VuGAIgASgJItwBChdSZWVuY3J5cHRUZW5hbnRSZXNwb25zZRISCgpzZWVuX2NvdW50GAEgASgDEhQKDHNlYWxlZF9jb3VudBgCIAEoAxIUCgxicm9rZW5fY291bnQYAyABKAMSDQoFc3RhZ2UYBCABKAkSFwoPbmV4dF9wYWdlX3Rva2VuGAUgASgJEhcKD2Rlc3Ryb3llZF9jb3VudBgGIAEoBRIQCghjb21wbGV0ZRgHIAEoCBIuCgpub3RfYmVmb3JlGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcDLrAgoRRW5jcnlwdGlvblNlcnZpY2USSgoITGlzdEtleXMSGy5ncmFuYXJ5LnYxLkxpc3RLZXlzUmVxdWVzdBocLmdyYW5hcnkudjEuTGlzdEtleXNSZXNwb25zZSIDkAIBEkgKCVJvdGF0ZUtleRIcLmdyYW5hcnkudjEuUm90YXRlS2V5UmVxdWVzdBodLmdyYW5hcnkudjEuUm90YXRlS2V5UmVzcG9uc2USXwoPUm90YXRlTWFzdGVyS2V5EiIuZ3JhbmFyeS52MS5Sb3RhdGVNYXN0ZXJLZXlSZXF1ZXN0GiMuZ3JhbmFyeS52MS5Sb3RhdGVNYXN0ZXJLZXlSZXNwb25zZSIDkAICEl8KD1JlZW5jcnlwdFRlbmFudBIiLmdyYW5hcnkudjEuUmVlbmNyeXB0VGVuYW50UmVxdWVzdBojLmdyYW5hcnkudjEuUmVlbmNyeXB0VGVuYW50UmVzcG9uc2UiA5ACAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
- * What may be known of the keys of a tenant.
+ * Metadata about a tenant's encryption keys.
  *
  * @generated from message granary.v1.TenantKeys
  */
 export type TenantKeys = Message<"granary.v1.TenantKeys"> & {
   /**
-   * tenants/{tenant}; empty for the store's own.
+   * Format: tenants/{tenant}. Empty for the store's own keys.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * Rises with each change.
+   * Incremented on every change.
    *
    * @generated from field: int64 version = 2;
    */
   version: bigint;
 
   /**
-   * Names the key that seals.
+   * Id of the current data key, which encrypts new writes.
    *
    * @generated from field: string key_id = 3;
    */
   keyId: string;
 
   /**
-   * Names the master key that wraps them.
+   * Id of the master key that wraps the tenant's keys.
    *
    * @generated from field: string master_key_id = 4;
    */
   masterKeyId: string;
 
   /**
-   * When the tenant got keys.
+   * When the tenant's first key was created.
    *
    * @generated from field: google.protobuf.Timestamp create_time = 5;
    */
   createTime?: Timestamp;
 
   /**
-   * When the key that seals was made.
+   * When the current data key was created.
    *
    * @generated from field: google.protobuf.Timestamp rotate_time = 6;
    */
   rotateTime?: Timestamp;
 
   /**
-   * The keys are gone for good, and with them what was stored under them.
+   * The keys were permanently destroyed, so the data encrypted with them is unrecoverable.
    *
    * @generated from field: bool destroyed = 7;
    */
@@ -82,14 +82,14 @@ export const TenantKeysSchema: GenMessage<TenantKeys> = /*@__PURE__*/
  */
 export type ListKeysRequest = Message<"granary.v1.ListKeysRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
-   * next_page_token of the page before.
+   * The next_page_token of the previous page.
    *
    * @generated from field: string page_token = 2;
    */
@@ -113,7 +113,7 @@ export type ListKeysResponse = Message<"granary.v1.ListKeysResponse"> & {
   keys: TenantKeys[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -132,7 +132,7 @@ export const ListKeysResponseSchema: GenMessage<ListKeysResponse> = /*@__PURE__*
  */
 export type RotateKeyRequest = Message<"granary.v1.RotateKeyRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}
+   * Format: tenants/{tenant} or {tenant}.
    *
    * @generated from field: string tenant = 1;
    */
@@ -181,21 +181,21 @@ export const RotateMasterKeyRequestSchema: GenMessage<RotateMasterKeyRequest> = 
  */
 export type RotateMasterKeyResponse = Message<"granary.v1.RotateMasterKeyResponse"> & {
   /**
-   * Names the master key that wraps now.
+   * Id of the current master key.
    *
    * @generated from field: string master_key_id = 1;
    */
   masterKeyId: string;
 
   /**
-   * Tenants whose keys this call has wrapped.
+   * Number of tenants whose keys this call rewrapped.
    *
    * @generated from field: int32 wrapped_count = 2;
    */
   wrappedCount: number;
 
   /**
-   * All keys are wrapped under it.
+   * All keys are now wrapped by the current master key.
    *
    * @generated from field: bool complete = 3;
    */
@@ -214,15 +214,15 @@ export const RotateMasterKeyResponseSchema: GenMessage<RotateMasterKeyResponse> 
  */
 export type ReencryptTenantRequest = Message<"granary.v1.ReencryptTenantRequest"> & {
   /**
-   * tenants/{tenant} or {tenant}
+   * Format: tenants/{tenant} or {tenant}.
    *
    * @generated from field: string tenant = 1;
    */
   tenant: string;
 
   /**
-   * next_page_token of the call before; empty for a new pass. A position of before the
-   * last rotation begins a new pass.
+   * The next_page_token of the previous call. Leave empty to start a new pass. A token from before
+   * the last rotation also starts a new pass.
    *
    * @generated from field: string page_token = 2;
    */
@@ -241,28 +241,28 @@ export const ReencryptTenantRequestSchema: GenMessage<ReencryptTenantRequest> = 
  */
 export type ReencryptTenantResponse = Message<"granary.v1.ReencryptTenantResponse"> & {
   /**
-   * Values this call looked at.
+   * Number of values that this call scanned.
    *
    * @generated from field: int64 seen_count = 1;
    */
   seenCount: bigint;
 
   /**
-   * Of them, those it wrote again, and search indexes it forgot.
+   * Number of scanned values that were re-encrypted, plus search indexes that were discarded.
    *
    * @generated from field: int64 sealed_count = 2;
    */
   sealedCount: bigint;
 
   /**
-   * Of them, those that do not open, and stay as they are.
+   * Number of scanned values that could not be decrypted. They are left unchanged.
    *
    * @generated from field: int64 broken_count = 3;
    */
   brokenCount: bigint;
 
   /**
-   * What is looked at next: events, snapshots, idempotency, dead_letters, chunks, vectors,
+   * The data to be scanned next: events, snapshots, idempotency, dead_letters, chunks, vectors,
    * blobs or indexes. Empty at the end of a pass.
    *
    * @generated from field: string stage = 4;
@@ -270,28 +270,28 @@ export type ReencryptTenantResponse = Message<"granary.v1.ReencryptTenantRespons
   stage: string;
 
   /**
-   * Empty at the end of a pass.
+   * Token for the next call. Empty at the end of a pass.
    *
    * @generated from field: string next_page_token = 5;
    */
   nextPageToken: string;
 
   /**
-   * Earlier keys that were destroyed.
+   * Number of old keys that were destroyed.
    *
    * @generated from field: int32 destroyed_count = 6;
    */
   destroyedCount: number;
 
   /**
-   * There are no earlier keys any more.
+   * No old keys remain.
    *
    * @generated from field: bool complete = 7;
    */
   complete: boolean;
 
   /**
-   * At the end of a pass that is not complete: when one may begin that can be.
+   * Set at the end of an incomplete pass: the earliest start of a pass that can complete.
    *
    * @generated from field: google.protobuf.Timestamp not_before = 8;
    */
@@ -306,14 +306,14 @@ export const ReencryptTenantResponseSchema: GenMessage<ReencryptTenantResponse> 
   messageDesc(file_granary_v1_encryption, 8);
 
 /**
- * The keys under which everything is stored, as operators see them: never a key
- * itself. It takes operators' credentials only; any node answers, one that is alone too.
+ * Manages the keys for encryption at rest. Key material is never returned. Requires an operator
+ * credential. Works on any node and on a standalone server.
  *
  * @generated from service granary.v1.EncryptionService
  */
 export const EncryptionService: GenService<{
   /**
-   * Lists the keys of all tenants and the store's own, by tenant.
+   * Lists the key metadata of all tenants and of the store itself, ordered by tenant.
    *
    * @generated from rpc granary.v1.EncryptionService.ListKeys
    */
@@ -323,10 +323,9 @@ export const EncryptionService: GenService<{
     output: typeof ListKeysResponseSchema;
   },
   /**
-   * Gives a tenant a new key, which seals what is written from now on; what was
-   * written before stays readable. Answers when it is stored; all nodes use it within
-   * seconds. Errors: NOT_FOUND (KEYS_NOT_FOUND) for a tenant that never stored anything
-   * or whose keys are destroyed.
+   * Rotates a tenant's data key. New writes are encrypted with the new key, and existing data stays
+   * readable. Returns when the key is stored; all nodes use it within seconds. Errors: NOT_FOUND
+   * (KEYS_NOT_FOUND) if the tenant has never stored data or its keys were destroyed.
    *
    * @generated from rpc granary.v1.EncryptionService.RotateKey
    */
@@ -336,11 +335,10 @@ export const EncryptionService: GenService<{
     output: typeof RotateKeyResponseSchema;
   },
   /**
-   * Wraps the keys of all tenants under the first of the master keys. With a key
-   * service it makes a new master key first. It works for some seconds: repeat it until
-   * the answer says that it is complete. Errors: FAILED_PRECONDITION
-   * (MASTER_KEY_MISSING) when keys are wrapped by a master key that this node does
-   * not have.
+   * Rewraps all tenant keys with the first configured master key. With a key management service
+   * (KMS), it creates a new master key first. Each call works for a few seconds: repeat it until
+   * complete is true. Errors: FAILED_PRECONDITION (MASTER_KEY_MISSING) if keys are wrapped by a
+   * master key that this node does not have.
    *
    * @generated from rpc granary.v1.EncryptionService.RotateMasterKey
    */
@@ -350,12 +348,11 @@ export const EncryptionService: GenService<{
     output: typeof RotateMasterKeyResponseSchema;
   },
   /**
-   * Encrypts again, with the key that seals now, what a tenant stored under earlier ones,
-   * while all nodes serve. It works for some seconds, at half of what it could: repeat it
-   * with next_page_token until there is none. When that pass began ten minutes after the
-   * last rotation, which earlier uploads have to end, the earlier keys are destroyed.
-   * Search indexes are forgotten, and built again when they are needed. Errors: NOT_FOUND
-   * (KEYS_NOT_FOUND) as for RotateKey, INVALID_ARGUMENT (PAGE_TOKEN_INVALID).
+   * Re-encrypts a tenant's data with its current key, without downtime. Each call works for a few
+   * seconds, throttled to half speed: repeat it with next_page_token until that is empty. The old
+   * keys are destroyed after a pass that started at least ten minutes after the last rotation,
+   * which gives earlier uploads time to finish. Search indexes are discarded and rebuilt on demand.
+   * Errors: NOT_FOUND (KEYS_NOT_FOUND) as for RotateKey, INVALID_ARGUMENT (PAGE_TOKEN_INVALID).
    *
    * @generated from rpc granary.v1.EncryptionService.ReencryptTenant
    */

@@ -15,7 +15,7 @@ export const file_granary_v1_erasure: GenFile = /*@__PURE__*/
   fileDesc("ChhncmFuYXJ5L3YxL2VyYXN1cmUucHJvdG8SCmdyYW5hcnkudjEiqgEKDUVyYXN1cmVDb3VudHMSFwoPa25vd2xlZGdlX2Jhc2VzGAEgASgDEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSDwoHdmVjdG9ycxgEIAEoAxINCgVibG9icxgFIAEoAxIOCgZldmVudHMYBiABKAMSFQoNY2FjaGVkX2NodW5rcxgHIAEoAxIWCg5hY2Nlc3NfZW50cmllcxgIIAEoAyK4AgoORXJhc3VyZVJlY2VpcHQSDAoEbmFtZRgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSCwoDdWlkGAMgASgJEg4KBnRlbmFudBgEIAEoCRIUCgxyZXF1ZXN0ZWRfYnkYBSABKAkSMAoMcmVxdWVzdF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIxCg1jb21wbGV0ZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YCCABKAkSKQoGY291bnRzGAkgASgLMhkuZ3JhbmFyeS52MS5FcmFzdXJlQ291bnRzEhUKDWtleV9kZXN0cm95ZWQYCiABKAgSDAoEbm9kZRgLIAEoCRIQCghlbnZlbG9wZRgMIAEoDCIoChhHZXRFcmFzdXJlUmVjZWlwdFJlcXVlc3QSDAoEbmFtZRgBIAEoCSJIChlHZXRFcmFzdXJlUmVjZWlwdFJlc3BvbnNlEisKB3JlY2VpcHQYASABKAsyGi5ncmFuYXJ5LnYxLkVyYXN1cmVSZWNlaXB0Im0KGkxpc3RFcmFzdXJlUmVjZWlwdHNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEhYKDmtub3dsZWRnZV9iYXNlGAMgASgJEhAKCGRvY3VtZW50GAQgASgJImQKG0xpc3RFcmFzdXJlUmVjZWlwdHNSZXNwb25zZRIsCghyZWNlaXB0cxgBIAMoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhYKFEdldFJlY2VpcHRLZXlSZXF1ZXN0IjsKFUdldFJlY2VpcHRLZXlSZXNwb25zZRIOCgZrZXlfaWQYASABKAkSEgoKcHVibGljX2tleRgCIAEoCSJSChlMaXN0VGVuYW50RXJhc3VyZXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEg4KBnRlbmFudBgDIAEoCSJjChpMaXN0VGVuYW50RXJhc3VyZXNSZXNwb25zZRIsCghyZWNlaXB0cxgBIAMoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJMr8CCg5FcmFzdXJlU2VydmljZRJlChFHZXRFcmFzdXJlUmVjZWlwdBIkLmdyYW5hcnkudjEuR2V0RXJhc3VyZVJlY2VpcHRSZXF1ZXN0GiUuZ3JhbmFyeS52MS5HZXRFcmFzdXJlUmVjZWlwdFJlc3BvbnNlIgOQAgESawoTTGlzdEVyYXN1cmVSZWNlaXB0cxImLmdyYW5hcnkudjEuTGlzdEVyYXN1cmVSZWNlaXB0c1JlcXVlc3QaJy5ncmFuYXJ5LnYxLkxpc3RFcmFzdXJlUmVjZWlwdHNSZXNwb25zZSIDkAIBElkKDUdldFJlY2VpcHRLZXkSIC5ncmFuYXJ5LnYxLkdldFJlY2VpcHRLZXlSZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRSZWNlaXB0S2V5UmVzcG9uc2UiA5ACATJ/ChNFcmFzdXJlQWRtaW5TZXJ2aWNlEmgKEkxpc3RUZW5hbnRFcmFzdXJlcxIlLmdyYW5hcnkudjEuTGlzdFRlbmFudEVyYXN1cmVzUmVxdWVzdBomLmdyYW5hcnkudjEuTGlzdFRlbmFudEVyYXN1cmVzUmVzcG9uc2UiA5ACAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
- * How much was erased.
+ * The number of erased items by type.
  *
  * @generated from message granary.v1.ErasureCounts
  */
@@ -43,28 +43,28 @@ export type ErasureCounts = Message<"granary.v1.ErasureCounts"> & {
   vectors: bigint;
 
   /**
-   * Sources.
+   * Source files.
    *
    * @generated from field: int64 blobs = 5;
    */
   blobs: bigint;
 
   /**
-   * Entries of journals. Of a document that is erased alone none: see docs/concepts/data-lifecycle.md.
+   * Journal events. 0 if a single document was erased; see docs/concepts/data-lifecycle.md.
    *
    * @generated from field: int64 events = 6;
    */
   events: bigint;
 
   /**
-   * Chunks taken out of the search index in the memory of the node that owned it.
+   * Chunks removed from the in-memory search index of the owning node.
    *
    * @generated from field: int64 cached_chunks = 7;
    */
   cachedChunks: bigint;
 
   /**
-   * Roles, keys and workspaces of a tenant.
+   * Role bindings, API keys and workspaces of a tenant.
    *
    * @generated from field: int64 access_entries = 8;
    */
@@ -79,27 +79,28 @@ export const ErasureCountsSchema: GenMessage<ErasureCounts> = /*@__PURE__*/
   messageDesc(file_granary_v1_erasure, 0);
 
 /**
- * A receipt. It holds ids and counts only.
+ * An erasure receipt. It contains only ids and counts.
  *
  * @generated from message granary.v1.ErasureReceipt
  */
 export type ErasureReceipt = Message<"granary.v1.ErasureReceipt"> & {
   /**
-   * erasureReceipts/{id}
+   * Format: erasureReceipts/{id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or tenants/{tenant}
+   * The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or
+   * tenants/{tenant}.
    *
    * @generated from field: string target = 2;
    */
   target: string;
 
   /**
-   * Uid of the knowledge base.
+   * The uid of the knowledge base.
    *
    * @generated from field: string uid = 3;
    */
@@ -111,7 +112,7 @@ export type ErasureReceipt = Message<"granary.v1.ErasureReceipt"> & {
   tenant: string;
 
   /**
-   * Who asked; "system" when a document's time was over.
+   * The subject that requested the erasure, or "system" if a document expired.
    *
    * @generated from field: string requested_by = 5;
    */
@@ -128,7 +129,7 @@ export type ErasureReceipt = Message<"granary.v1.ErasureReceipt"> & {
   completeTime?: Timestamp;
 
   /**
-   * REQUESTED or EXPIRED.
+   * Why the data was erased: REQUESTED or EXPIRED.
    *
    * @generated from field: string reason = 8;
    */
@@ -140,21 +141,21 @@ export type ErasureReceipt = Message<"granary.v1.ErasureReceipt"> & {
   counts?: ErasureCounts;
 
   /**
-   * The key that everything of the tenant was encrypted with is gone for good.
+   * The key that encrypted all of the tenant's data was permanently destroyed (crypto-shredding).
    *
    * @generated from field: bool key_destroyed = 10;
    */
   keyDestroyed: boolean;
 
   /**
-   * The node that erased.
+   * The node that performed the erasure.
    *
    * @generated from field: string node = 11;
    */
   node: string;
 
   /**
-   * What is signed, as it is kept: a DSSE envelope (JSON). All else here is what it says.
+   * The signed receipt as stored: a DSSE envelope in JSON. All other fields are read from it.
    *
    * @generated from field: bytes envelope = 12;
    */
@@ -173,7 +174,7 @@ export const ErasureReceiptSchema: GenMessage<ErasureReceipt> = /*@__PURE__*/
  */
 export type GetErasureReceiptRequest = Message<"granary.v1.GetErasureReceiptRequest"> & {
   /**
-   * erasureReceipts/{id}
+   * Format: erasureReceipts/{id}.
    *
    * @generated from field: string name = 1;
    */
@@ -209,27 +210,29 @@ export const GetErasureReceiptResponseSchema: GenMessage<GetErasureReceiptRespon
  */
 export type ListErasureReceiptsRequest = Message<"granary.v1.ListErasureReceiptsRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
 
   /**
-   * Only receipts of this knowledge base and its documents: knowledgeBases/{id}; all when empty.
+   * Returns only receipts of this knowledge base and its documents: knowledgeBases/{id}.
    *
    * @generated from field: string knowledge_base = 3;
    */
   knowledgeBase: string;
 
   /**
-   * Only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Those that the first
-   * release wrote are found by knowledge_base only.
+   * Returns only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Receipts written
+   * by the first release can be found only by knowledge_base.
    *
    * @generated from field: string document = 4;
    */
@@ -253,6 +256,8 @@ export type ListErasureReceiptsResponse = Message<"granary.v1.ListErasureReceipt
   receipts: ErasureReceipt[];
 
   /**
+   * Token for the next page. Empty on the last page.
+   *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
@@ -283,14 +288,14 @@ export const GetReceiptKeyRequestSchema: GenMessage<GetReceiptKeyRequest> = /*@_
  */
 export type GetReceiptKeyResponse = Message<"granary.v1.GetReceiptKeyResponse"> & {
   /**
-   * Id of the key, as in the signatures of envelopes.
+   * Id of the key, as it appears in envelope signatures.
    *
    * @generated from field: string key_id = 1;
    */
   keyId: string;
 
   /**
-   * Ed25519, PEM (PKIX).
+   * The Ed25519 public key in PEM (PKIX) format.
    *
    * @generated from field: string public_key = 2;
    */
@@ -309,19 +314,21 @@ export const GetReceiptKeyResponseSchema: GenMessage<GetReceiptKeyResponse> = /*
  */
 export type ListTenantErasuresRequest = Message<"granary.v1.ListTenantErasuresRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
 
   /**
-   * Only receipts of this tenant; all when empty.
+   * Returns only receipts of this tenant.
    *
    * @generated from field: string tenant = 3;
    */
@@ -345,6 +352,8 @@ export type ListTenantErasuresResponse = Message<"granary.v1.ListTenantErasuresR
   receipts: ErasureReceipt[];
 
   /**
+   * Token for the next page. Empty on the last page.
+   *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
@@ -358,15 +367,16 @@ export const ListTenantErasuresResponseSchema: GenMessage<ListTenantErasuresResp
   messageDesc(file_granary_v1_erasure, 9);
 
 /**
- * Proof of what was erased in the caller's tenant. A receipt is written in the
- * same transaction as the end of the erasure, once, and is signed by the server:
- * it can be checked without it (granary receipt verify).
+ * Provides erasure receipts: proof that data of the caller's tenant was permanently deleted. A
+ * receipt is written exactly once, in the transaction that completes the erasure. It is signed by
+ * the server and can be verified offline with `granary receipt verify`.
  *
  * @generated from service granary.v1.ErasureService
  */
 export const ErasureService: GenService<{
   /**
-   * Reads a receipt. Errors: NOT_FOUND (RECEIPT_NOT_FOUND), also while the erasure is under way.
+   * Returns an erasure receipt. Errors: NOT_FOUND (RECEIPT_NOT_FOUND), also while the erasure is in
+   * progress.
    *
    * @generated from rpc granary.v1.ErasureService.GetErasureReceipt
    */
@@ -376,7 +386,7 @@ export const ErasureService: GenService<{
     output: typeof GetErasureReceiptResponseSchema;
   },
   /**
-   * Lists receipts, the oldest first.
+   * Lists erasure receipts, oldest first.
    *
    * @generated from rpc granary.v1.ErasureService.ListErasureReceipts
    */
@@ -386,7 +396,7 @@ export const ErasureService: GenService<{
     output: typeof ListErasureReceiptsResponseSchema;
   },
   /**
-   * Reads the public key that receipts are checked with.
+   * Returns the public key that verifies erasure receipts.
    *
    * @generated from rpc granary.v1.ErasureService.GetReceiptKey
    */
@@ -399,13 +409,13 @@ export const ErasureService: GenService<{
   serviceDesc(file_granary_v1_erasure, 0);
 
 /**
- * Receipts of tenants that were erased, which no tenant is left to keep. For operators.
+ * Gives operators access to the erasure receipts of erased tenants.
  *
  * @generated from service granary.v1.ErasureAdminService
  */
 export const ErasureAdminService: GenService<{
   /**
-   * Lists receipts of erased tenants, the oldest first.
+   * Lists the receipts of erased tenants, oldest first.
    *
    * @generated from rpc granary.v1.ErasureAdminService.ListTenantErasures
    */

@@ -21,15 +21,15 @@ export const file_granary_v1_event: GenFile = /*@__PURE__*/
  */
 export type WatchEventsRequest = Message<"granary.v1.WatchEventsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
   knowledgeBase: string;
 
   /**
-   * Token of the last message received. Empty: from now on, or from the start of
-   * the journal if from_start is set.
+   * The resume_token of the last message received. If empty, the stream starts now, or at the first
+   * event if from_start is set.
    *
    * @generated from field: string resume_token = 2;
    */
@@ -41,14 +41,14 @@ export type WatchEventsRequest = Message<"granary.v1.WatchEventsRequest"> & {
   fromStart: boolean;
 
   /**
-   * Also send progress, which is not durable.
+   * Also streams processing progress, which is not persisted.
    *
    * @generated from field: bool include_progress = 4;
    */
   includeProgress: boolean;
 
   /**
-   * A heartbeat is sent after this long without another message. Default 15 s.
+   * Idle time after which a heartbeat is sent. Default: 15 seconds.
    *
    * @generated from field: google.protobuf.Duration heartbeat = 5;
    */
@@ -90,7 +90,7 @@ export type WatchEventsResponse = Message<"granary.v1.WatchEventsResponse"> & {
   } | { case: undefined; value?: undefined };
 
   /**
-   * Resumes after this message.
+   * Pass this token to WatchEvents to resume after this message.
    *
    * @generated from field: string resume_token = 4;
    */
@@ -105,13 +105,13 @@ export const WatchEventsResponseSchema: GenMessage<WatchEventsResponse> = /*@__P
   messageDesc(file_granary_v1_event, 1);
 
 /**
- * An entry of the journal.
+ * An event in the journal (change log) of a knowledge base.
  *
  * @generated from message granary.v1.Event
  */
 export type Event = Message<"granary.v1.Event"> & {
   /**
-   * Revision of the knowledge base after this event: 1, 2, 3 … without gaps.
+   * The knowledge base revision after this event. Revisions start at 1 and have no gaps.
    *
    * @generated from field: int64 revision = 1;
    */
@@ -123,7 +123,7 @@ export type Event = Message<"granary.v1.Event"> & {
   time?: Timestamp;
 
   /**
-   * For example document.added, document.indexed, document.failed.
+   * The event type, for example document.added, document.indexed or document.failed.
    *
    * @generated from field: string type = 3;
    */
@@ -140,7 +140,7 @@ export type Event = Message<"granary.v1.Event"> & {
   requestId: string;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc}, when it is about a document.
+   * The affected document, if any: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string document = 6;
    */
@@ -164,7 +164,7 @@ export type Event = Message<"granary.v1.Event"> & {
   error?: DocumentError;
 
   /**
-   * What else the event says.
+   * Additional attributes, depending on the event type.
    *
    * @generated from field: map<string, string> details = 10;
    */
@@ -179,7 +179,7 @@ export const EventSchema: GenMessage<Event> = /*@__PURE__*/
   messageDesc(file_granary_v1_event, 2);
 
 /**
- * Where the processing of a document stands.
+ * The processing progress of a document.
  *
  * @generated from message granary.v1.Progress
  */
@@ -205,21 +205,21 @@ export type Progress = Message<"granary.v1.Progress"> & {
   state: DocumentState;
 
   /**
-   * Share of the stage that is done, 0..1.
+   * Progress of the current stage, from 0 to 1.
    *
    * @generated from field: double fraction = 5;
    */
   fraction: number;
 
   /**
-   * When the next try starts, if the document waits.
+   * When the next attempt starts, if a retry is scheduled.
    *
    * @generated from field: google.protobuf.Timestamp retry_time = 6;
    */
   retryTime?: Timestamp;
 
   /**
-   * As in Document.
+   * Why processing is waiting, as in Document.
    *
    * @generated from field: string wait_reason = 7;
    */
@@ -243,7 +243,7 @@ export const ProgressSchema: GenMessage<Progress> = /*@__PURE__*/
  */
 export type Heartbeat = Message<"granary.v1.Heartbeat"> & {
   /**
-   * Revision of the knowledge base.
+   * The current revision of the knowledge base.
    *
    * @generated from field: int64 revision = 1;
    */
@@ -267,7 +267,7 @@ export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
  */
 export type ListDocumentEventsRequest = Message<"granary.v1.ListDocumentEventsRequest"> & {
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string name = 1;
    */
@@ -286,14 +286,14 @@ export const ListDocumentEventsRequestSchema: GenMessage<ListDocumentEventsReque
  */
 export type ListDocumentEventsResponse = Message<"granary.v1.ListDocumentEventsResponse"> & {
   /**
-   * The oldest first.
+   * The events, oldest first.
    *
    * @generated from field: repeated granary.v1.Event events = 1;
    */
   events: Event[];
 
   /**
-   * There were earlier ones. WatchEvents has them all.
+   * Older events were omitted. Use WatchEvents to read all of them.
    *
    * @generated from field: bool truncated = 2;
    */
@@ -308,15 +308,15 @@ export const ListDocumentEventsResponseSchema: GenMessage<ListDocumentEventsResp
   messageDesc(file_granary_v1_event, 6);
 
 /**
- * What happens in a knowledge base.
+ * The change feed of a knowledge base.
  *
  * @generated from service granary.v1.EventService
  */
 export const EventService: GenService<{
   /**
-   * Streams the journal of a knowledge base from a point on, gapless, and the
-   * progress of processing. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND),
-   * INVALID_ARGUMENT (RESUME_TOKEN_INVALID).
+   * Streams the events of a knowledge base in order and without gaps. The stream is resumable and
+   * can include processing progress. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
+   * (RESUME_TOKEN_INVALID).
    *
    * @generated from rpc granary.v1.EventService.WatchEvents
    */
@@ -326,7 +326,7 @@ export const EventService: GenService<{
     output: typeof WatchEventsResponseSchema;
   },
   /**
-   * Lists the last 64 events of one document: its versions, their stages and tries.
+   * Lists the last 64 events of a document: its versions, processing stages and attempts.
    * Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
    *
    * @generated from rpc granary.v1.EventService.ListDocumentEvents

@@ -17,13 +17,13 @@ export const file_granary_v1_file: GenFile = /*@__PURE__*/
   fileDesc("ChVncmFuYXJ5L3YxL2ZpbGUucHJvdG8SCmdyYW5hcnkudjEi5gEKBEZpbGUSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHcHVycG9zZRgDIAEoCRISCgptZWRpYV90eXBlGAQgASgJEhIKCnNpemVfYnl0ZXMYBSABKAMSDgoGc2hhMjU2GAYgASgJEi8KC2NyZWF0ZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgtleHBpcmVfdGltZRgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHY3JlYXRvchgJIAEoCSLEAQoIRmlsZVNwZWMSFAoMZGlzcGxheV9uYW1lGAEgASgJEg8KB3B1cnBvc2UYAiABKAkSEgoKbWVkaWFfdHlwZRgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJEjEKC2V4cGlyZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcEgAEigKA3R0bBgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbkgAQgwKCmV4cGlyYXRpb24iXAoRQ3JlYXRlRmlsZVJlcXVlc3QSIgoEc3BlYxgBIAEoCzIULmdyYW5hcnkudjEuRmlsZVNwZWMSDAoEZGF0YRgCIAEoDBIVCg11cGxvYWRfdG9rZW5zGAMgAygJIjQKEkNyZWF0ZUZpbGVSZXNwb25zZRIeCgRmaWxlGAEgASgLMhAuZ3JhbmFyeS52MS5GaWxlIlEKEVVwbG9hZEZpbGVSZXF1ZXN0EiQKBHNwZWMYASABKAsyFC5ncmFuYXJ5LnYxLkZpbGVTcGVjSAASDgoEZGF0YRgCIAEoDEgAQgYKBHBhcnQiNAoSVXBsb2FkRmlsZVJlc3BvbnNlEh4KBGZpbGUYASABKAsyEC5ncmFuYXJ5LnYxLkZpbGUiIQoRVXBsb2FkUGFydFJlcXVlc3QSDAoEZGF0YRgBIAEoDCI+ChJVcGxvYWRQYXJ0UmVzcG9uc2USFAoMdXBsb2FkX3Rva2VuGAEgASgJEhIKCnNpemVfYnl0ZXMYAiABKAMiHgoOR2V0RmlsZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSIxCg9HZXRGaWxlUmVzcG9uc2USHgoEZmlsZRgBIAEoCzIQLmdyYW5hcnkudjEuRmlsZSJ/ChBMaXN0RmlsZXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEg8KB3B1cnBvc2UYAyABKAkSJAoFb3JkZXIYBCABKA4yFS5ncmFuYXJ5LnYxLkxpc3RPcmRlchINCgVhZnRlchgFIAEoCSJNChFMaXN0RmlsZXNSZXNwb25zZRIfCgVmaWxlcxgBIAMoCzIQLmdyYW5hcnkudjEuRmlsZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiIwoTRG93bmxvYWRGaWxlUmVxdWVzdBIMCgRuYW1lGAEgASgJIkQKFERvd25sb2FkRmlsZVJlc3BvbnNlEh4KBGZpbGUYASABKAsyEC5ncmFuYXJ5LnYxLkZpbGUSDAoEZGF0YRgCIAEoDCI1ChFEZWxldGVGaWxlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkytAQKC0ZpbGVTZXJ2aWNlElAKCkNyZWF0ZUZpbGUSHS5ncmFuYXJ5LnYxLkNyZWF0ZUZpbGVSZXF1ZXN0Gh4uZ3JhbmFyeS52MS5DcmVhdGVGaWxlUmVzcG9uc2UiA5ACAhJNCgpVcGxvYWRGaWxlEh0uZ3JhbmFyeS52MS5VcGxvYWRGaWxlUmVxdWVzdBoeLmdyYW5hcnkudjEuVXBsb2FkRmlsZVJlc3BvbnNlKAESTQoKVXBsb2FkUGFydBIdLmdyYW5hcnkudjEuVXBsb2FkUGFydFJlcXVlc3QaHi5ncmFuYXJ5LnYxLlVwbG9hZFBhcnRSZXNwb25zZSgBEkcKB0dldEZpbGUSGi5ncmFuYXJ5LnYxLkdldEZpbGVSZXF1ZXN0GhsuZ3JhbmFyeS52MS5HZXRGaWxlUmVzcG9uc2UiA5ACARJNCglMaXN0RmlsZXMSHC5ncmFuYXJ5LnYxLkxpc3RGaWxlc1JlcXVlc3QaHS5ncmFuYXJ5LnYxLkxpc3RGaWxlc1Jlc3BvbnNlIgOQAgESUwoMRG93bmxvYWRGaWxlEh8uZ3JhbmFyeS52MS5Eb3dubG9hZEZpbGVSZXF1ZXN0GiAuZ3JhbmFyeS52MS5Eb3dubG9hZEZpbGVSZXNwb25zZTABEkgKCkRlbGV0ZUZpbGUSHS5ncmFuYXJ5LnYxLkRlbGV0ZUZpbGVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_order]);
 
 /**
- * A file.
+ * A stored file.
  *
  * @generated from message granary.v1.File
  */
 export type File = Message<"granary.v1.File"> & {
   /**
-   * files/{id}
+   * Format: files/{id}.
    *
    * @generated from field: string name = 1;
    */
@@ -37,14 +37,15 @@ export type File = Message<"granary.v1.File"> & {
   displayName: string;
 
   /**
-   * What it is for, as its creator said.
+   * The purpose that the uploader specified.
    *
    * @generated from field: string purpose = 3;
    */
   purpose: string;
 
   /**
-   * As its creator said; empty: documents tell it from name and content.
+   * The media type that the uploader specified. If empty, documents detect it from the name and
+   * content.
    *
    * @generated from field: string media_type = 4;
    */
@@ -56,7 +57,7 @@ export type File = Message<"granary.v1.File"> & {
   sizeBytes: bigint;
 
   /**
-   * SHA-256 in hex.
+   * SHA-256 hash of the content, in hex.
    *
    * @generated from field: string sha256 = 6;
    */
@@ -68,14 +69,14 @@ export type File = Message<"granary.v1.File"> & {
   createTime?: Timestamp;
 
   /**
-   * When its time is over: it is deleted then, with its documents. Unset: never.
+   * When the file expires and is deleted with its documents. Unset if it never expires.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 8;
    */
   expireTime?: Timestamp;
 
   /**
-   * Who brought it.
+   * The subject that uploaded the file.
    *
    * @generated from field: string creator = 9;
    */
@@ -90,7 +91,7 @@ export const FileSchema: GenMessage<File> = /*@__PURE__*/
   messageDesc(file_granary_v1_file, 0);
 
 /**
- * What a file needs beside its bytes.
+ * The properties of a file to create, apart from its content.
  *
  * @generated from message granary.v1.FileSpec
  */
@@ -101,32 +102,34 @@ export type FileSpec = Message<"granary.v1.FileSpec"> & {
   displayName: string;
 
   /**
-   * Any word, for lists.
+   * A label of your choice, for filtering ListFiles.
    *
    * @generated from field: string purpose = 2;
    */
   purpose: string;
 
   /**
-   * IANA media type; told from name and content when empty.
+   * IANA media type. Detected from the name and content if empty.
    *
    * @generated from field: string media_type = 3;
    */
   mediaType: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
 
   /**
-   * When its time is over; unset: never.
+   * When the file expires. Default: never.
    *
    * @generated from oneof granary.v1.FileSpec.expiration
    */
   expiration: {
     /**
-     * A time to come.
+     * The expiry time. Must be in the future.
      *
      * @generated from field: google.protobuf.Timestamp expire_time = 5;
      */
@@ -134,7 +137,7 @@ export type FileSpec = Message<"granary.v1.FileSpec"> & {
     case: "expireTime";
   } | {
     /**
-     * From now: one second to a hundred years.
+     * Time to live, from now: 1 second to 100 years.
      *
      * @generated from field: google.protobuf.Duration ttl = 6;
      */
@@ -160,14 +163,15 @@ export type CreateFileRequest = Message<"granary.v1.CreateFileRequest"> & {
   spec?: FileSpec;
 
   /**
-   * Inline bytes; with upload_tokens there are none.
+   * Inline content. Leave empty if upload_tokens is set.
    *
    * @generated from field: bytes data = 2;
    */
   data: Uint8Array;
 
   /**
-   * Tokens of UploadPart, or of the last AppendUpload of an upload, in the order of the file.
+   * The parts in file order: tokens from UploadPart, or from the last AppendUpload call of an
+   * upload.
    *
    * @generated from field: repeated string upload_tokens = 3;
    */
@@ -207,7 +211,7 @@ export type UploadFileRequest = Message<"granary.v1.UploadFileRequest"> & {
    */
   part: {
     /**
-     * One message.
+     * Sent in exactly one message.
      *
      * @generated from field: granary.v1.FileSpec spec = 1;
      */
@@ -215,7 +219,7 @@ export type UploadFileRequest = Message<"granary.v1.UploadFileRequest"> & {
     case: "spec";
   } | {
     /**
-     * Every other message.
+     * The data, sent in all other messages.
      *
      * @generated from field: bytes data = 2;
      */
@@ -292,7 +296,7 @@ export const UploadPartResponseSchema: GenMessage<UploadPartResponse> = /*@__PUR
  */
 export type GetFileRequest = Message<"granary.v1.GetFileRequest"> & {
   /**
-   * files/{id} or {id}
+   * Format: files/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -328,34 +332,36 @@ export const GetFileResponseSchema: GenMessage<GetFileResponse> = /*@__PURE__*/
  */
 export type ListFilesRequest = Message<"granary.v1.ListFilesRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
 
   /**
-   * Only those for this purpose.
+   * Returns only files with this purpose.
    *
    * @generated from field: string purpose = 3;
    */
   purpose: string;
 
   /**
-   * OLDEST_FIRST unless it is set.
+   * The sort order. Default: OLDEST_FIRST.
    *
    * @generated from field: granary.v1.ListOrder order = 4;
    */
   order: ListOrder;
 
   /**
-   * Only files that come after this one in the list: files/{id} or {id}. It need not be there
-   * any more.
+   * A cursor: returns only files after this one, given as files/{id} or {id}. That file does not
+   * have to exist any more.
    *
    * @generated from field: string after = 5;
    */
@@ -379,7 +385,7 @@ export type ListFilesResponse = Message<"granary.v1.ListFilesResponse"> & {
   files: File[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -398,7 +404,7 @@ export const ListFilesResponseSchema: GenMessage<ListFilesResponse> = /*@__PURE_
  */
 export type DownloadFileRequest = Message<"granary.v1.DownloadFileRequest"> & {
   /**
-   * files/{id} or {id}
+   * Format: files/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -417,14 +423,14 @@ export const DownloadFileRequestSchema: GenMessage<DownloadFileRequest> = /*@__P
  */
 export type DownloadFileResponse = Message<"granary.v1.DownloadFileResponse"> & {
   /**
-   * In the first message only.
+   * The file's metadata. Set in the first message only.
    *
    * @generated from field: granary.v1.File file = 1;
    */
   file?: File;
 
   /**
-   * The next bytes.
+   * The next part of the content.
    *
    * @generated from field: bytes data = 2;
    */
@@ -443,13 +449,15 @@ export const DownloadFileResponseSchema: GenMessage<DownloadFileResponse> = /*@_
  */
 export type DeleteFileRequest = Message<"granary.v1.DeleteFileRequest"> & {
   /**
-   * files/{id} or {id}
+   * Format: files/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -463,18 +471,18 @@ export const DeleteFileRequestSchema: GenMessage<DeleteFileRequest> = /*@__PURE_
   messageDesc(file_granary_v1_file, 14);
 
 /**
- * Files of the caller's tenant, which are in no knowledge base by themselves. CreateDocument
- * makes a document of one in any number of knowledge bases, and its bytes are stored and
- * counted once.
+ * Stores files in the caller's tenant, independently of any knowledge base. CreateDocument can add
+ * one file to any number of knowledge bases; its content is stored and counted once.
  *
- * Who has a role in the whole tenant may use all files of it, others those that they brought.
+ * A caller with a tenant-wide role can use all files of the tenant. Other callers can use only the
+ * files that they uploaded.
  *
  * @generated from service granary.v1.FileService
  */
 export const FileService: GenService<{
   /**
-   * Keeps a file from inline bytes or finished uploads until it is deleted or its time is
-   * over. Errors: RESOURCE_EXHAUSTED (STORAGE_LIMIT), INVALID_ARGUMENT (UPLOAD_INVALID,
+   * Creates a file from inline bytes or completed uploads. The file is kept until it is deleted or
+   * expires. Errors: RESOURCE_EXHAUSTED (STORAGE_LIMIT), INVALID_ARGUMENT (UPLOAD_INVALID,
    * UPLOAD_TOO_LARGE).
    *
    * @generated from rpc granary.v1.FileService.CreateFile
@@ -485,8 +493,8 @@ export const FileService: GenService<{
     output: typeof CreateFileResponseSchema;
   },
   /**
-   * CreateFile with the bytes streamed, at most 1 MiB a message. One message, the first or any
-   * other, is the spec.
+   * Creates a file from a stream of bytes, at most 1 MiB per message. Exactly one message, at any
+   * position, carries the spec.
    *
    * @generated from rpc granary.v1.FileService.UploadFile
    */
@@ -496,8 +504,8 @@ export const FileService: GenService<{
     output: typeof UploadFileResponseSchema;
   },
   /**
-   * Takes a part of a file, of any size that a file may have. CreateFile puts parts together.
-   * Nothing of one is kept longer than 24 hours unless CreateFile uses it.
+   * Uploads one part of a multipart upload. A part can be as large as a whole file. CreateFile
+   * assembles the parts; unused parts are deleted within 24 hours.
    *
    * @generated from rpc granary.v1.FileService.UploadPart
    */
@@ -507,7 +515,8 @@ export const FileService: GenService<{
     output: typeof UploadPartResponseSchema;
   },
   /**
-   * Reads what is known of a file. Errors of this and all below: NOT_FOUND (FILE_NOT_FOUND).
+   * Returns the metadata of a file. Errors: NOT_FOUND (FILE_NOT_FOUND), here and in the methods
+   * below.
    *
    * @generated from rpc granary.v1.FileService.GetFile
    */
@@ -527,7 +536,7 @@ export const FileService: GenService<{
     output: typeof ListFilesResponseSchema;
   },
   /**
-   * Streams the bytes of a file.
+   * Downloads the content of a file.
    *
    * @generated from rpc granary.v1.FileService.DownloadFile
    */
@@ -537,8 +546,8 @@ export const FileService: GenService<{
     output: typeof DownloadFileResponseSchema;
   },
   /**
-   * Deletes a file and the documents that were made of it, in all knowledge bases. From the
-   * answer on none of them is found. When the answer does not come, the deletion goes on.
+   * Deletes a file and the documents created from it in all knowledge bases. They are excluded from
+   * search results as soon as the call returns. The deletion continues if the call is interrupted.
    *
    * @generated from rpc granary.v1.FileService.DeleteFile
    */

@@ -15,27 +15,27 @@ export const file_granary_v1_history: GenFile = /*@__PURE__*/
   fileDesc("ChhncmFuYXJ5L3YxL2hpc3RvcnkucHJvdG8SCmdyYW5hcnkudjEiUQoHSGlzdG9yeRIXCg9vbGRlc3RfcmV2aXNpb24YASABKAMSFwoPZm9ybWVyX3ZlcnNpb25zGAIgASgDEhQKDGZvcm1lcl9ieXRlcxgDIAEoAyKNAQoIUmV2aXNpb24SEAoIcmV2aXNpb24YASABKAMSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEdHlwZRgDIAEoCRIQCghkb2N1bWVudBgEIAEoCRIUCgxkaXNwbGF5X25hbWUYBSABKAkSDwoHdmVyc2lvbhgGIAEoAyKQAQoUTGlzdFJldmlzaW9uc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCRITCgtkb2N1bWVudF9pZBgEIAEoCRIuCgp1bnRpbF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJ/ChVMaXN0UmV2aXNpb25zUmVzcG9uc2USJwoJcmV2aXNpb25zGAEgAygLMhQuZ3JhbmFyeS52MS5SZXZpc2lvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSJAoHaGlzdG9yeRgDIAEoCzITLmdyYW5hcnkudjEuSGlzdG9yeSKUAQobUmVzdG9yZUtub3dsZWRnZUJhc2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSEAoIcmV2aXNpb24YAiABKAMSFAoMZG9jdW1lbnRfaWRzGAMgAygJEhQKDGRlbGV0ZV9uZXdlchgEIAEoCBIVCg12YWxpZGF0ZV9vbmx5GAUgASgIEhIKCnJlcXVlc3RfaWQYBiABKAkikAEKEFJlc3RvcmVkRG9jdW1lbnQSEAoIZG9jdW1lbnQYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEisKB291dGNvbWUYAyABKA4yGi5ncmFuYXJ5LnYxLlJlc3RvcmVPdXRjb21lEhYKDmZvcm1lcl92ZXJzaW9uGAQgASgDEg8KB3ZlcnNpb24YBSABKAMi3wEKHFJlc3RvcmVLbm93bGVkZ2VCYXNlUmVzcG9uc2USLwoJZG9jdW1lbnRzGAEgAygLMhwuZ3JhbmFyeS52MS5SZXN0b3JlZERvY3VtZW50EkQKBmNvdW50cxgCIAMoCzI0LmdyYW5hcnkudjEuUmVzdG9yZUtub3dsZWRnZUJhc2VSZXNwb25zZS5Db3VudHNFbnRyeRIZChFwcmV2aW91c19yZXZpc2lvbhgDIAEoAxotCgtDb3VudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBKsEBCg5SZXN0b3JlT3V0Y29tZRIfChtSRVNUT1JFX09VVENPTUVfVU5TUEVDSUZJRUQQABIcChhSRVNUT1JFX09VVENPTUVfUkVTVE9SRUQQARIZChVSRVNUT1JFX09VVENPTUVfTkVXRVIQAhIbChdSRVNUT1JFX09VVENPTUVfREVMRVRFRBADEhoKFlJFU1RPUkVfT1VUQ09NRV9FUkFTRUQQBBIcChhSRVNUT1JFX09VVENPTUVfTk9UX0tFUFQQBUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
- * What a knowledge base has of its past.
+ * The version history that a knowledge base retains.
  *
  * @generated from message granary.v1.History
  */
 export type History = Message<"granary.v1.History"> & {
   /**
-   * Searches can be as of this revision and each later one.
+   * The oldest revision available to point-in-time search. All later revisions are available too.
    *
    * @generated from field: int64 oldest_revision = 1;
    */
   oldestRevision: bigint;
 
   /**
-   * Former versions that are kept; another name or other metadata counts as one.
+   * Number of previous versions retained. A change of name or metadata counts as a version.
    *
    * @generated from field: int64 former_versions = 2;
    */
   formerVersions: bigint;
 
   /**
-   * Bytes of their sources. They count as storage.
+   * Size of the previous versions' sources, in bytes. It counts toward the storage quota.
    *
    * @generated from field: int64 former_bytes = 3;
    */
@@ -50,7 +50,7 @@ export const HistorySchema: GenMessage<History> = /*@__PURE__*/
   messageDesc(file_granary_v1_history, 0);
 
 /**
- * A change of what searches see.
+ * A change to the searchable content of a knowledge base.
  *
  * @generated from message granary.v1.Revision
  */
@@ -66,28 +66,28 @@ export type Revision = Message<"granary.v1.Revision"> & {
   time?: Timestamp;
 
   /**
-   * Of the event, for example document.indexed.
+   * The event type, for example document.indexed.
    *
    * @generated from field: string type = 3;
    */
   type: string;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc}, when it is about a document.
+   * The affected document, if any: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string document = 4;
    */
   document: string;
 
   /**
-   * What that is called now; empty when it is erased.
+   * The document's current display name. Empty if it was erased.
    *
    * @generated from field: string display_name = 5;
    */
   displayName: string;
 
   /**
-   * Of the document; 0 when the event names none.
+   * The document version. 0 if the event has none.
    *
    * @generated from field: int64 version = 6;
    */
@@ -106,33 +106,36 @@ export const RevisionSchema: GenMessage<Revision> = /*@__PURE__*/
  */
 export type ListRevisionsRequest = Message<"granary.v1.ListRevisionsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Most entries of a page; 0 means 50. A page may have fewer, or none, and not be the last.
+   * Maximum number of results per page. Default: 50. A page can be short or empty even if more
+   * pages follow.
    *
    * @generated from field: int32 page_size = 2;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 3;
    */
   pageToken: string;
 
   /**
-   * Only those of this document.
+   * Returns only revisions of this document.
    *
    * @generated from field: string document_id = 4;
    */
   documentId: string;
 
   /**
-   * Only those up to this time: the first one is what searches saw then.
+   * Returns only revisions up to this time. The first result is the revision that was current then.
    *
    * @generated from field: google.protobuf.Timestamp until_time = 5;
    */
@@ -151,14 +154,14 @@ export const ListRevisionsRequestSchema: GenMessage<ListRevisionsRequest> = /*@_
  */
 export type ListRevisionsResponse = Message<"granary.v1.ListRevisionsResponse"> & {
   /**
-   * The newest first.
+   * The revisions, newest first.
    *
    * @generated from field: repeated granary.v1.Revision revisions = 1;
    */
   revisions: Revision[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -182,7 +185,7 @@ export const ListRevisionsResponseSchema: GenMessage<ListRevisionsResponse> = /*
  */
 export type RestoreKnowledgeBaseRequest = Message<"granary.v1.RestoreKnowledgeBaseRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -194,28 +197,30 @@ export type RestoreKnowledgeBaseRequest = Message<"granary.v1.RestoreKnowledgeBa
   revision: bigint;
 
   /**
-   * Only these documents; empty: all.
+   * The documents to restore. Default: all documents.
    *
    * @generated from field: repeated string document_ids = 3;
    */
   documentIds: string[];
 
   /**
-   * Deletes the documents that were added after the revision. That erases them, and no
-   * restore brings them back. Without it they stay.
+   * Deletes documents that were added after the revision. They are erased permanently and cannot be
+   * restored. By default they are kept.
    *
    * @generated from field: bool delete_newer = 4;
    */
   deleteNewer: boolean;
 
   /**
-   * Tells what would be done, and changes nothing.
+   * Dry run: reports what would be restored without changing anything.
    *
    * @generated from field: bool validate_only = 5;
    */
   validateOnly: boolean;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 6;
    */
   requestId: string;
@@ -233,14 +238,14 @@ export const RestoreKnowledgeBaseRequestSchema: GenMessage<RestoreKnowledgeBaseR
  */
 export type RestoredDocument = Message<"granary.v1.RestoredDocument"> & {
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string document = 1;
    */
   document: string;
 
   /**
-   * Empty for one that is erased.
+   * The display name. Empty if the document was erased.
    *
    * @generated from field: string display_name = 2;
    */
@@ -252,14 +257,14 @@ export type RestoredDocument = Message<"granary.v1.RestoredDocument"> & {
   outcome: RestoreOutcome;
 
   /**
-   * The version that searches saw at the revision.
+   * The previous version: the one that was searchable at the revision.
    *
    * @generated from field: int64 former_version = 4;
    */
   formerVersion: bigint;
 
   /**
-   * The version that has its content from now on.
+   * The version that now holds the restored content.
    *
    * @generated from field: int64 version = 5;
    */
@@ -278,21 +283,21 @@ export const RestoredDocumentSchema: GenMessage<RestoredDocument> = /*@__PURE__*
  */
 export type RestoreKnowledgeBaseResponse = Message<"granary.v1.RestoreKnowledgeBaseResponse"> & {
   /**
-   * Those that are not as they were: up to 1,000, first those that cannot be brought back.
+   * Up to 1,000 documents that differ from the revision. Those that cannot be restored come first.
    *
    * @generated from field: repeated granary.v1.RestoredDocument documents = 1;
    */
   documents: RestoredDocument[];
 
   /**
-   * All of them by outcome, for example {"RESTORED": 12}.
+   * Number of documents by outcome, for example {"RESTORED": 12}.
    *
    * @generated from field: map<string, int64> counts = 2;
    */
   counts: { [key: string]: bigint };
 
   /**
-   * Of the knowledge base before the restore. A restore to it takes this one back.
+   * The knowledge base revision before the restore. Restore to it to undo this restore.
    *
    * @generated from field: int64 previous_revision = 3;
    */
@@ -307,7 +312,7 @@ export const RestoreKnowledgeBaseResponseSchema: GenMessage<RestoreKnowledgeBase
   messageDesc(file_granary_v1_history, 6);
 
 /**
- * What a restore does about a document.
+ * The effect of a restore on one document.
  *
  * @generated from enum granary.v1.RestoreOutcome
  */
@@ -318,35 +323,35 @@ export enum RestoreOutcome {
   UNSPECIFIED = 0,
 
   /**
-   * It gets the content, name and metadata that it had.
+   * The document's content, name and metadata are restored.
    *
    * @generated from enum value: RESTORE_OUTCOME_RESTORED = 1;
    */
   RESTORED = 1,
 
   /**
-   * Searches did not see it at the revision. It stays as it is.
+   * The document was not searchable at the revision and is left unchanged.
    *
    * @generated from enum value: RESTORE_OUTCOME_NEWER = 2;
    */
   NEWER = 2,
 
   /**
-   * It was added after the revision, and is deleted.
+   * The document was added after the revision and is deleted.
    *
    * @generated from enum value: RESTORE_OUTCOME_DELETED = 3;
    */
   DELETED = 3,
 
   /**
-   * It was erased after the revision, and cannot be brought back.
+   * The document was erased after the revision and cannot be restored.
    *
    * @generated from enum value: RESTORE_OUTCOME_ERASED = 4;
    */
   ERASED = 4,
 
   /**
-   * The source that it had is not kept. It stays as it is.
+   * The document's previous source was not retained, so it is left unchanged.
    *
    * @generated from enum value: RESTORE_OUTCOME_NOT_KEPT = 5;
    */

@@ -23,13 +23,13 @@ export const file_granary_v1_knowledge_base: GenFile = /*@__PURE__*/
   fileDesc("Ch9ncmFuYXJ5L3YxL2tub3dsZWRnZV9iYXNlLnByb3RvEgpncmFuYXJ5LnYxIrEDCgpHZW5lcmF0aW9uEg4KBm51bWJlchgBIAEoAxIqCgVzdGF0ZRgCIAEoDjIbLmdyYW5hcnkudjEuR2VuZXJhdGlvblN0YXRlEg0KBW1vZGVsGAMgASgJEiwKCGNodW5raW5nGAQgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxIWCg5kb2N1bWVudF9jb3VudBgFIAEoAxITCgtidWlsdF9jb3VudBgGIAEoAxIMCgRob2xkGAcgASgIEi4KCmJlZ2luX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi4KCnNlcnZlX3RpbWUYCSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC2V4cGlyZV90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIkCgRrZXB0GAsgAygLMhYuZ3JhbmFyeS52MS5LZXB0Q2h1bmtzEhIKCmtlcHRfY291bnQYDCABKAMSEwoLd2FpdF9yZWFzb24YDSABKAkSDwoHdmVjdG9ycxgOIAEoCSI/CgpLZXB0Q2h1bmtzEhAKCGRvY3VtZW50GAEgASgJEg4KBnJlYXNvbhgCIAEoCRIPCgdtZXNzYWdlGAMgASgJImEKCVJldGVudGlvbhIqCgdtYXhfYWdlGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEigKBGZyb20YAiABKA4yGi5ncmFuYXJ5LnYxLlJldGVudGlvbkJhc2lzIucHCg1Lbm93bGVkZ2VCYXNlEgwKBG5hbWUYASABKAkSCwoDdWlkGAIgASgJEhQKDGRpc3BsYXlfbmFtZRgDIAEoCRITCgtkZXNjcmlwdGlvbhgEIAEoCRIiCgZjb25maWcYBSABKAsyEi5ncmFuYXJ5LnYxLkNvbmZpZxI1ChBlZmZlY3RpdmVfY29uZmlnGAYgASgLMhsuZ3JhbmFyeS52MS5FZmZlY3RpdmVDb25maWcSRgoPZG9jdW1lbnRfY291bnRzGAcgAygLMi0uZ3JhbmFyeS52MS5Lbm93bGVkZ2VCYXNlLkRvY3VtZW50Q291bnRzRW50cnkSEwoLY2h1bmtfY291bnQYCCABKAMSFAoMc291cmNlX2J5dGVzGAkgASgDEi8KC2NyZWF0ZV90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgt1cGRhdGVfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIcmV2aXNpb24YDCABKAMSDAoEZXRhZxgNIAEoCRIWCg5kb2N1bWVudF9saW1pdBgOIAEoAxIRCgl3b3Jrc3BhY2UYDyABKAkSKAoJcmV0ZW50aW9uGBQgASgLMhUuZ3JhbmFyeS52MS5SZXRlbnRpb24SKwoLZ2VuZXJhdGlvbnMYFSADKAsyFi5ncmFuYXJ5LnYxLkdlbmVyYXRpb24SNQoGbGFiZWxzGBYgAygLMiUuZ3JhbmFyeS52MS5Lbm93bGVkZ2VCYXNlLkxhYmVsc0VudHJ5EjQKEWV4cGlyZV9hZnRlcl9pZGxlGBcgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEi8KC2V4cGlyZV90aW1lGBggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIxCg1sYXN0X3VzZV90aW1lGBkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgtjaGFuZ2VfdGltZRgaIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoNa2VlcF92ZXJzaW9ucxgbIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIkCgdoaXN0b3J5GBwgASgLMhMuZ3JhbmFyeS52MS5IaXN0b3J5GjUKE0RvY3VtZW50Q291bnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4ARotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIskDChpDcmVhdGVLbm93bGVkZ2VCYXNlUmVxdWVzdBIZChFrbm93bGVkZ2VfYmFzZV9pZBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSEwoLZGVzY3JpcHRpb24YAyABKAkSIgoGY29uZmlnGAQgASgLMhIuZ3JhbmFyeS52MS5Db25maWcSFQoNdmFsaWRhdGVfb25seRgFIAEoCBISCgpyZXF1ZXN0X2lkGAYgASgJEhEKCXdvcmtzcGFjZRgHIAEoCRIoCglyZXRlbnRpb24YFCABKAsyFS5ncmFuYXJ5LnYxLlJldGVudGlvbhJCCgZsYWJlbHMYFSADKAsyMi5ncmFuYXJ5LnYxLkNyZWF0ZUtub3dsZWRnZUJhc2VSZXF1ZXN0LkxhYmVsc0VudHJ5EjQKEWV4cGlyZV9hZnRlcl9pZGxlGBYgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjAKDWtlZXBfdmVyc2lvbnMYFyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24aLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJQChtDcmVhdGVLbm93bGVkZ2VCYXNlUmVzcG9uc2USMQoOa25vd2xlZGdlX2Jhc2UYASABKAsyGS5ncmFuYXJ5LnYxLktub3dsZWRnZUJhc2UiJwoXR2V0S25vd2xlZGdlQmFzZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSJNChhHZXRLbm93bGVkZ2VCYXNlUmVzcG9uc2USMQoOa25vd2xlZGdlX2Jhc2UYASABKAsyGS5ncmFuYXJ5LnYxLktub3dsZWRnZUJhc2UimAEKGUxpc3RLbm93bGVkZ2VCYXNlc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSEQoJd29ya3NwYWNlGAMgASgJEiQKBW9yZGVyGAQgASgOMhUuZ3JhbmFyeS52MS5MaXN0T3JkZXISDQoFYWZ0ZXIYBSABKAkSDAoEZnVsbBgKIAEoCCJpChpMaXN0S25vd2xlZGdlQmFzZXNSZXNwb25zZRIyCg9rbm93bGVkZ2VfYmFzZXMYASADKAsyGS5ncmFuYXJ5LnYxLktub3dsZWRnZUJhc2USFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIqsBChpVcGRhdGVLbm93bGVkZ2VCYXNlUmVxdWVzdBIxCg5rbm93bGVkZ2VfYmFzZRgBIAEoCzIZLmdyYW5hcnkudjEuS25vd2xlZGdlQmFzZRIvCgt1cGRhdGVfbWFzaxgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5GaWVsZE1hc2sSFQoNdmFsaWRhdGVfb25seRgDIAEoCBISCgpyZXF1ZXN0X2lkGAQgASgJIlAKG1VwZGF0ZUtub3dsZWRnZUJhc2VSZXNwb25zZRIxCg5rbm93bGVkZ2VfYmFzZRgBIAEoCzIZLmdyYW5hcnkudjEuS25vd2xlZGdlQmFzZSJMChpEZWxldGVLbm93bGVkZ2VCYXNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEgwKBGV0YWcYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSJ+ChtSZWJ1aWxkS25vd2xlZGdlQmFzZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRINCgVtb2RlbBgCIAEoCRIPCgdyZWNodW5rGAMgASgIEgwKBGhvbGQYBCABKAgSEgoKcmVxdWVzdF9pZBgFIAEoCRIPCgd2ZWN0b3JzGAYgASgJIlEKHFJlYnVpbGRLbm93bGVkZ2VCYXNlUmVzcG9uc2USMQoOa25vd2xlZGdlX2Jhc2UYASABKAsyGS5ncmFuYXJ5LnYxLktub3dsZWRnZUJhc2UiZAoVQ29udHJvbFJlYnVpbGRSZXF1ZXN0EgwKBG5hbWUYASABKAkSKQoGYWN0aW9uGAIgASgOMhkuZ3JhbmFyeS52MS5SZWJ1aWxkQWN0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkiSwoWQ29udHJvbFJlYnVpbGRSZXNwb25zZRIxCg5rbm93bGVkZ2VfYmFzZRgBIAEoCzIZLmdyYW5hcnkudjEuS25vd2xlZGdlQmFzZSI5ChVQcm9tb3RlUmVidWlsZFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJIksKFlByb21vdGVSZWJ1aWxkUmVzcG9uc2USMQoOa25vd2xlZGdlX2Jhc2UYASABKAsyGS5ncmFuYXJ5LnYxLktub3dsZWRnZUJhc2UiQAocUm9sbEJhY2tLbm93bGVkZ2VCYXNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiUgodUm9sbEJhY2tLbm93bGVkZ2VCYXNlUmVzcG9uc2USMQoOa25vd2xlZGdlX2Jhc2UYASABKAsyGS5ncmFuYXJ5LnYxLktub3dsZWRnZUJhc2UqxgEKD0dlbmVyYXRpb25TdGF0ZRIgChxHRU5FUkFUSU9OX1NUQVRFX1VOU1BFQ0lGSUVEEAASHAoYR0VORVJBVElPTl9TVEFURV9TRVJWSU5HEAESHQoZR0VORVJBVElPTl9TVEFURV9CVUlMRElORxACEhsKF0dFTkVSQVRJT05fU1RBVEVfUEFVU0VEEAMSGgoWR0VORVJBVElPTl9TVEFURV9SRUFEWRAEEhsKF0dFTkVSQVRJT05fU1RBVEVfRk9STUVSEAUqcQoOUmV0ZW50aW9uQmFzaXMSHwobUkVURU5USU9OX0JBU0lTX1VOU1BFQ0lGSUVEEAASHAoYUkVURU5USU9OX0JBU0lTX0NSRUFUSU9OEAESIAocUkVURU5USU9OX0JBU0lTX0xBU1RfVkVSU0lPThACKn8KDVJlYnVpbGRBY3Rpb24SHgoaUkVCVUlMRF9BQ1RJT05fVU5TUEVDSUZJRUQQABIYChRSRUJVSUxEX0FDVElPTl9QQVVTRRABEhkKFVJFQlVJTERfQUNUSU9OX1JFU1VNRRACEhkKFVJFQlVJTERfQUNUSU9OX0NBTkNFTBADMu4JChRLbm93bGVkZ2VCYXNlU2VydmljZRJrChNDcmVhdGVLbm93bGVkZ2VCYXNlEiYuZ3JhbmFyeS52MS5DcmVhdGVLbm93bGVkZ2VCYXNlUmVxdWVzdBonLmdyYW5hcnkudjEuQ3JlYXRlS25vd2xlZGdlQmFzZVJlc3BvbnNlIgOQAgISYgoQR2V0S25vd2xlZGdlQmFzZRIjLmdyYW5hcnkudjEuR2V0S25vd2xlZGdlQmFzZVJlcXVlc3QaJC5ncmFuYXJ5LnYxLkdldEtub3dsZWRnZUJhc2VSZXNwb25zZSIDkAIBEmgKEkNoZWNrS25vd2xlZGdlQmFzZRIlLmdyYW5hcnkudjEuQ2hlY2tLbm93bGVkZ2VCYXNlUmVxdWVzdBomLmdyYW5hcnkudjEuQ2hlY2tLbm93bGVkZ2VCYXNlUmVzcG9uc2UiA5ACAhJoChJMaXN0S25vd2xlZGdlQmFzZXMSJS5ncmFuYXJ5LnYxLkxpc3RLbm93bGVkZ2VCYXNlc1JlcXVlc3QaJi5ncmFuYXJ5LnYxLkxpc3RLbm93bGVkZ2VCYXNlc1Jlc3BvbnNlIgOQAgESawoTVXBkYXRlS25vd2xlZGdlQmFzZRImLmdyYW5hcnkudjEuVXBkYXRlS25vd2xlZGdlQmFzZVJlcXVlc3QaJy5ncmFuYXJ5LnYxLlVwZGF0ZUtub3dsZWRnZUJhc2VSZXNwb25zZSIDkAICEloKE0RlbGV0ZUtub3dsZWRnZUJhc2USJi5ncmFuYXJ5LnYxLkRlbGV0ZUtub3dsZWRnZUJhc2VSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISbgoUUmVidWlsZEtub3dsZWRnZUJhc2USJy5ncmFuYXJ5LnYxLlJlYnVpbGRLbm93bGVkZ2VCYXNlUmVxdWVzdBooLmdyYW5hcnkudjEuUmVidWlsZEtub3dsZWRnZUJhc2VSZXNwb25zZSIDkAICElwKDkNvbnRyb2xSZWJ1aWxkEiEuZ3JhbmFyeS52MS5Db250cm9sUmVidWlsZFJlcXVlc3QaIi5ncmFuYXJ5LnYxLkNvbnRyb2xSZWJ1aWxkUmVzcG9uc2UiA5ACAhJcCg5Qcm9tb3RlUmVidWlsZBIhLmdyYW5hcnkudjEuUHJvbW90ZVJlYnVpbGRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5Qcm9tb3RlUmVidWlsZFJlc3BvbnNlIgOQAgIScQoVUm9sbEJhY2tLbm93bGVkZ2VCYXNlEiguZ3JhbmFyeS52MS5Sb2xsQmFja0tub3dsZWRnZUJhc2VSZXF1ZXN0GikuZ3JhbmFyeS52MS5Sb2xsQmFja0tub3dsZWRnZUJhc2VSZXNwb25zZSIDkAICElkKDUxpc3RSZXZpc2lvbnMSIC5ncmFuYXJ5LnYxLkxpc3RSZXZpc2lvbnNSZXF1ZXN0GiEuZ3JhbmFyeS52MS5MaXN0UmV2aXNpb25zUmVzcG9uc2UiA5ACARJuChRSZXN0b3JlS25vd2xlZGdlQmFzZRInLmdyYW5hcnkudjEuUmVzdG9yZUtub3dsZWRnZUJhc2VSZXF1ZXN0GiguZ3JhbmFyeS52MS5SZXN0b3JlS25vd2xlZGdlQmFzZVJlc3BvbnNlIgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_check, file_granary_v1_config, file_granary_v1_history, file_granary_v1_order]);
 
 /**
- * How that was made which searches see of a knowledge base, see RebuildKnowledgeBase. Output only.
+ * A version of a knowledge base's search index; see RebuildKnowledgeBase. Output only.
  *
  * @generated from message granary.v1.Generation
  */
 export type Generation = Message<"granary.v1.Generation"> & {
   /**
-   * From 1.
+   * The generation number, starting at 1.
    *
    * @generated from field: int64 number = 1;
    */
@@ -41,35 +41,35 @@ export type Generation = Message<"granary.v1.Generation"> & {
   state: GenerationState;
 
   /**
-   * Embedding model.
+   * The embedding model.
    *
    * @generated from field: string model = 3;
    */
   model: string;
 
   /**
-   * Settings by which all documents were cut anew; unset: they have the chunks that they had.
+   * The settings that all documents were rechunked with. Unset if they kept their chunks.
    *
    * @generated from field: granary.v1.ChunkingConfig chunking = 4;
    */
   chunking?: ChunkingConfig;
 
   /**
-   * Documents that searches can find by meaning when it has all of them.
+   * Number of documents that semantic search covers once the generation is complete.
    *
    * @generated from field: int64 document_count = 5;
    */
   documentCount: bigint;
 
   /**
-   * Those that it has.
+   * Number of documents indexed so far.
    *
    * @generated from field: int64 built_count = 6;
    */
   builtCount: bigint;
 
   /**
-   * It waits for PromoteRebuild when it is whole.
+   * When complete, the generation waits for PromoteRebuild.
    *
    * @generated from field: bool hold = 7;
    */
@@ -81,42 +81,42 @@ export type Generation = Message<"granary.v1.Generation"> & {
   beginTime?: Timestamp;
 
   /**
-   * When searches began to see it.
+   * When the generation started serving searches.
    *
    * @generated from field: google.protobuf.Timestamp serve_time = 9;
    */
   serveTime?: Timestamp;
 
   /**
-   * When a former one is given up.
+   * When a previous generation is discarded.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 10;
    */
   expireTime?: Timestamp;
 
   /**
-   * Documents that could not be cut anew, and have the chunks that they had; the first 20.
+   * The first 20 documents that could not be rechunked and kept their old chunks.
    *
    * @generated from field: repeated granary.v1.KeptChunks kept = 11;
    */
   kept: KeptChunks[];
 
   /**
-   * All of them.
+   * Total number of documents that kept their old chunks.
    *
    * @generated from field: int64 kept_count = 12;
    */
   keptCount: bigint;
 
   /**
-   * Why building waits, such as EMBEDDER_UNREACHABLE; a reason of documents.
+   * Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
    *
    * @generated from field: string wait_reason = 13;
    */
   waitReason: string;
 
   /**
-   * Where its vectors are: embedded or qdrant.
+   * The vector store: embedded or qdrant.
    *
    * @generated from field: string vectors = 14;
    */
@@ -131,20 +131,20 @@ export const GenerationSchema: GenMessage<Generation> = /*@__PURE__*/
   messageDesc(file_granary_v1_knowledge_base, 0);
 
 /**
- * A document that could not be cut anew.
+ * A document that could not be rechunked.
  *
  * @generated from message granary.v1.KeptChunks
  */
 export type KeptChunks = Message<"granary.v1.KeptChunks"> & {
   /**
-   * knowledgeBases/{kb}/documents/{id}
+   * Format: knowledgeBases/{kb}/documents/{id}.
    *
    * @generated from field: string document = 1;
    */
   document: string;
 
   /**
-   * A reason of documents.
+   * A stable code, as in DocumentError.
    *
    * @generated from field: string reason = 2;
    */
@@ -164,21 +164,22 @@ export const KeptChunksSchema: GenMessage<KeptChunks> = /*@__PURE__*/
   messageDesc(file_granary_v1_knowledge_base, 1);
 
 /**
- * How long a knowledge base keeps documents. It holds for those that are there
- * too: a shorter one erases at once what is older, and there is no way back.
+ * The retention policy: how long a knowledge base keeps documents. It also applies to existing
+ * documents: shortening it erases older documents immediately and irreversibly.
  *
  * @generated from message granary.v1.Retention
  */
 export type Retention = Message<"granary.v1.Retention"> & {
   /**
-   * One second to a hundred years; unset: for ever.
+   * Maximum age of a document: 1 second to 100 years. Default: unlimited.
    *
    * @generated from field: google.protobuf.Duration max_age = 1;
    */
   maxAge?: Duration;
 
   /**
-   * Unspecified: as it is, and creation for a first retention.
+   * What the age is measured from. If unspecified, the current value is kept; a new policy uses
+   * CREATION.
    *
    * @generated from field: granary.v1.RetentionBasis from = 2;
    */
@@ -193,20 +194,20 @@ export const RetentionSchema: GenMessage<Retention> = /*@__PURE__*/
   messageDesc(file_granary_v1_knowledge_base, 2);
 
 /**
- * A knowledge base.
+ * A knowledge base: a collection of documents with its own search index and settings.
  *
  * @generated from message granary.v1.KnowledgeBase
  */
 export type KnowledgeBase = Message<"granary.v1.KnowledgeBase"> & {
   /**
-   * knowledgeBases/{id}
+   * Format: knowledgeBases/{id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Unique over time: a recreated knowledge base has another.
+   * A unique id. A knowledge base that is recreated under the same name gets a new one.
    *
    * @generated from field: string uid = 2;
    */
@@ -223,35 +224,35 @@ export type KnowledgeBase = Message<"granary.v1.KnowledgeBase"> & {
   description: string;
 
   /**
-   * Settings of this knowledge base alone.
+   * The settings set on this knowledge base itself.
    *
    * @generated from field: granary.v1.Config config = 5;
    */
   config?: Config;
 
   /**
-   * Settings in force, and where each came from. Output only.
+   * The effective settings and the layer that each comes from. Output only.
    *
    * @generated from field: granary.v1.EffectiveConfig effective_config = 6;
    */
   effectiveConfig?: EffectiveConfig;
 
   /**
-   * Documents by state, for example {"READY": 12}. Output only.
+   * Number of documents by state, for example {"READY": 12}. Output only.
    *
    * @generated from field: map<string, int64> document_counts = 7;
    */
   documentCounts: { [key: string]: bigint };
 
   /**
-   * Chunks that searches see. Output only.
+   * Number of searchable chunks. Output only.
    *
    * @generated from field: int64 chunk_count = 8;
    */
   chunkCount: bigint;
 
   /**
-   * Bytes of all live sources. Output only.
+   * Total size of all current sources, in bytes. Output only.
    *
    * @generated from field: int64 source_bytes = 9;
    */
@@ -275,89 +276,93 @@ export type KnowledgeBase = Message<"granary.v1.KnowledgeBase"> & {
   revision: bigint;
 
   /**
-   * Changes with every change of display name, description or configuration.
+   * For optimistic concurrency control. Changes whenever the display name, description or
+   * configuration changes.
    *
    * @generated from field: string etag = 13;
    */
   etag: string;
 
   /**
-   * Most documents this knowledge base may hold under the tenant's tier. Output only.
+   * Maximum number of documents allowed by the tenant's tier. Output only.
    *
    * @generated from field: int64 document_limit = 14;
    */
   documentLimit: bigint;
 
   /**
-   * Id of the workspace it is in; "default" when it was put into no other. Who
-   * moves it (update_mask "workspace") must be an admin of both.
+   * Id of the workspace. Default: "default". Moving a knowledge base (update_mask "workspace")
+   * requires the admin role in both workspaces.
    *
    * @generated from field: string workspace = 15;
    */
   workspace: string;
 
   /**
-   * How long documents are kept; unset: for ever. Needs an update_mask with
-   * "retention" to change.
+   * The retention policy. If unset, documents are kept indefinitely. To change it, include
+   * "retention" in update_mask.
    *
    * @generated from field: granary.v1.Retention retention = 20;
    */
   retention?: Retention;
 
   /**
-   * The generation that searches see, and those that are being built or kept. Output only.
+   * The serving generation (index version), and any that are being built or kept for rollback.
+   * Output only.
    *
    * @generated from field: repeated granary.v1.Generation generations = 21;
    */
   generations: Generation[];
 
   /**
-   * What the caller wants to note of it.
+   * Key-value labels for your own use.
    *
    * @generated from field: map<string, string> labels = 22;
    */
   labels: { [key: string]: string };
 
   /**
-   * It is deleted after so long without use, a minute at least; unset: never. Searches are use,
-   * and so is adding, changing, deleting and reading documents.
+   * Deletes the knowledge base after it has been idle for this long, at least 1 minute. Default:
+   * never. Searching and adding, changing, deleting or reading documents count as use.
    *
    * @generated from field: google.protobuf.Duration expire_after_idle = 23;
    */
   expireAfterIdle?: Duration;
 
   /**
-   * When it is deleted unless it is used before: up to an hour later than its last use says.
-   * Output only.
+   * When the knowledge base will be deleted unless it is used. Can be up to an hour later than its
+   * last use implies. Output only.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 24;
    */
   expireTime?: Timestamp;
 
   /**
-   * Last use, to the hour; only with expire_after_idle. Output only.
+   * When the knowledge base was last used, accurate to an hour. Set only with expire_after_idle.
+   * Output only.
    *
    * @generated from field: google.protobuf.Timestamp last_use_time = 25;
    */
   lastUseTime?: Timestamp;
 
   /**
-   * Last change of it or of one of its documents; update_time is that of name and settings. Output only.
+   * When the knowledge base or any of its documents last changed. update_time covers only its name
+   * and settings. Output only.
    *
    * @generated from field: google.protobuf.Timestamp change_time = 26;
    */
   changeTime?: Timestamp;
 
   /**
-   * How long a version is kept after another has replaced it, for searches as of a revision and
-   * for restores; unset: not at all. A shorter time removes at once what is older.
+   * How long previous document versions are retained for point-in-time search and restore. By
+   * default none are retained. Shortening it removes older versions immediately.
    *
    * @generated from field: google.protobuf.Duration keep_versions = 27;
    */
   keepVersions?: Duration;
 
   /**
-   * Output only.
+   * The retained version history. Output only.
    *
    * @generated from field: granary.v1.History history = 28;
    */
@@ -376,7 +381,7 @@ export const KnowledgeBaseSchema: GenMessage<KnowledgeBase> = /*@__PURE__*/
  */
 export type CreateKnowledgeBaseRequest = Message<"granary.v1.CreateKnowledgeBaseRequest"> & {
   /**
-   * The id, chosen by the caller: lower-case letters, digits and hyphens.
+   * Id of the new knowledge base: lowercase letters, digits and hyphens.
    *
    * @generated from field: string knowledge_base_id = 1;
    */
@@ -398,35 +403,35 @@ export type CreateKnowledgeBaseRequest = Message<"granary.v1.CreateKnowledgeBase
   config?: Config;
 
   /**
-   * Checks everything and changes nothing.
+   * Dry run: validates the request without changing anything.
    *
    * @generated from field: bool validate_only = 5;
    */
   validateOnly: boolean;
 
   /**
-   * Makes a retry safe for 72 hours; the Idempotency-Key header does the same.
+   * Idempotency key: makes retries safe for 72 hours. Equivalent to the Idempotency-Key header.
    *
    * @generated from field: string request_id = 6;
    */
   requestId: string;
 
   /**
-   * Id of the workspace to put it into, where the caller must be an editor. Default: "default".
+   * Id of the workspace, in which the caller needs the editor role. Default: "default".
    *
    * @generated from field: string workspace = 7;
    */
   workspace: string;
 
   /**
-   * How long documents are kept; unset: for ever.
+   * The retention policy. By default, documents are kept indefinitely.
    *
    * @generated from field: granary.v1.Retention retention = 20;
    */
   retention?: Retention;
 
   /**
-   * Both as in KnowledgeBase.
+   * Key-value labels. This field and expire_after_idle work as in KnowledgeBase.
    *
    * @generated from field: map<string, string> labels = 21;
    */
@@ -438,7 +443,7 @@ export type CreateKnowledgeBaseRequest = Message<"granary.v1.CreateKnowledgeBase
   expireAfterIdle?: Duration;
 
   /**
-   * As in KnowledgeBase.
+   * How long previous document versions are retained, as in KnowledgeBase.
    *
    * @generated from field: google.protobuf.Duration keep_versions = 23;
    */
@@ -474,7 +479,7 @@ export const CreateKnowledgeBaseResponseSchema: GenMessage<CreateKnowledgeBaseRe
  */
 export type GetKnowledgeBaseRequest = Message<"granary.v1.GetKnowledgeBaseRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -510,42 +515,44 @@ export const GetKnowledgeBaseResponseSchema: GenMessage<GetKnowledgeBaseResponse
  */
 export type ListKnowledgeBasesRequest = Message<"granary.v1.ListKnowledgeBasesRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
 
   /**
-   * Only those of this workspace.
+   * Returns only knowledge bases in this workspace.
    *
    * @generated from field: string workspace = 3;
    */
   workspace: string;
 
   /**
-   * By name unless it is set.
+   * The sort order. Default: by name.
    *
    * @generated from field: granary.v1.ListOrder order = 4;
    */
   order: ListOrder;
 
   /**
-   * Only those that come after this one in the list: knowledgeBases/{id} or {id}. It may have
-   * been deleted some minutes ago. Errors: INVALID_ARGUMENT (PAGE_TOKEN_INVALID) when it is
-   * not known.
+   * A cursor: returns only knowledge bases after this one, given as knowledgeBases/{id} or {id}. It
+   * may have been deleted in the last few minutes. An unknown name fails with INVALID_ARGUMENT
+   * (PAGE_TOKEN_INVALID).
    *
    * @generated from field: string after = 5;
    */
   after: string;
 
   /**
-   * Entries have all that GetKnowledgeBase tells, and a page at most 100 of them.
+   * Returns all fields, as GetKnowledgeBase does. Limits the page size to 100.
    *
    * @generated from field: bool full = 10;
    */
@@ -564,15 +571,15 @@ export const ListKnowledgeBasesRequestSchema: GenMessage<ListKnowledgeBasesReque
  */
 export type ListKnowledgeBasesResponse = Message<"granary.v1.ListKnowledgeBasesResponse"> & {
   /**
-   * Those the caller may view. Name, uid, display name, workspace and create time
-   * only, unless the request asks for full ones.
+   * The knowledge bases that the caller can view. Unless full is set, only name, uid, display_name,
+   * workspace and create_time are returned.
    *
    * @generated from field: repeated granary.v1.KnowledgeBase knowledge_bases = 1;
    */
   knowledgeBases: KnowledgeBase[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -591,17 +598,18 @@ export const ListKnowledgeBasesResponseSchema: GenMessage<ListKnowledgeBasesResp
  */
 export type UpdateKnowledgeBaseRequest = Message<"granary.v1.UpdateKnowledgeBaseRequest"> & {
   /**
-   * name says which; etag, if set, must match.
+   * The knowledge base to update, identified by name. If its etag is set, it must match the current
+   * one.
    *
    * @generated from field: granary.v1.KnowledgeBase knowledge_base = 1;
    */
   knowledgeBase?: KnowledgeBase;
 
   /**
-   * Paths among display_name, description, labels, expire_after_idle, keep_versions, workspace, retention,
-   * retention.max_age, retention.from, config, config.chunking, config.embedding, config.retrieval and
-   * single settings such as config.retrieval.top_n. A path whose field is unset clears
-   * the setting.
+   * The fields to update: display_name, description, labels, expire_after_idle, keep_versions,
+   * workspace, retention, retention.max_age, retention.from, config, config.chunking,
+   * config.embedding, config.retrieval, or a single setting such as config.retrieval.top_n. A
+   * listed field that is unset is cleared.
    *
    * @generated from field: google.protobuf.FieldMask update_mask = 2;
    */
@@ -613,6 +621,8 @@ export type UpdateKnowledgeBaseRequest = Message<"granary.v1.UpdateKnowledgeBase
   validateOnly: boolean;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
@@ -652,13 +662,15 @@ export type DeleteKnowledgeBaseRequest = Message<"granary.v1.DeleteKnowledgeBase
   name: string;
 
   /**
-   * If set, must match.
+   * If set, it must match the current etag.
    *
    * @generated from field: string etag = 2;
    */
   etag: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -681,34 +693,37 @@ export type RebuildKnowledgeBaseRequest = Message<"granary.v1.RebuildKnowledgeBa
   name: string;
 
   /**
-   * Embedding model, which becomes the knowledge base's own setting. Empty: the one that it has.
+   * The new embedding model, which is saved in the knowledge base's settings. Default: the current
+   * model.
    *
    * @generated from field: string model = 2;
    */
   model: string;
 
   /**
-   * Reads all stored sources again and cuts them by the settings in force. Without a model
-   * and vectors that is done in any case; else documents keep their chunks unless this is set.
+   * Parses all stored sources again and rechunks them with the current settings. Implied if neither
+   * model nor vectors is set; otherwise documents keep their chunks by default.
    *
    * @generated from field: bool rechunk = 3;
    */
   rechunk: boolean;
 
   /**
-   * Waits for PromoteRebuild when all is built.
+   * Waits for PromoteRebuild instead of switching automatically when the reindex completes.
    *
    * @generated from field: bool hold = 4;
    */
   hold: boolean;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 5;
    */
   requestId: string;
 
   /**
-   * Where the vectors are to be: embedded or qdrant. Empty: where they are.
+   * The target vector store: embedded or qdrant. Default: the current one.
    *
    * @generated from field: string vectors = 6;
    */
@@ -754,6 +769,8 @@ export type ControlRebuildRequest = Message<"granary.v1.ControlRebuildRequest"> 
   action: RebuildAction;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -793,6 +810,8 @@ export type PromoteRebuildRequest = Message<"granary.v1.PromoteRebuildRequest"> 
   name: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -832,6 +851,8 @@ export type RollBackKnowledgeBaseRequest = Message<"granary.v1.RollBackKnowledge
   name: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -862,7 +883,7 @@ export const RollBackKnowledgeBaseResponseSchema: GenMessage<RollBackKnowledgeBa
   messageDesc(file_granary_v1_knowledge_base, 20);
 
 /**
- * Where a generation stands.
+ * The state of a generation (index version).
  *
  * @generated from enum granary.v1.GenerationState
  */
@@ -873,35 +894,35 @@ export enum GenerationState {
   UNSPECIFIED = 0,
 
   /**
-   * Searches see it.
+   * The generation serves searches.
    *
    * @generated from enum value: GENERATION_STATE_SERVING = 1;
    */
   SERVING = 1,
 
   /**
-   * It is being built beside that.
+   * The generation is being built in the background.
    *
    * @generated from enum value: GENERATION_STATE_BUILDING = 2;
    */
   BUILDING = 2,
 
   /**
-   * The same, but somebody has paused it.
+   * The build is paused.
    *
    * @generated from enum value: GENERATION_STATE_PAUSED = 3;
    */
   PAUSED = 3,
 
   /**
-   * It is whole and waits to be promoted.
+   * The generation is complete and waiting to be promoted.
    *
    * @generated from enum value: GENERATION_STATE_READY = 4;
    */
   READY = 4,
 
   /**
-   * It served before, and can be gone back to.
+   * The previous generation, kept for rollback.
    *
    * @generated from enum value: GENERATION_STATE_FORMER = 5;
    */
@@ -915,13 +936,13 @@ export const GenerationStateSchema: GenEnum<GenerationState> = /*@__PURE__*/
   enumDesc(file_granary_v1_knowledge_base, 0);
 
 /**
- * What a document's age is counted from.
+ * The time from which a document's age is measured.
  *
  * @generated from enum granary.v1.RetentionBasis
  */
 export enum RetentionBasis {
   /**
-   * CREATION.
+   * Defaults to CREATION.
    *
    * @generated from enum value: RETENTION_BASIS_UNSPECIFIED = 0;
    */
@@ -933,7 +954,7 @@ export enum RetentionBasis {
   CREATION = 1,
 
   /**
-   * The newest version: a document that is renewed stays.
+   * The latest version, so that updating a document extends its retention.
    *
    * @generated from enum value: RETENTION_BASIS_LAST_VERSION = 2;
    */
@@ -947,7 +968,7 @@ export const RetentionBasisSchema: GenEnum<RetentionBasis> = /*@__PURE__*/
   enumDesc(file_granary_v1_knowledge_base, 1);
 
 /**
- * What to do with that which is being built.
+ * An action on a running reindex.
  *
  * @generated from enum granary.v1.RebuildAction
  */
@@ -968,7 +989,7 @@ export enum RebuildAction {
   RESUME = 2,
 
   /**
-   * Gives it up. The server does not begin by itself again with this model.
+   * Cancels the reindex. The server does not restart it automatically for the same model.
    *
    * @generated from enum value: REBUILD_ACTION_CANCEL = 3;
    */
@@ -982,7 +1003,8 @@ export const RebuildActionSchema: GenEnum<RebuildAction> = /*@__PURE__*/
   enumDesc(file_granary_v1_knowledge_base, 2);
 
 /**
- * Knowledge bases of the caller's tenant.
+ * Manages the knowledge bases of the caller's tenant. A knowledge base is a collection of documents
+ * with its own search index and settings.
  *
  * @generated from service granary.v1.KnowledgeBaseService
  */
@@ -999,7 +1021,7 @@ export const KnowledgeBaseService: GenService<{
     output: typeof CreateKnowledgeBaseResponseSchema;
   },
   /**
-   * Reads a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
+   * Returns a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.GetKnowledgeBase
    */
@@ -1009,8 +1031,8 @@ export const KnowledgeBaseService: GenService<{
     output: typeof GetKnowledgeBaseResponseSchema;
   },
   /**
-   * Compares the vectors that are kept in Qdrant with what is in the knowledge base, and
-   * repairs them if asked to. Errors: UNAVAILABLE (UNAVAILABLE) without Qdrant.
+   * Checks the vectors in Qdrant against the knowledge base, and optionally repairs them.
+   * Errors: UNAVAILABLE (UNAVAILABLE) if Qdrant is unavailable.
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.CheckKnowledgeBase
    */
@@ -1030,8 +1052,8 @@ export const KnowledgeBaseService: GenService<{
     output: typeof ListKnowledgeBasesResponseSchema;
   },
   /**
-   * Changes display name, description or configuration.
-   * Errors: ABORTED (ETAG_MISMATCH), INVALID_ARGUMENT (CONFIG_INVALID, FIELD_MASK_INVALID).
+   * Updates the display name, description or settings of a knowledge base. Errors: ABORTED
+   * (ETAG_MISMATCH), INVALID_ARGUMENT (CONFIG_INVALID, FIELD_MASK_INVALID).
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.UpdateKnowledgeBase
    */
@@ -1041,8 +1063,8 @@ export const KnowledgeBaseService: GenService<{
     output: typeof UpdateKnowledgeBaseResponseSchema;
   },
   /**
-   * Deletes a knowledge base with everything in it. Searches find nothing from
-   * the acknowledgement on; bulk data is erased behind it.
+   * Deletes a knowledge base and all its contents. It is unsearchable as soon as the call returns;
+   * its data is erased in the background.
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.DeleteKnowledgeBase
    */
@@ -1052,9 +1074,10 @@ export const KnowledgeBaseService: GenService<{
     output: typeof EmptySchema;
   },
   /**
-   * Builds anew what searches see, by another embedding model or from the stored
-   * sources. Searches see what is there until all is built, and then all of it at
-   * once. What was being built is given up. Errors: INVALID_ARGUMENT (CONFIG_INVALID).
+   * Reindexes a knowledge base without downtime, with another embedding model or from the stored
+   * sources. Searches use the current index until the new generation (index version) is complete,
+   * and then switch atomically. A reindex that is already running is cancelled.
+   * Errors: INVALID_ARGUMENT (CONFIG_INVALID).
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.RebuildKnowledgeBase
    */
@@ -1064,8 +1087,7 @@ export const KnowledgeBaseService: GenService<{
     output: typeof RebuildKnowledgeBaseResponseSchema;
   },
   /**
-   * Pauses, resumes or gives up what is being built.
-   * Errors: FAILED_PRECONDITION (GENERATION_STATE).
+   * Pauses, resumes or cancels a reindex. Errors: FAILED_PRECONDITION (GENERATION_STATE).
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.ControlRebuild
    */
@@ -1075,7 +1097,7 @@ export const KnowledgeBaseService: GenService<{
     output: typeof ControlRebuildResponseSchema;
   },
   /**
-   * Has searches see what was built with hold, or what was rolled back.
+   * Switches searches to a generation that was built with hold or was rolled back.
    * Errors: FAILED_PRECONDITION (GENERATION_STATE).
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.PromoteRebuild
@@ -1086,8 +1108,9 @@ export const KnowledgeBaseService: GenService<{
     output: typeof PromoteRebuildResponseSchema;
   },
   /**
-   * Has searches see again what they saw before the last promotion. What they saw until now
-   * is kept up to date, and can be promoted again. Errors: FAILED_PRECONDITION (GENERATION_STATE).
+   * Switches searches back to the generation that served before the last promotion. The replaced
+   * generation is kept up to date and can be promoted again. Errors: FAILED_PRECONDITION
+   * (GENERATION_STATE).
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.RollBackKnowledgeBase
    */
@@ -1097,7 +1120,7 @@ export const KnowledgeBaseService: GenService<{
     output: typeof RollBackKnowledgeBaseResponseSchema;
   },
   /**
-   * Lists the revisions at which searches began to see something else, the newest first.
+   * Lists the revisions that changed the searchable content, newest first.
    *
    * @generated from rpc granary.v1.KnowledgeBaseService.ListRevisions
    */
@@ -1107,8 +1130,8 @@ export const KnowledgeBaseService: GenService<{
     output: typeof ListRevisionsResponseSchema;
   },
   /**
-   * Gives some or all documents the content, name and metadata that they had at a revision.
-   * Former content becomes a next version, which is processed as any other. Settings stay.
+   * Restores the content, name and metadata of some or all documents to an earlier revision.
+   * Restored content becomes a new version and is processed as usual. Settings are not restored.
    * Errors: FAILED_PRECONDITION (REVISION_NOT_KEPT, REVISION_NOT_REACHED), NOT_FOUND
    * (DOCUMENT_NOT_FOUND).
    *

@@ -12,20 +12,20 @@ export const file_granary_v1_order: GenFile = /*@__PURE__*/
   fileDesc("ChZncmFuYXJ5L3YxL29yZGVyLnByb3RvEgpncmFuYXJ5LnYxKmEKCUxpc3RPcmRlchIaChZMSVNUX09SREVSX1VOU1BFQ0lGSUVEEAASGwoXTElTVF9PUkRFUl9PTERFU1RfRklSU1QQARIbChdMSVNUX09SREVSX05FV0VTVF9GSVJTVBACQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM");
 
 /**
- * In which order a list is.
+ * The sort order of a list.
  *
  * @generated from enum granary.v1.ListOrder
  */
 export enum ListOrder {
   /**
-   * Each list says what it is in then.
+   * The default order of the list method.
    *
    * @generated from enum value: LIST_ORDER_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * In order of creation.
+   * By creation time, ascending.
    *
    * @generated from enum value: LIST_ORDER_OLDEST_FIRST = 1;
    */

@@ -23,7 +23,7 @@ export const file_granary_v1_quality: GenFile = /*@__PURE__*/
  */
 export type GetAnalyticsRequest = Message<"granary.v1.GetAnalyticsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -42,7 +42,7 @@ export const GetAnalyticsRequestSchema: GenMessage<GetAnalyticsRequest> = /*@__P
  */
 export type GetAnalyticsResponse = Message<"granary.v1.GetAnalyticsResponse"> & {
   /**
-   * The states that documents are in.
+   * Counts for each state that has documents.
    *
    * @generated from field: repeated granary.v1.StateCount states = 1;
    */
@@ -54,21 +54,21 @@ export type GetAnalyticsResponse = Message<"granary.v1.GetAnalyticsResponse"> & 
   index?: IndexHealth;
 
   /**
-   * Each of the last 48 hours, the oldest first.
+   * Searches in each of the last 48 hours, oldest first.
    *
    * @generated from field: repeated granary.v1.SearchCount hours = 3;
    */
   hours: SearchCount[];
 
   /**
-   * Each of the last 30 days of UTC, the oldest first.
+   * Searches on each of the last 30 days (UTC), oldest first.
    *
    * @generated from field: repeated granary.v1.SearchCount days = 4;
    */
   days: SearchCount[];
 
   /**
-   * How often the ratings 1 to 5 are among the last 10,000 pieces of feedback.
+   * Number of ratings with each value from 1 to 5, among the last 10,000 feedback entries.
    *
    * @generated from field: repeated int32 ratings = 5;
    */
@@ -97,7 +97,7 @@ export type StateCount = Message<"granary.v1.StateCount"> & {
   documents: bigint;
 
   /**
-   * What searches see of them, which may be of former versions.
+   * Number of searchable chunks of these documents. They can belong to previous versions.
    *
    * @generated from field: int64 chunks = 3;
    */
@@ -117,41 +117,42 @@ export const StateCountSchema: GenMessage<StateCount> = /*@__PURE__*/
   messageDesc(file_granary_v1_quality, 2);
 
 /**
- * How much of a knowledge base searches can find.
+ * The coverage and size of a knowledge base's search index.
  *
  * @generated from message granary.v1.IndexHealth
  */
 export type IndexHealth = Message<"granary.v1.IndexHealth"> & {
   /**
-   * Found by words and by meaning.
+   * Number of chunks available to both keyword search and semantic search.
    *
    * @generated from field: int64 embedded_chunks = 1;
    */
   embeddedChunks: bigint;
 
   /**
-   * Found by words only: they have no vectors of the model that serves.
+   * Number of chunks available to keyword search only, because they have no embeddings from the
+   * serving model.
    *
    * @generated from field: int64 keyword_only_chunks = 2;
    */
   keywordOnlyChunks: bigint;
 
   /**
-   * Documents of which nothing is found, those being deleted aside.
+   * Number of documents that are not indexed, excluding those being deleted.
    *
    * @generated from field: int64 unsearchable_documents = 3;
    */
   unsearchableDocuments: bigint;
 
   /**
-   * Embedding model that serves.
+   * The embedding model that serves searches.
    *
    * @generated from field: string model = 4;
    */
   model: string;
 
   /**
-   * The index is in memory. If not, the next search loads it, and the fields below are 0.
+   * Whether the index is in memory. If not, the next search loads it, and the fields below are 0.
    *
    * @generated from field: bool loaded = 5;
    */
@@ -168,7 +169,8 @@ export type IndexHealth = Message<"granary.v1.IndexHealth"> & {
   segments: number;
 
   /**
-   * Deleted or replaced, never found, and in memory until segments are merged.
+   * Number of deleted or replaced chunks. They are never returned, but use memory until segments
+   * are merged.
    *
    * @generated from field: int64 dead_chunks = 8;
    */
@@ -183,7 +185,7 @@ export const IndexHealthSchema: GenMessage<IndexHealth> = /*@__PURE__*/
   messageDesc(file_granary_v1_quality, 3);
 
 /**
- * The searches that were answered in an hour or on a day.
+ * The searches served in one hour or one day.
  *
  * @generated from message granary.v1.SearchCount
  */
@@ -199,14 +201,14 @@ export type SearchCount = Message<"granary.v1.SearchCount"> & {
   searches: bigint;
 
   /**
-   * Those without hits, or with doubtful ones.
+   * Number of searches with no hits or with low confidence (doubtful).
    *
    * @generated from field: int64 unanswered = 3;
    */
   unanswered: bigint;
 
   /**
-   * On the node that has the knowledge base.
+   * Mean latency, measured on the node that owns the knowledge base.
    *
    * @generated from field: google.protobuf.Duration mean_latency = 4;
    */
@@ -221,27 +223,28 @@ export const SearchCountSchema: GenMessage<SearchCount> = /*@__PURE__*/
   messageDesc(file_granary_v1_quality, 4);
 
 /**
- * Queries that differ only in case, spaces or the marks at their end are one question.
+ * A query that found no good result. Queries that differ only in case, whitespace or trailing
+ * punctuation are grouped.
  *
  * @generated from message granary.v1.UnansweredQuestion
  */
 export type UnansweredQuestion = Message<"granary.v1.UnansweredQuestion"> & {
   /**
-   * Its first 512 bytes.
+   * The query, truncated to 512 bytes.
    *
    * @generated from field: string query = 1;
    */
   query: string;
 
   /**
-   * Searches for it without hits, or with doubtful ones.
+   * Number of searches for this query with no hits or with low confidence (doubtful).
    *
    * @generated from field: int64 searches = 2;
    */
   searches: bigint;
 
   /**
-   * Feedback that its answer is missing, or that rates the whole answer 1 or 2.
+   * Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
    *
    * @generated from field: int64 reports = 3;
    */
@@ -265,7 +268,7 @@ export const UnansweredQuestionSchema: GenMessage<UnansweredQuestion> = /*@__PUR
  */
 export type ListUnansweredQuestionsRequest = Message<"granary.v1.ListUnansweredQuestionsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -301,7 +304,7 @@ export const ListUnansweredQuestionsResponseSchema: GenMessage<ListUnansweredQue
  */
 export type DeleteUnansweredQuestionsRequest = Message<"granary.v1.DeleteUnansweredQuestionsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -334,13 +337,13 @@ export const DeleteUnansweredQuestionsResponseSchema: GenMessage<DeleteUnanswere
   messageDesc(file_granary_v1_quality, 9);
 
 /**
- * A question whose answer is known. A knowledge base has up to 200.
+ * A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
  *
  * @generated from message granary.v1.TestQuestion
  */
 export type TestQuestion = Message<"granary.v1.TestQuestion"> & {
   /**
-   * Set by the server.
+   * The id, assigned by the server.
    *
    * @generated from field: string id = 1;
    */
@@ -352,14 +355,15 @@ export type TestQuestion = Message<"granary.v1.TestQuestion"> & {
   query: string;
 
   /**
-   * A hit answers if it is of one of these. There must be a document, a phrase, or both.
+   * The expected documents: a relevant hit must come from one of them. Set documents, phrase or
+   * both.
    *
    * @generated from field: repeated granary.v1.ExpectedDocument documents = 3;
    */
   documents: ExpectedDocument[];
 
   /**
-   * A hit answers only if its text has this, whatever the case and the spaces.
+   * The expected phrase: a relevant hit must contain it, ignoring case and whitespace.
    *
    * @generated from field: string phrase = 4;
    */
@@ -378,21 +382,21 @@ export const TestQuestionSchema: GenMessage<TestQuestion> = /*@__PURE__*/
  */
 export type ExpectedDocument = Message<"granary.v1.ExpectedDocument"> & {
   /**
-   * The last part of the document's name.
+   * The document id, which is the last segment of its name.
    *
    * @generated from field: string id = 1;
    */
   id: string;
 
   /**
-   * Output only.
+   * The retained version history. Output only.
    *
    * @generated from field: string display_name = 2;
    */
   displayName: string;
 
   /**
-   * The document is not there any more. Output only.
+   * The document has been deleted. Output only.
    *
    * @generated from field: bool deleted = 3;
    */
@@ -411,7 +415,7 @@ export const ExpectedDocumentSchema: GenMessage<ExpectedDocument> = /*@__PURE__*
  */
 export type ListTestQuestionsRequest = Message<"granary.v1.ListTestQuestionsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -435,7 +439,7 @@ export type ListTestQuestionsResponse = Message<"granary.v1.ListTestQuestionsRes
   questions: TestQuestion[];
 
   /**
-   * Both as a TestRun would have them now.
+   * The revision that a TestRun would record now. The same holds for questions_hash.
    *
    * @generated from field: int64 revision = 2;
    */
@@ -459,7 +463,7 @@ export const ListTestQuestionsResponseSchema: GenMessage<ListTestQuestionsRespon
  */
 export type SuggestTestQuestionsRequest = Message<"granary.v1.SuggestTestQuestionsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -478,7 +482,7 @@ export const SuggestTestQuestionsRequestSchema: GenMessage<SuggestTestQuestionsR
  */
 export type SuggestTestQuestionsResponse = Message<"granary.v1.SuggestTestQuestionsResponse"> & {
   /**
-   * The newest first, and no more than the set has room for.
+   * The suggestions, newest first, limited to the remaining capacity of the evaluation set.
    *
    * @generated from field: repeated granary.v1.TestQuestion questions = 1;
    */
@@ -497,7 +501,7 @@ export const SuggestTestQuestionsResponseSchema: GenMessage<SuggestTestQuestions
  */
 export type SetTestQuestionsRequest = Message<"granary.v1.SetTestQuestionsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -509,6 +513,8 @@ export type SetTestQuestionsRequest = Message<"granary.v1.SetTestQuestionsReques
   questions: TestQuestion[];
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -526,7 +532,7 @@ export const SetTestQuestionsRequestSchema: GenMessage<SetTestQuestionsRequest> 
  */
 export type SetTestQuestionsResponse = Message<"granary.v1.SetTestQuestionsResponse"> & {
   /**
-   * Those of the request, with their ids.
+   * The saved questions, with their ids.
    *
    * @generated from field: repeated granary.v1.TestQuestion questions = 1;
    */
@@ -545,7 +551,7 @@ export const SetTestQuestionsResponseSchema: GenMessage<SetTestQuestionsResponse
  */
 export type DeleteTestQuestionsRequest = Message<"granary.v1.DeleteTestQuestionsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -557,6 +563,8 @@ export type DeleteTestQuestionsRequest = Message<"granary.v1.DeleteTestQuestions
   ids: string[];
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -583,13 +591,13 @@ export const DeleteTestQuestionsResponseSchema: GenMessage<DeleteTestQuestionsRe
   messageDesc(file_granary_v1_quality, 19);
 
 /**
- * How the test questions were answered at one revision, with one setting.
+ * The results of evaluating the test questions at one revision with one set of retrieval settings.
  *
  * @generated from message granary.v1.TestRun
  */
 export type TestRun = Message<"granary.v1.TestRun"> & {
   /**
-   * From 1.
+   * The run number, starting at 1.
    *
    * @generated from field: int32 number = 1;
    */
@@ -606,29 +614,31 @@ export type TestRun = Message<"granary.v1.TestRun"> & {
   createTime?: Timestamp;
 
   /**
-   * Of the last change before the run. Feedback, test questions and runs are no changes here,
-   * so that runs over the same content have the same revision.
+   * The revision of the last change before the run. Feedback, test questions and runs do not count
+   * as changes, so runs over the same content have the same revision.
    *
    * @generated from field: int64 revision = 4;
    */
   revision: bigint;
 
   /**
-   * The settings that applied; keyword_weight only if somebody set it.
+   * The retrieval settings that were applied. keyword_weight is present only if it was set
+   * explicitly.
    *
    * @generated from field: granary.v1.RetrievalConfig retrieval = 5;
    */
   retrieval?: RetrievalConfig;
 
   /**
-   * Embedding model.
+   * The embedding model.
    *
    * @generated from field: string model = 6;
    */
   model: string;
 
   /**
-   * Runs with the same hash had the same questions and expected the same answers.
+   * Hash of the evaluation set. Runs with the same hash used the same questions and expected
+   * results.
    *
    * @generated from field: string questions_hash = 7;
    */
@@ -640,42 +650,43 @@ export type TestRun = Message<"granary.v1.TestRun"> & {
   questionCount: number;
 
   /**
-   * Share of the questions whose answer is among the top_n hits, 0..1.
+   * Hit rate at top_n: the share of questions with a relevant hit, from 0 to 1.
    *
    * @generated from field: double hit_rate = 9;
    */
   hitRate: number;
 
   /**
-   * Share of those whose answer is the first hit.
+   * Hit rate at 1: the share of questions whose first hit is relevant.
    *
    * @generated from field: double first_hit_rate = 10;
    */
   firstHitRate: number;
 
   /**
-   * Of the answers that were found; 0 without any.
+   * Mean rank of the first relevant hit, over the questions that had one. 0 if none had.
    *
    * @generated from field: double mean_rank = 11;
    */
   meanRank: number;
 
   /**
-   * Mean of 1/rank over all questions, 0 for one whose answer was not found.
+   * Mean reciprocal rank (MRR) over all questions. A question without a relevant hit counts as 0.
    *
    * @generated from field: double mean_reciprocal_rank = 12;
    */
   meanReciprocalRank: number;
 
   /**
-   * Questions that a weaker method had to answer, see SearchResponse.fallback_used.
+   * Number of questions that used a fallback method; see SearchResponse.fallback_used.
    *
    * @generated from field: int32 fallback_count = 13;
    */
   fallbackCount: number;
 
   /**
-   * The knowledge base changed during the run, or documents were on their way.
+   * The results may be unstable: the knowledge base changed during the run, or documents were still
+   * being processed.
    *
    * @generated from field: bool unsettled = 14;
    */
@@ -704,7 +715,7 @@ export type TestResult = Message<"granary.v1.TestResult"> & {
   questionId: string;
 
   /**
-   * Of the first hit that answers, from 1; 0: none does.
+   * Rank of the first relevant hit, starting at 1. 0 if there was none.
    *
    * @generated from field: int32 rank = 2;
    */
@@ -723,26 +734,28 @@ export const TestResultSchema: GenMessage<TestResult> = /*@__PURE__*/
  */
 export type CreateTestRunRequest = Message<"granary.v1.CreateTestRunRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
   knowledgeBase: string;
 
   /**
-   * Overrides of the retrieval settings for this run.
+   * Overrides the retrieval settings for this run.
    *
    * @generated from field: granary.v1.RetrievalConfig retrieval = 2;
    */
   retrieval?: RetrievalConfig;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
 
   /**
-   * What is being tried, for people.
+   * A human-readable label for the run.
    *
    * @generated from field: string label = 4;
    */
@@ -778,7 +791,7 @@ export const CreateTestRunResponseSchema: GenMessage<CreateTestRunResponse> = /*
  */
 export type ListTestRunsRequest = Message<"granary.v1.ListTestRunsRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -814,7 +827,7 @@ export const ListTestRunsResponseSchema: GenMessage<ListTestRunsResponse> = /*@_
  */
 export type GetTestRunRequest = Message<"granary.v1.GetTestRunRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -851,14 +864,13 @@ export const GetTestRunResponseSchema: GenMessage<GetTestRunResponse> = /*@__PUR
   messageDesc(file_granary_v1_quality, 27);
 
 /**
- * How well a knowledge base answers, and how it is used.
+ * Search analytics and relevance evaluation for a knowledge base.
  *
  * @generated from service granary.v1.QualityService
  */
 export const QualityService: GenService<{
   /**
-   * Counts documents and chunks by state, searches over time and ratings, and tells how the
-   * index is.
+   * Returns document and chunk counts by state, search volume over time, ratings and index health.
    *
    * @generated from rpc granary.v1.QualityService.GetAnalytics
    */
@@ -868,8 +880,8 @@ export const QualityService: GenService<{
     output: typeof GetAnalyticsResponseSchema;
   },
   /**
-   * Lists what was asked in the last 30 days and found nothing good, the most frequent first:
-   * up to 200 questions.
+   * Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
+   * first.
    *
    * @generated from rpc granary.v1.QualityService.ListUnansweredQuestions
    */
@@ -879,7 +891,8 @@ export const QualityService: GenService<{
     output: typeof ListUnansweredQuestionsResponseSchema;
   },
   /**
-   * Forgets questions that found nothing good. Those that are not listed are no error.
+   * Removes queries from the list of unanswered questions. Queries that are not on the list are
+   * ignored.
    *
    * @generated from rpc granary.v1.QualityService.DeleteUnansweredQuestions
    */
@@ -889,7 +902,7 @@ export const QualityService: GenService<{
     output: typeof DeleteUnansweredQuestionsResponseSchema;
   },
   /**
-   * Lists all test questions, the oldest first.
+   * Lists all test questions (the evaluation set), oldest first.
    *
    * @generated from rpc granary.v1.QualityService.ListTestQuestions
    */
@@ -899,8 +912,9 @@ export const QualityService: GenService<{
     output: typeof ListTestQuestionsResponseSchema;
   },
   /**
-   * Makes test questions of the newest 1,000 pieces of feedback: each query that is none yet,
-   * with the documents that were last rated 4 or 5 for it. SetTestQuestions keeps them.
+   * Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
+   * test question is paired with the documents last rated 4 or 5 for it. Save the suggestions with
+   * SetTestQuestions.
    *
    * @generated from rpc granary.v1.QualityService.SuggestTestQuestions
    */
@@ -910,9 +924,9 @@ export const QualityService: GenService<{
     output: typeof SuggestTestQuestionsResponseSchema;
   },
   /**
-   * Adds test questions, and replaces those that have an id: all or none. Errors: NOT_FOUND
-   * (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS (TEST_QUESTION_EXISTS),
-   * FAILED_PRECONDITION (TEST_SET_FULL).
+   * Adds or replaces test questions atomically. A question with an id replaces the existing one.
+   * Errors: NOT_FOUND (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS
+   * (TEST_QUESTION_EXISTS), FAILED_PRECONDITION (TEST_SET_FULL).
    *
    * @generated from rpc granary.v1.QualityService.SetTestQuestions
    */
@@ -922,7 +936,7 @@ export const QualityService: GenService<{
     output: typeof SetTestQuestionsResponseSchema;
   },
   /**
-   * Takes questions out of the set. Those that are not in it are no error.
+   * Deletes test questions. Unknown ids are ignored.
    *
    * @generated from rpc granary.v1.QualityService.DeleteTestQuestions
    */
@@ -932,8 +946,9 @@ export const QualityService: GenService<{
     output: typeof DeleteTestQuestionsResponseSchema;
   },
   /**
-   * Searches for each test question, and keeps at which rank its answer came. These searches
-   * are in no statistics of use. Errors: FAILED_PRECONDITION (TEST_SET_EMPTY), and those of Search.
+   * Runs an evaluation: searches for each test question and records the rank of the expected
+   * result. These searches are excluded from usage analytics. Errors: FAILED_PRECONDITION
+   * (TEST_SET_EMPTY), and those of Search.
    *
    * @generated from rpc granary.v1.QualityService.CreateTestRun
    */
@@ -943,7 +958,7 @@ export const QualityService: GenService<{
     output: typeof CreateTestRunResponseSchema;
   },
   /**
-   * Lists the last 100 runs without their results, the newest first.
+   * Lists the last 100 test runs, newest first, without their per-question results.
    *
    * @generated from rpc granary.v1.QualityService.ListTestRuns
    */
@@ -953,7 +968,7 @@ export const QualityService: GenService<{
     output: typeof ListTestRunsResponseSchema;
   },
   /**
-   * Reads a run with its results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
+   * Returns a test run with its per-question results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
    *
    * @generated from rpc granary.v1.QualityService.GetTestRun
    */

@@ -15,7 +15,7 @@ export const file_granary_v1_scaling: GenFile = /*@__PURE__*/
   fileDesc("ChhncmFuYXJ5L3YxL3NjYWxpbmcucHJvdG8SCmdyYW5hcnkudjEiqQEKC1NjYWxpbmdTaXplEicKBWdyb3VwGAEgASgOMhguZ3JhbmFyeS52MS5TY2FsaW5nR3JvdXASEQoJaW5zdGFuY2VzGAIgASgFEhUKDW1pbl9pbnN0YW5jZXMYAyABKAUSFQoNbWF4X2luc3RhbmNlcxgEIAEoBRIwCg11bmNoYW5nZWRfZm9yGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIj8KFUdldFNjYWxpbmdQbGFuUmVxdWVzdBImCgVzaXplcxgBIAMoCzIXLmdyYW5hcnkudjEuU2NhbGluZ1NpemUiMAoNU2NhbGluZ1JlYXNvbhIOCgZyZWFzb24YASABKAkSDwoHbWVzc2FnZRgCIAEoCSLwAgoPU2NhbGluZ0RlY2lzaW9uEicKBWdyb3VwGAEgASgOMhguZ3JhbmFyeS52MS5TY2FsaW5nR3JvdXASEQoJaW5zdGFuY2VzGAIgASgFEhcKD3JlYWR5X2luc3RhbmNlcxgDIAEoBRIYChB0YXJnZXRfaW5zdGFuY2VzGAQgASgFEioKB3JlYXNvbnMYBSADKAsyGS5ncmFuYXJ5LnYxLlNjYWxpbmdSZWFzb24SLQoLc2hhcmVkX3dpdGgYBiABKA4yGC5ncmFuYXJ5LnYxLlNjYWxpbmdHcm91cBIMCgRsb2FkGAcgASgBEhUKDWV4cGVjdGVkX2xvYWQYCCABKAESLAoIZm9yZWNhc3QYCSABKA4yGi5ncmFuYXJ5LnYxLkZvcmVjYXN0TWV0aG9kEioKB2xhdGVuY3kYCiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFAoMcXVldWVfbGVuZ3RoGAsgASgDImMKFkdldFNjYWxpbmdQbGFuUmVzcG9uc2USLgoJZGVjaXNpb25zGAEgAygLMhsuZ3JhbmFyeS52MS5TY2FsaW5nRGVjaXNpb24SGQoRdW5yZWFjaGFibGVfbm9kZXMYAiADKAkqgwEKDFNjYWxpbmdHcm91cBIdChlTQ0FMSU5HX0dST1VQX1VOU1BFQ0lGSUVEEAASFQoRU0NBTElOR19HUk9VUF9BUEkQARIcChhTQ0FMSU5HX0dST1VQX1BST0NFU1NJTkcQAhIfChtTQ0FMSU5HX0dST1VQX1ZFQ1RPUl9TRUFSQ0gQAypqCg5Gb3JlY2FzdE1ldGhvZBIfChtGT1JFQ0FTVF9NRVRIT0RfVU5TUEVDSUZJRUQQABIcChhGT1JFQ0FTVF9NRVRIT0RfQ0FMRU5EQVIQARIZChVGT1JFQ0FTVF9NRVRIT0RfVFJFTkQQAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration]);
 
 /**
- * What whoever runs a group knows of it, and the nodes do not.
+ * The size and bounds of a scaling group, as known to its orchestrator.
  *
  * @generated from message granary.v1.ScalingSize
  */
@@ -26,28 +26,31 @@ export type ScalingSize = Message<"granary.v1.ScalingSize"> & {
   group: ScalingGroup;
 
   /**
-   * Instances that were asked for, those that are starting among them; 0: those that serve.
+   * The requested number of instances, including those still starting. Default: the number of ready
+   * instances.
    *
    * @generated from field: int32 instances = 2;
    */
   instances: number;
 
   /**
-   * Fewest instances; 0 means 3.
+   * Minimum number of instances. Default: 3.
    *
    * @generated from field: int32 min_instances = 3;
    */
   minInstances: number;
 
   /**
-   * Most instances; 0, or more than that, means 50 for API, 100 for PROCESSING and 20 for VECTOR_SEARCH.
+   * Maximum number of instances. The default and upper limit is 50 for API, 100 for PROCESSING and
+   * 20 for VECTOR_SEARCH.
    *
    * @generated from field: int32 max_instances = 4;
    */
   maxInstances: number;
 
   /**
-   * Time since that number was changed; unset: since the nodes have seen it change.
+   * Time since the requested number last changed. Default: the time since the nodes observed a
+   * change.
    *
    * @generated from field: google.protobuf.Duration unchanged_for = 5;
    */
@@ -66,7 +69,7 @@ export const ScalingSizeSchema: GenMessage<ScalingSize> = /*@__PURE__*/
  */
 export type GetScalingPlanRequest = Message<"granary.v1.GetScalingPlanRequest"> & {
   /**
-   * At most one for each group; none are needed.
+   * Optional. At most one entry per group.
    *
    * @generated from field: repeated granary.v1.ScalingSize sizes = 1;
    */
@@ -81,21 +84,22 @@ export const GetScalingPlanRequestSchema: GenMessage<GetScalingPlanRequest> = /*
   messageDesc(file_granary_v1_scaling, 1);
 
 /**
- * Why a group should have so many instances.
+ * A reason for a scaling recommendation.
  *
  * @generated from message granary.v1.ScalingReason
  */
 export type ScalingReason = Message<"granary.v1.ScalingReason"> & {
   /**
-   * Stable: CPU_HIGH, LATENCY_HIGH, QUEUE_LONG, FORECAST_HIGH, FORECAST_LOW, SPARE, ENOUGH, STARTING,
-   * COOL_DOWN, UNSETTLED, MORE_DID_NOT_HELP, MEMORY_NEEDED, AT_BOUND or UNKNOWN. Newer servers may know more.
+   * A stable code: CPU_HIGH, LATENCY_HIGH, QUEUE_LONG, FORECAST_HIGH, FORECAST_LOW, SPARE, ENOUGH,
+   * STARTING, COOL_DOWN, UNSETTLED, MORE_DID_NOT_HELP, MEMORY_NEEDED, AT_BOUND or UNKNOWN. Later
+   * versions may add values.
    *
    * @generated from field: string reason = 1;
    */
   reason: string;
 
   /**
-   * In words, with the figures.
+   * Human-readable explanation, including the measurements.
    *
    * @generated from field: string message = 2;
    */
@@ -110,7 +114,7 @@ export const ScalingReasonSchema: GenMessage<ScalingReason> = /*@__PURE__*/
   messageDesc(file_granary_v1_scaling, 2);
 
 /**
- * How many instances a group should have.
+ * The recommended number of instances for a group.
  *
  * @generated from message granary.v1.ScalingDecision
  */
@@ -121,21 +125,21 @@ export type ScalingDecision = Message<"granary.v1.ScalingDecision"> & {
   group: ScalingGroup;
 
   /**
-   * Those that were asked for.
+   * The requested number of instances.
    *
    * @generated from field: int32 instances = 2;
    */
   instances: number;
 
   /**
-   * Those that serve.
+   * Number of instances that are serving.
    *
    * @generated from field: int32 ready_instances = 3;
    */
   readyInstances: number;
 
   /**
-   * Those that there should be. Equal to instances when nothing is to be done.
+   * The recommended number of instances. Equal to instances if no change is needed.
    *
    * @generated from field: int32 target_instances = 4;
    */
@@ -147,22 +151,22 @@ export type ScalingDecision = Message<"granary.v1.ScalingDecision"> & {
   reasons: ScalingReason[];
 
   /**
-   * The group whose nodes these are, too: it needs the larger of both targets. Unset when
-   * these nodes do nothing else.
+   * Another group that runs on the same nodes, which then need the larger of the two targets. Unset
+   * if the nodes are dedicated.
    *
    * @generated from field: granary.v1.ScalingGroup shared_with = 6;
    */
   sharedWith: ScalingGroup;
 
   /**
-   * Instances whose processors would be fully used, in the last five minutes; 0 when unknown.
+   * CPU load over the last five minutes, in fully used instances. 0 if unknown.
    *
    * @generated from field: double load = 7;
    */
   load: number;
 
   /**
-   * The same, a quarter of an hour from now.
+   * Forecast CPU load 15 minutes from now, in fully used instances.
    *
    * @generated from field: double expected_load = 8;
    */
@@ -174,14 +178,14 @@ export type ScalingDecision = Message<"granary.v1.ScalingDecision"> & {
   forecast: ForecastMethod;
 
   /**
-   * Mean time to an answer in the last minute; unset when nobody asked.
+   * Mean response time over the last minute. Unset if there were no requests.
    *
    * @generated from field: google.protobuf.Duration latency = 10;
    */
   latency?: Duration;
 
   /**
-   * Documents that wait to be processed.
+   * Number of documents waiting to be processed.
    *
    * @generated from field: int64 queue_length = 11;
    */
@@ -200,14 +204,14 @@ export const ScalingDecisionSchema: GenMessage<ScalingDecision> = /*@__PURE__*/
  */
 export type GetScalingPlanResponse = Message<"granary.v1.GetScalingPlanResponse"> & {
   /**
-   * One for each group.
+   * One decision per group.
    *
    * @generated from field: repeated granary.v1.ScalingDecision decisions = 1;
    */
   decisions: ScalingDecision[];
 
   /**
-   * Nodes that did not answer: nodes/{node}. Nothing leaves until they do.
+   * Nodes that did not respond, as nodes/{node}. No group scales in until they do.
    *
    * @generated from field: repeated string unreachable_nodes = 2;
    */
@@ -222,7 +226,7 @@ export const GetScalingPlanResponseSchema: GenMessage<GetScalingPlanResponse> = 
   messageDesc(file_granary_v1_scaling, 4);
 
 /**
- * A part of a cluster that grows and shrinks by itself.
+ * A group of instances that scales independently.
  *
  * @generated from enum granary.v1.ScalingGroup
  */
@@ -233,7 +237,7 @@ export enum ScalingGroup {
   UNSPECIFIED = 0,
 
   /**
-   * Nodes that serve clients.
+   * Nodes that serve the API.
    *
    * @generated from enum value: SCALING_GROUP_API = 1;
    */
@@ -247,7 +251,7 @@ export enum ScalingGroup {
   PROCESSING = 2,
 
   /**
-   * Whoever searches vectors: Qdrant, or else the nodes of PROCESSING.
+   * The instances that run vector search: Qdrant if it is used, otherwise the PROCESSING nodes.
    *
    * @generated from enum value: SCALING_GROUP_VECTOR_SEARCH = 3;
    */
@@ -261,27 +265,28 @@ export const ScalingGroupSchema: GenEnum<ScalingGroup> = /*@__PURE__*/
   enumDesc(file_granary_v1_scaling, 0);
 
 /**
- * How a forecast was made.
+ * The method used to forecast load.
  *
  * @generated from enum granary.v1.ForecastMethod
  */
 export enum ForecastMethod {
   /**
-   * There is none.
+   * No forecast is available.
    *
    * @generated from enum value: FORECAST_METHOD_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * By what is usual at that time of the day, on that weekday and on that day of the year.
+   * Seasonal: based on typical load for the time of day, the weekday and the day of the year.
    *
    * @generated from enum value: FORECAST_METHOD_CALENDAR = 1;
    */
   CALENDAR = 1,
 
   /**
-   * By the last hour: too little is known of other days, or it said less yesterday.
+   * Based on the trend of the last hour. Used if there is too little history, or if the seasonal
+   * forecast was less accurate yesterday.
    *
    * @generated from enum value: FORECAST_METHOD_TREND = 2;
    */

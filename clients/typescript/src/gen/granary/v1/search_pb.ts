@@ -19,20 +19,21 @@ export const file_granary_v1_search: GenFile = /*@__PURE__*/
   fileDesc("ChdncmFuYXJ5L3YxL3NlYXJjaC5wcm90bxIKZ3JhbmFyeS52MSL1AQoIRmVlZGJhY2sSCgoCaWQYASABKAkSDgoGcmF0aW5nGAIgASgFEiYKBGtpbmQYAyABKA4yGC5ncmFuYXJ5LnYxLkZlZWRiYWNrS2luZBIPCgdjb21tZW50GAQgASgJEg0KBXF1ZXJ5GAUgASgJEhEKCXNlYXJjaF9pZBgGIAEoCRIQCghkb2N1bWVudBgHIAEoCRISCgVjaHVuaxgIIAEoBUgAiAEBEhEKCXByaW5jaXBhbBgJIAEoCRIvCgtjcmVhdGVfdGltZRgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCCAoGX2NodW5rImkKE0dpdmVGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJgoIZmVlZGJhY2sYAiABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrEhIKCnJlcXVlc3RfaWQYAyABKAkiPgoUR2l2ZUZlZWRiYWNrUmVzcG9uc2USJgoIZmVlZGJhY2sYASABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrInwKE0xpc3RGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkSJgoEa2luZBgEIAEoDjIYLmdyYW5hcnkudjEuRmVlZGJhY2tLaW5kIlcKFExpc3RGZWVkYmFja1Jlc3BvbnNlEiYKCGZlZWRiYWNrGAEgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjaxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikwIKDVNlYXJjaFJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDQoFcXVlcnkYAiABKAkSLgoJcmV0cmlldmFsGAMgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDgoGZmlsdGVyGAQgASgJEhQKDG1pbl9yZXZpc2lvbhgFIAEoAxIPCgdleHBsYWluGAYgASgIEhAKCGxhbmd1YWdlGAcgASgJEhMKC2FsbG93X3N0YWxlGAggASgIEhIKCm5laWdoYm91cnMYCSABKAUSFgoOYXNfb2ZfcmV2aXNpb24YCiABKAMSEgoKZ2VuZXJhdGlvbhgLIAEoAxINCgV0cmlhbBgMIAEoCCKrAgoOU2VhcmNoUmVzcG9uc2USHQoEaGl0cxgBIAMoCzIPLmdyYW5hcnkudjEuSGl0EhAKCHJldmlzaW9uGAIgASgDEiwKB2FwcGxpZWQYAyABKAsyGy5ncmFuYXJ5LnYxLkVmZmVjdGl2ZUNvbmZpZxIVCg1mYWxsYmFja191c2VkGAQgASgJEg8KB21lc3NhZ2UYBSABKAkSJAoHZXhwbGFpbhgGIAEoCzITLmdyYW5hcnkudjEuRXhwbGFpbhINCgVzdGFsZRgHIAEoCBIxCgpvbl90aGVfd2F5GAggASgLMh0uZ3JhbmFyeS52MS5Eb2N1bWVudHNPblRoZVdheRIQCghkb3VidGZ1bBgJIAEoCBIYChBjdXJyZW50X3JldmlzaW9uGAogASgDItkBChVFeHBsYWluU2VhcmNoUmVzcG9uc2USJAoHZXhwbGFpbhgBIAEoCzITLmdyYW5hcnkudjEuRXhwbGFpbhIQCghyZXZpc2lvbhgCIAEoAxIsCgdhcHBsaWVkGAMgASgLMhsuZ3JhbmFyeS52MS5FZmZlY3RpdmVDb25maWcSFQoNZmFsbGJhY2tfdXNlZBgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEg0KBXN0YWxlGAYgASgIEhAKCGRvdWJ0ZnVsGAcgASgIEhEKCWhpdF9jb3VudBgIIAEoBSI+ChFEb2N1bWVudHNPblRoZVdheRIRCglub3RfZm91bmQYASABKAUSFgoOZm91bmRfYnlfd29yZHMYAiABKAUilwUKA0hpdBIQCghkb2N1bWVudBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxINCgV0aXRsZRgEIAEoCRINCgVjaHVuaxgFIAEoBRIMCgR0ZXh0GAYgASgJEg0KBXNjb3JlGAcgASgBEiUKBXBhcnRzGAggASgLMhYuZ3JhbmFyeS52MS5TY29yZVBhcnRzEhAKCGhlYWRpbmdzGAkgAygJEg0KBXN0YXJ0GAogASgDEgsKA2VuZBgLIAEoAxIMCgRwYWdlGAwgASgFEiUKCmhpZ2hsaWdodHMYDSADKAsyES5ncmFuYXJ5LnYxLlJhbmdlEhAKCGxhbmd1YWdlGA4gASgJEhIKCm1lZGlhX3R5cGUYDyABKAkSLwoIbWV0YWRhdGEYECADKAsyHS5ncmFuYXJ5LnYxLkhpdC5NZXRhZGF0YUVudHJ5EhIKCnNvdXJjZV91cmwYESABKAkSOgoOdHlwZWRfbWV0YWRhdGEYEiADKAsyIi5ncmFuYXJ5LnYxLkhpdC5UeXBlZE1ldGFkYXRhRW50cnkSDgoGb3JpZ2luGBMgASgJEhQKDHNuaXBwZXRfaHRtbBgUIAEoCRIhCgZiZWZvcmUYFSADKAsyES5ncmFuYXJ5LnYxLkNodW5rEiAKBWFmdGVyGBYgAygLMhEuZ3JhbmFyeS52MS5DaHVuaxovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEiTwoKU2NvcmVQYXJ0cxIMCgRibTI1GAEgASgBEg8KB2tleXdvcmQYAiABKAESDgoGdmVjdG9yGAMgASgBEhIKCmhhc192ZWN0b3IYBCABKAgiIwoFUmFuZ2USDQoFc3RhcnQYASABKAUSCwoDZW5kGAIgASgFItsBCgdFeHBsYWluEgwKBHBsYW4YASABKAkSDgoGcmVhc29uGAIgASgJEiYKBXN0ZXBzGAMgAygLMhcuZ3JhbmFyeS52MS5FeHBsYWluU3RlcBIOCgZjaHVua3MYBCABKAMSEQoJZG9jdW1lbnRzGAUgASgDEhcKD2VsaWdpYmxlX2NodW5rcxgGIAEoAxISCgpjYW5kaWRhdGVzGAcgASgDEg0KBXRlcm1zGAggAygJEgwKBG5vZGUYCSABKAkSEAoIbGFuZ3VhZ2UYCiABKAkSCwoDd2F5GAsgASgJIlQKC0V4cGxhaW5TdGVwEgwKBG5hbWUYASABKAkSJwoEdG9vaxgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZkZXRhaWwYAyABKAkqegoMRmVlZGJhY2tLaW5kEh0KGUZFRURCQUNLX0tJTkRfVU5TUEVDSUZJRUQQABIXChNGRUVEQkFDS19LSU5EX1JJR0hUEAESFwoTRkVFREJBQ0tfS0lORF9XUk9ORxACEhkKFUZFRURCQUNLX0tJTkRfTUlTU0lORxADMtkCCg1TZWFyY2hTZXJ2aWNlEkQKBlNlYXJjaBIZLmdyYW5hcnkudjEuU2VhcmNoUmVxdWVzdBoaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2UiA5ACARJSCg1FeHBsYWluU2VhcmNoEhkuZ3JhbmFyeS52MS5TZWFyY2hSZXF1ZXN0GiEuZ3JhbmFyeS52MS5FeHBsYWluU2VhcmNoUmVzcG9uc2UiA5ACARJWCgxHaXZlRmVlZGJhY2sSHy5ncmFuYXJ5LnYxLkdpdmVGZWVkYmFja1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdpdmVGZWVkYmFja1Jlc3BvbnNlIgOQAgISVgoMTGlzdEZlZWRiYWNrEh8uZ3JhbmFyeS52MS5MaXN0RmVlZGJhY2tSZXF1ZXN0GiAuZ3JhbmFyeS52MS5MaXN0RmVlZGJhY2tSZXNwb25zZSIDkAIBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_document]);
 
 /**
- * How good an answer was. It is about a search (query or search_id), a document, or both.
+ * Relevance feedback on a search (identified by query or search_id), a document, or both.
  *
  * @generated from message granary.v1.Feedback
  */
 export type Feedback = Message<"granary.v1.Feedback"> & {
   /**
-   * Set by the server.
+   * The id, assigned by the server.
    *
    * @generated from field: string id = 1;
    */
   id: string;
 
   /**
-   * 1 (bad) to 5 (good). Without it RIGHT counts as 5, WRONG and MISSING as 1.
+   * The rating, from 1 (bad) to 5 (good). If unset, RIGHT counts as 5, and WRONG and MISSING count
+   * as 1.
    *
    * @generated from field: int32 rating = 2;
    */
@@ -54,35 +55,35 @@ export type Feedback = Message<"granary.v1.Feedback"> & {
   query: string;
 
   /**
-   * X-Request-Id of the search's answer.
+   * The X-Request-Id header of the search response.
    *
    * @generated from field: string search_id = 6;
    */
   searchId: string;
 
   /**
-   * knowledgeBases/{kb}/documents/{doc} or {doc}
+   * Format: knowledgeBases/{kb}/documents/{doc} or {doc}.
    *
    * @generated from field: string document = 7;
    */
   document: string;
 
   /**
-   * Of the document.
+   * Ordinal of the chunk within the document.
    *
    * @generated from field: optional int32 chunk = 8;
    */
   chunk?: number;
 
   /**
-   * Who gave it. Set by the server.
+   * The subject that gave the feedback. Output only.
    *
    * @generated from field: string principal = 9;
    */
   principal: string;
 
   /**
-   * Set by the server.
+   * When the feedback was given. Output only.
    *
    * @generated from field: google.protobuf.Timestamp create_time = 10;
    */
@@ -101,7 +102,7 @@ export const FeedbackSchema: GenMessage<Feedback> = /*@__PURE__*/
  */
 export type GiveFeedbackRequest = Message<"granary.v1.GiveFeedbackRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -113,6 +114,8 @@ export type GiveFeedbackRequest = Message<"granary.v1.GiveFeedbackRequest"> & {
   feedback?: Feedback;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -147,26 +150,28 @@ export const GiveFeedbackResponseSchema: GenMessage<GiveFeedbackResponse> = /*@_
  */
 export type ListFeedbackRequest = Message<"granary.v1.ListFeedbackRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
   knowledgeBase: string;
 
   /**
-   * At most 200; 0 is 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 2;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 3;
    */
   pageToken: string;
 
   /**
-   * Only of this kind.
+   * Returns only feedback of this kind.
    *
    * @generated from field: granary.v1.FeedbackKind kind = 4;
    */
@@ -190,6 +195,8 @@ export type ListFeedbackResponse = Message<"granary.v1.ListFeedbackResponse"> & 
   feedback: Feedback[];
 
   /**
+   * Token for the next page. Empty on the last page.
+   *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
@@ -207,86 +214,91 @@ export const ListFeedbackResponseSchema: GenMessage<ListFeedbackResponse> = /*@_
  */
 export type SearchRequest = Message<"granary.v1.SearchRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string knowledge_base = 1;
    */
   knowledgeBase: string;
 
   /**
+   * The search query: a question or keywords.
+   *
    * @generated from field: string query = 2;
    */
   query: string;
 
   /**
-   * Overrides of the retrieval settings for this call.
+   * Overrides the retrieval settings for this call.
    *
    * @generated from field: granary.v1.RetrievalConfig retrieval = 3;
    */
   retrieval?: RetrievalConfig;
 
   /**
-   * For example: metadata.team = "search" AND metadata."due date" < 2027-01-01 AND page >= 3.
+   * A filter expression, for example: metadata.team = "search" AND metadata."due date" < 2027-01-01
+   * AND page >= 3.
    *
    * @generated from field: string filter = 4;
    */
   filter: string;
 
   /**
-   * Answer from at least this revision of the knowledge base; waits within the deadline.
+   * For read-your-writes consistency: waits, up to the call's deadline, until the knowledge base
+   * has reached this revision.
    *
    * @generated from field: int64 min_revision = 5;
    */
   minRevision: bigint;
 
   /**
-   * Also say how the answer was made.
+   * Includes the query plan in the response.
    *
    * @generated from field: bool explain = 6;
    */
   explain: boolean;
 
   /**
-   * ISO 639-1 of the query; told from the texts that have its words when empty.
+   * The query language as an ISO 639-1 code. If empty, it is detected from the documents that
+   * contain the query's words.
    *
    * @generated from field: string language = 7;
    */
   language: string;
 
   /**
-   * Answer from memory when it cannot be made sure that this is the newest state,
-   * for example while the store is down. The response says so.
+   * Allows a stale read from memory if the node cannot confirm that its state is current, for
+   * example while the store is unavailable. The response then sets stale.
    *
    * @generated from field: bool allow_stale = 8;
    */
   allowStale: boolean;
 
   /**
-   * How many chunks of the same document come with each hit from before it, and as many
-   * from behind it: Hit.before and Hit.after.
+   * Number of adjacent chunks to return on each side of every hit, in Hit.before and Hit.after.
    *
    * @generated from field: int32 neighbours = 9;
    */
   neighbours: number;
 
   /**
-   * Searches the documents as they were at this revision, but for those that were erased since;
-   * 0: as they are. KnowledgeBase.history tells how far back that goes.
+   * Point-in-time search: searches the documents as they were at this revision, except those erased
+   * since. Default: the current state. KnowledgeBase.history gives the oldest available revision.
    *
    * @generated from field: int64 as_of_revision = 10;
    */
   asOfRevision: bigint;
 
   /**
-   * Searches the generation with this number, which waits to be promoted or served before;
-   * 0: the one that serves. Not together with as_of_revision.
+   * Searches this generation (index version), which is waiting to be promoted or served previously.
+   * Default: the serving generation. Cannot be combined with as_of_revision.
    *
    * @generated from field: int64 generation = 11;
    */
   generation: bigint;
 
   /**
-   * A test: it is left out of the knowledge base's analytics and unanswered questions.
+   * Marks a test search, which is excluded from the knowledge base's analytics and unanswered
+   * questions.
    *
    * @generated from field: bool trial = 12;
    */
@@ -305,26 +317,29 @@ export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
  */
 export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
   /**
+   * The matching chunks, best first.
+   *
    * @generated from field: repeated granary.v1.Hit hits = 1;
    */
   hits: Hit[];
 
   /**
-   * Revision of the knowledge base that was searched.
+   * The knowledge base revision that was searched.
    *
    * @generated from field: int64 revision = 2;
    */
   revision: bigint;
 
   /**
-   * Settings that applied, and which layer each came from.
+   * The settings that were applied and the layer that each comes from.
    *
    * @generated from field: granary.v1.EffectiveConfig applied = 3;
    */
   applied?: EffectiveConfig;
 
   /**
-   * Set when a weaker method had to answer, for example keyword_search.
+   * The fallback method that was used, for example keyword_search. Empty if the search ran as
+   * requested.
    *
    * @generated from field: string fallback_used = 4;
    */
@@ -336,34 +351,36 @@ export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
   message: string;
 
   /**
+   * The query plan. Set only if the request sets explain.
+   *
    * @generated from field: granary.v1.Explain explain = 6;
    */
   explain?: Explain;
 
   /**
-   * With allow_stale only: newer changes may be missing. Hits have no text when
-   * that could not be read either.
+   * With allow_stale only: the results may miss recent changes. Hits have no text if it could not
+   * be read either.
    *
    * @generated from field: bool stale = 7;
    */
   stale: boolean;
 
   /**
-   * Documents that are still on their way; unset when there are none.
+   * Pending documents, which are not fully indexed yet. Unset if there are none.
    *
    * @generated from field: granary.v1.DocumentsOnTheWay on_the_way = 8;
    */
   onTheWay?: DocumentsOnTheWay;
 
   /**
-   * Nothing seems to answer the query; the hits are what comes nearest.
+   * Low confidence: no hit appears to answer the query. The hits are the closest matches.
    *
    * @generated from field: bool doubtful = 9;
    */
   doubtful: boolean;
 
   /**
-   * With as_of_revision or generation only: the revision that the knowledge base has now.
+   * The current revision of the knowledge base. Set only with as_of_revision or generation.
    *
    * @generated from field: int64 current_revision = 10;
    */
@@ -378,7 +395,7 @@ export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_search, 6);
 
 /**
- * All fields but hit_count are those of SearchResponse.
+ * The query plan of a search. All fields except hit_count are the same as in SearchResponse.
  *
  * @generated from message granary.v1.ExplainSearchResponse
  */
@@ -419,7 +436,7 @@ export type ExplainSearchResponse = Message<"granary.v1.ExplainSearchResponse"> 
   doubtful: boolean;
 
   /**
-   * How many hits Search would answer with.
+   * Number of hits that Search would return.
    *
    * @generated from field: int32 hit_count = 8;
    */
@@ -434,20 +451,22 @@ export const ExplainSearchResponseSchema: GenMessage<ExplainSearchResponse> = /*
   messageDesc(file_granary_v1_search, 7);
 
 /**
- * How many documents are being processed or wait for it. One that failed does not count.
+ * Counts of pending documents: those that are queued or being processed. Failed documents are not
+ * counted.
  *
  * @generated from message granary.v1.DocumentsOnTheWay
  */
 export type DocumentsOnTheWay = Message<"granary.v1.DocumentsOnTheWay"> & {
   /**
-   * Nothing of their newest version is found yet; a former version may be.
+   * Number of documents whose latest version is not indexed yet. A previous version may be
+   * searchable.
    *
    * @generated from field: int32 not_found = 1;
    */
   notFound: number;
 
   /**
-   * Found by words, not yet by meaning.
+   * Number of documents available to keyword search but not yet to semantic search.
    *
    * @generated from field: int32 found_by_words = 2;
    */
@@ -462,13 +481,13 @@ export const DocumentsOnTheWaySchema: GenMessage<DocumentsOnTheWay> = /*@__PURE_
   messageDesc(file_granary_v1_search, 8);
 
 /**
- * A chunk that answers the query.
+ * A search result: a chunk that matches the query.
  *
  * @generated from message granary.v1.Hit
  */
 export type Hit = Message<"granary.v1.Hit"> & {
   /**
-   * knowledgeBases/{kb}/documents/{doc}
+   * Format: knowledgeBases/{kb}/documents/{doc}.
    *
    * @generated from field: string document = 1;
    */
@@ -490,34 +509,42 @@ export type Hit = Message<"granary.v1.Hit"> & {
   title: string;
 
   /**
+   * Ordinal of the chunk within the document.
+   *
    * @generated from field: int32 chunk = 5;
    */
   chunk: number;
 
   /**
-   * As in Chunk.
+   * The chunk's text, as in Chunk.
    *
    * @generated from field: string text = 6;
    */
   text: string;
 
   /**
+   * The relevance score. Higher is better.
+   *
    * @generated from field: double score = 7;
    */
   score: number;
 
   /**
+   * The keyword and semantic components of the score.
+   *
    * @generated from field: granary.v1.ScoreParts parts = 8;
    */
   parts?: ScoreParts;
 
   /**
+   * The section headings that the chunk appears under.
+   *
    * @generated from field: repeated string headings = 9;
    */
   headings: string[];
 
   /**
-   * Byte offsets of the chunk in the document's extracted text.
+   * Start and end of the chunk, as byte offsets into the document's extracted text.
    *
    * @generated from field: int64 start = 10;
    */
@@ -529,14 +556,14 @@ export type Hit = Message<"granary.v1.Hit"> & {
   end: bigint;
 
   /**
-   * 1-based page, slide or sheet; 0 when the format has none.
+   * Page, slide or sheet number, starting at 1. 0 if the format has no pages.
    *
    * @generated from field: int32 page = 12;
    */
   page: number;
 
   /**
-   * Byte ranges inside text that matched.
+   * The byte ranges in text that match the query.
    *
    * @generated from field: repeated granary.v1.Range highlights = 13;
    */
@@ -563,7 +590,7 @@ export type Hit = Message<"granary.v1.Hit"> & {
   sourceUrl: string;
 
   /**
-   * As in Document.
+   * Typed metadata, as in Document.
    *
    * @generated from field: map<string, granary.v1.MetadataValue> typed_metadata = 18;
    */
@@ -575,15 +602,16 @@ export type Hit = Message<"granary.v1.Hit"> & {
   origin: string;
 
   /**
-   * The sentences of text that have the most of the query, three lines or so, as HTML:
-   * <mark> stands around what matched, and whatever looks like HTML in text is escaped.
+   * An HTML snippet of about three lines: the sentences of text that best match the query. Matches
+   * are wrapped in <mark>, and all other HTML is escaped.
    *
    * @generated from field: string snippet_html = 20;
    */
   snippetHtml: string;
 
   /**
-   * With neighbours only: the chunks around this one, in the order of the document.
+   * With neighbours only: the chunks before this one, in document order. The field after holds
+   * those that follow it.
    *
    * @generated from field: repeated granary.v1.Chunk before = 21;
    */
@@ -607,21 +635,21 @@ export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
  */
 export type ScoreParts = Message<"granary.v1.ScoreParts"> & {
   /**
-   * Raw BM25.
+   * The raw BM25 score.
    *
    * @generated from field: double bm25 = 1;
    */
   bm25: number;
 
   /**
-   * BM25 over its upper bound for this query, 0..1.
+   * The BM25 score normalized by its upper bound for this query, from 0 to 1.
    *
    * @generated from field: double keyword = 2;
    */
   keyword: number;
 
   /**
-   * Cosine of the best window, 0..1; 0 when has_vector is false.
+   * Cosine similarity of the chunk's best-matching window, from 0 to 1. 0 if has_vector is false.
    *
    * @generated from field: double vector = 3;
    */
@@ -663,20 +691,20 @@ export const RangeSchema: GenMessage<Range> = /*@__PURE__*/
   messageDesc(file_granary_v1_search, 11);
 
 /**
- * How an answer was made.
+ * The query plan and timings of a search.
  *
  * @generated from message granary.v1.Explain
  */
 export type Explain = Message<"granary.v1.Explain"> & {
   /**
-   * For example: "hybrid: exact int8 scan + bm25, convex fusion w=0.50".
+   * The plan, for example "hybrid: exact int8 scan + bm25, convex fusion w=0.50".
    *
    * @generated from field: string plan = 1;
    */
   plan: string;
 
   /**
-   * Why this plan.
+   * Why this plan was chosen.
    *
    * @generated from field: string reason = 2;
    */
@@ -698,7 +726,7 @@ export type Explain = Message<"granary.v1.Explain"> & {
   documents: bigint;
 
   /**
-   * Chunks left after the filter.
+   * Number of chunks that pass the filter.
    *
    * @generated from field: int64 eligible_chunks = 6;
    */
@@ -710,30 +738,30 @@ export type Explain = Message<"granary.v1.Explain"> & {
   candidates: bigint;
 
   /**
-   * Terms the query was analysed into.
+   * The query terms after text analysis.
    *
    * @generated from field: repeated string terms = 8;
    */
   terms: string[];
 
   /**
-   * Node that answered.
+   * The node that ran the search.
    *
    * @generated from field: string node = 9;
    */
   node: string;
 
   /**
-   * ISO 639-1 of the query, as given or as told from it; empty when that is not clear.
+   * The given or detected query language, as an ISO 639-1 code. Empty if it is ambiguous.
    *
    * @generated from field: string language = 10;
    */
   language: string;
 
   /**
-   * Which way was taken: words, exact (all vectors were compared), filtered_exact (all that the
-   * filter lets through), approximate, or vector_store (vectors are in a store of their own).
-   * Newer servers may know more.
+   * The search strategy: words (keyword search), exact (exhaustive vector scan), filtered_exact
+   * (exhaustive scan of the chunks that pass the filter), approximate (approximate nearest neighbor
+   * search) or vector_store (external vector store). Later versions may add values.
    *
    * @generated from field: string way = 11;
    */
@@ -775,7 +803,7 @@ export const ExplainStepSchema: GenMessage<ExplainStep> = /*@__PURE__*/
   messageDesc(file_granary_v1_search, 13);
 
 /**
- * What somebody says of an answer.
+ * A user's verdict on a search result.
  *
  * @generated from enum granary.v1.FeedbackKind
  */
@@ -796,7 +824,7 @@ export enum FeedbackKind {
   WRONG = 2,
 
   /**
-   * The knowledge base has no answer, or did not find it.
+   * The answer is not in the knowledge base, or the search did not find it.
    *
    * @generated from enum value: FEEDBACK_KIND_MISSING = 3;
    */
@@ -810,16 +838,15 @@ export const FeedbackKindSchema: GenEnum<FeedbackKind> = /*@__PURE__*/
   enumDesc(file_granary_v1_search, 0);
 
 /**
- * Search in a knowledge base.
+ * Searches a knowledge base and collects relevance feedback.
  *
  * @generated from service granary.v1.SearchService
  */
 export const SearchService: GenService<{
   /**
-   * Finds chunks by meaning and by words. Errors: NOT_FOUND
-   * (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-   * QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT,
-   * GENERATION_STATE).
+   * Searches a knowledge base with hybrid, semantic or keyword search. Returns the best-matching
+   * chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
+   * QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
    *
    * @generated from rpc granary.v1.SearchService.Search
    */
@@ -829,9 +856,8 @@ export const SearchService: GenService<{
     output: typeof SearchResponseSchema;
   },
   /**
-   * Searches as Search does, and tells how instead of what was found: which way was taken, why,
-   * and how long each step took. It counts as a search, and is never answered from a cache.
-   * Errors: those of Search.
+   * Runs a search and returns its query plan and timings instead of its hits. It counts as a search
+   * and always bypasses the cache. Errors: those of Search.
    * buf:lint:ignore RPC_REQUEST_STANDARD_NAME
    *
    * @generated from rpc granary.v1.SearchService.ExplainSearch
@@ -842,9 +868,9 @@ export const SearchService: GenService<{
     output: typeof ExplainSearchResponseSchema;
   },
   /**
-   * Says how good an answer was. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND,
-   * DOCUMENT_NOT_FOUND), INVALID_ARGUMENT without a rating or a kind, or if it does not say
-   * what it is about.
+   * Records relevance feedback on a search or a document. Errors: NOT_FOUND
+   * (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
+   * rating nor a kind, or refers to neither a search nor a document.
    *
    * @generated from rpc granary.v1.SearchService.GiveFeedback
    */
@@ -854,7 +880,7 @@ export const SearchService: GenService<{
     output: typeof GiveFeedbackResponseSchema;
   },
   /**
-   * Lists what was said of answers, the newest first: the last 10,000.
+   * Lists the latest 10,000 feedback entries, newest first.
    *
    * @generated from rpc granary.v1.SearchService.ListFeedback
    */

@@ -17,42 +17,42 @@ export const file_granary_v1_site: GenFile = /*@__PURE__*/
   fileDesc("ChVncmFuYXJ5L3YxL3NpdGUucHJvdG8SCmdyYW5hcnkudjEipwMKBFNpdGUSDAoEbmFtZRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJEhEKCW1heF9wYWdlcxgDIAEoBRIrCghpbnRlcnZhbBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZwYXVzZWQYBSABKAgSLwoLY3JlYXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3VwZGF0ZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIxCg1uZXh0X3J1bl90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIlCghsYXN0X3J1bhgJIAEoCzITLmdyYW5hcnkudjEuU2l0ZVJ1bhI9Cg9kb2N1bWVudF9jb3VudHMYCiADKAsyJC5ncmFuYXJ5LnYxLlNpdGUuRG9jdW1lbnRDb3VudHNFbnRyeRo1ChNEb2N1bWVudENvdW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAzoCOAEitwMKB1NpdGVSdW4SDgoGbnVtYmVyGAEgASgDEi4KCmJlZ2luX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCgluZXdfY291bnQYBCABKAUSFQoNY2hhbmdlZF9jb3VudBgFIAEoBRIXCg91bmNoYW5nZWRfY291bnQYBiABKAUSEgoKZ29uZV9jb3VudBgHIAEoBRIUCgxmYWlsZWRfY291bnQYCCABKAUSFwoPZm9yYmlkZGVuX2NvdW50GAkgASgFEigKBWVycm9yGAogASgLMhkuZ3JhbmFyeS52MS5Eb2N1bWVudEVycm9yEg0KBW5vdGVzGAsgAygJEi0KCGZhaWx1cmVzGAwgAygLMhsuZ3JhbmFyeS52MS5TaXRlUGFnZUZhaWx1cmUSEQoJcHJpbmNpcGFsGA0gASgJEhQKDGxpc3RlZF9jb3VudBgOIAEoBRISCgpkb25lX2NvdW50GA8gASgFEhMKC21vdmVkX2NvdW50GBAgASgFIkMKD1NpdGVQYWdlRmFpbHVyZRIPCgdhZGRyZXNzGAEgASgJEg4KBnJlYXNvbhgCIAEoCRIPCgdtZXNzYWdlGAMgASgJImgKEUNyZWF0ZVNpdGVSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRIPCgdzaXRlX2lkGAIgASgJEh4KBHNpdGUYAyABKAsyEC5ncmFuYXJ5LnYxLlNpdGUSEgoKcmVxdWVzdF9pZBgEIAEoCSI0ChJDcmVhdGVTaXRlUmVzcG9uc2USHgoEc2l0ZRgBIAEoCzIQLmdyYW5hcnkudjEuU2l0ZSIeCg5HZXRTaXRlUmVxdWVzdBIMCgRuYW1lGAEgASgJIjEKD0dldFNpdGVSZXNwb25zZRIeCgRzaXRlGAEgASgLMhAuZ3JhbmFyeS52MS5TaXRlIiIKEExpc3RTaXRlc1JlcXVlc3QSDgoGcGFyZW50GAEgASgJIjQKEUxpc3RTaXRlc1Jlc3BvbnNlEh8KBXNpdGVzGAEgAygLMhAuZ3JhbmFyeS52MS5TaXRlIngKEVVwZGF0ZVNpdGVSZXF1ZXN0Eh4KBHNpdGUYASABKAsyEC5ncmFuYXJ5LnYxLlNpdGUSLwoLdXBkYXRlX21hc2sYAiABKAsyGi5nb29nbGUucHJvdG9idWYuRmllbGRNYXNrEhIKCnJlcXVlc3RfaWQYAyABKAkiNAoSVXBkYXRlU2l0ZVJlc3BvbnNlEh4KBHNpdGUYASABKAsyEC5ncmFuYXJ5LnYxLlNpdGUiTwoRRGVsZXRlU2l0ZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIYChBkZWxldGVfZG9jdW1lbnRzGAIgASgIEhIKCnJlcXVlc3RfaWQYAyABKAkiQQoOUnVuU2l0ZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRINCgVmb3JjZRgCIAEoCBISCgpyZXF1ZXN0X2lkGAMgASgJIjMKD1J1blNpdGVSZXNwb25zZRIgCgNydW4YASABKAsyEy5ncmFuYXJ5LnYxLlNpdGVSdW4iJQoTTGlzdFNpdGVSdW5zUmVxdWVzdBIOCgZwYXJlbnQYASABKAkiOQoUTGlzdFNpdGVSdW5zUmVzcG9uc2USIQoEcnVucxgBIAMoCzITLmdyYW5hcnkudjEuU2l0ZVJ1biJIChJQcmV2aWV3U2l0ZVJlcXVlc3QSDgoGcGFyZW50GAEgASgJEg8KB2FkZHJlc3MYAiABKAkSEQoJbWF4X3BhZ2VzGAMgASgFIrUBChNQcmV2aWV3U2l0ZVJlc3BvbnNlEhEKCW5ld19jb3VudBgBIAEoBRITCgtrbm93bl9jb3VudBgCIAEoBRISCgpnb25lX2NvdW50GAMgASgFEhcKD2ZvcmJpZGRlbl9jb3VudBgEIAEoBRITCgtuZWVkc19mb3JjZRgFIAEoCBINCgVub3RlcxgGIAMoCRIRCgluZXdfcGFnZXMYByADKAkSEgoKZ29uZV9wYWdlcxgIIAMoCTKJBQoLU2l0ZVNlcnZpY2USUAoKQ3JlYXRlU2l0ZRIdLmdyYW5hcnkudjEuQ3JlYXRlU2l0ZVJlcXVlc3QaHi5ncmFuYXJ5LnYxLkNyZWF0ZVNpdGVSZXNwb25zZSIDkAICEkcKB0dldFNpdGUSGi5ncmFuYXJ5LnYxLkdldFNpdGVSZXF1ZXN0GhsuZ3JhbmFyeS52MS5HZXRTaXRlUmVzcG9uc2UiA5ACARJNCglMaXN0U2l0ZXMSHC5ncmFuYXJ5LnYxLkxpc3RTaXRlc1JlcXVlc3QaHS5ncmFuYXJ5LnYxLkxpc3RTaXRlc1Jlc3BvbnNlIgOQAgESUAoKVXBkYXRlU2l0ZRIdLmdyYW5hcnkudjEuVXBkYXRlU2l0ZVJlcXVlc3QaHi5ncmFuYXJ5LnYxLlVwZGF0ZVNpdGVSZXNwb25zZSIDkAICEkgKCkRlbGV0ZVNpdGUSHS5ncmFuYXJ5LnYxLkRlbGV0ZVNpdGVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISRwoHUnVuU2l0ZRIaLmdyYW5hcnkudjEuUnVuU2l0ZVJlcXVlc3QaGy5ncmFuYXJ5LnYxLlJ1blNpdGVSZXNwb25zZSIDkAICElYKDExpc3RTaXRlUnVucxIfLmdyYW5hcnkudjEuTGlzdFNpdGVSdW5zUmVxdWVzdBogLmdyYW5hcnkudjEuTGlzdFNpdGVSdW5zUmVzcG9uc2UiA5ACARJTCgtQcmV2aWV3U2l0ZRIeLmdyYW5hcnkudjEuUHJldmlld1NpdGVSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5QcmV2aWV3U2l0ZVJlc3BvbnNlIgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_document]);
 
 /**
- * A web site that a knowledge base follows.
+ * A website that is synced into a knowledge base.
  *
  * @generated from message granary.v1.Site
  */
 export type Site = Message<"granary.v1.Site"> & {
   /**
-   * knowledgeBases/{kb}/sites/{site}
+   * Format: knowledgeBases/{kb}/sites/{site}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Of the site, of a folder of it, or of a sitemap. Only pages on its host and below its
-   * folder are taken.
+   * The URL of the website, of a path within it, or of a sitemap. Only pages on the same host and
+   * under that path are synced.
    *
    * @generated from field: string address = 2;
    */
   address: string;
 
   /**
-   * Most pages that are taken; 0 means 10,000.
+   * Maximum number of pages to sync. Default: 10,000.
    *
    * @generated from field: int32 max_pages = 3;
    */
   maxPages: number;
 
   /**
-   * Time between the beginnings of two runs; none: only when RunSite is called.
+   * Time between the starts of two scheduled runs. If unset, runs start only through RunSite.
    *
    * @generated from field: google.protobuf.Duration interval = 4;
    */
   interval?: Duration;
 
   /**
-   * The schedule begins no run.
+   * Pauses scheduled runs.
    *
    * @generated from field: bool paused = 5;
    */
@@ -69,21 +69,21 @@ export type Site = Message<"granary.v1.Site"> & {
   updateTime?: Timestamp;
 
   /**
-   * When the schedule begins the next run.
+   * When the next scheduled run starts.
    *
    * @generated from field: google.protobuf.Timestamp next_run_time = 8;
    */
   nextRunTime?: Timestamp;
 
   /**
-   * The newest run, which may be under way.
+   * The latest run, which may still be in progress.
    *
    * @generated from field: granary.v1.SiteRun last_run = 9;
    */
   lastRun?: SiteRun;
 
   /**
-   * Documents that the site brought, by state.
+   * Number of documents from this website, by state.
    *
    * @generated from field: map<string, int64> document_counts = 10;
    */
@@ -98,13 +98,13 @@ export const SiteSchema: GenMessage<Site> = /*@__PURE__*/
   messageDesc(file_granary_v1_site, 0);
 
 /**
- * One comparison of a site with the knowledge base.
+ * One sync run of a website.
  *
  * @generated from message granary.v1.SiteRun
  */
 export type SiteRun = Message<"granary.v1.SiteRun"> & {
   /**
-   * 1 for the first.
+   * The run number, starting at 1.
    *
    * @generated from field: int64 number = 1;
    */
@@ -116,21 +116,21 @@ export type SiteRun = Message<"granary.v1.SiteRun"> & {
   beginTime?: Timestamp;
 
   /**
-   * Unset while it is under way.
+   * When the run ended. Unset while it is in progress.
    *
    * @generated from field: google.protobuf.Timestamp end_time = 3;
    */
   endTime?: Timestamp;
 
   /**
-   * Pages that became documents.
+   * Number of pages added as new documents.
    *
    * @generated from field: int32 new_count = 4;
    */
   newCount: number;
 
   /**
-   * Pages that became the next version of their document.
+   * Number of pages added as new versions of their documents.
    *
    * @generated from field: int32 changed_count = 5;
    */
@@ -142,35 +142,35 @@ export type SiteRun = Message<"granary.v1.SiteRun"> & {
   unchangedCount: number;
 
   /**
-   * Documents that were deleted, since their page is gone.
+   * Number of documents deleted because their page was removed.
    *
    * @generated from field: int32 gone_count = 7;
    */
   goneCount: number;
 
   /**
-   * Pages that could not be fetched or added. Their documents stay.
+   * Number of pages that could not be fetched or added. Their documents are kept.
    *
    * @generated from field: int32 failed_count = 8;
    */
   failedCount: number;
 
   /**
-   * Pages that robots.txt asks not to fetch. Their documents stay.
+   * Number of pages disallowed by robots.txt. Their documents are kept.
    *
    * @generated from field: int32 forbidden_count = 9;
    */
   forbiddenCount: number;
 
   /**
-   * Why the run did not do all there was to do.
+   * Why the run did not complete.
    *
    * @generated from field: granary.v1.DocumentError error = 10;
    */
   error?: DocumentError;
 
   /**
-   * What else there is to say, such as that the site has no sitemap.
+   * Informational messages, for example that the website has no sitemap.
    *
    * @generated from field: repeated string notes = 11;
    */
@@ -184,14 +184,15 @@ export type SiteRun = Message<"granary.v1.SiteRun"> & {
   failures: SitePageFailure[];
 
   /**
-   * Who asked for it; empty for the schedule.
+   * The subject that started the run. Empty for a scheduled run.
    *
    * @generated from field: string principal = 13;
    */
   principal: string;
 
   /**
-   * Pages listed, and how many of them are done. Not durable: 0 when the run is over.
+   * Number of pages discovered; done_count is how many of them are finished. Neither is persisted:
+   * both are 0 after the run.
    *
    * @generated from field: int32 listed_count = 14;
    */
@@ -203,7 +204,7 @@ export type SiteRun = Message<"granary.v1.SiteRun"> & {
   doneCount: number;
 
   /**
-   * Documents that followed their page to another address.
+   * Number of documents whose page moved to a new URL.
    *
    * @generated from field: int32 moved_count = 16;
    */
@@ -218,7 +219,7 @@ export const SiteRunSchema: GenMessage<SiteRun> = /*@__PURE__*/
   messageDesc(file_granary_v1_site, 1);
 
 /**
- * Why a page was not fetched or added.
+ * A page that could not be fetched or added.
  *
  * @generated from message granary.v1.SitePageFailure
  */
@@ -229,7 +230,7 @@ export type SitePageFailure = Message<"granary.v1.SitePageFailure"> & {
   address: string;
 
   /**
-   * As in DocumentError.
+   * A stable code, as in DocumentError.
    *
    * @generated from field: string reason = 2;
    */
@@ -253,27 +254,29 @@ export const SitePageFailureSchema: GenMessage<SitePageFailure> = /*@__PURE__*/
  */
 export type CreateSiteRequest = Message<"granary.v1.CreateSiteRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * Made of the address when empty.
+   * Id of the website. Derived from the address if empty.
    *
    * @generated from field: string site_id = 2;
    */
   siteId: string;
 
   /**
-   * address, max_pages, interval and paused count.
+   * The website. Only address, max_pages, interval and paused are used.
    *
    * @generated from field: granary.v1.Site site = 3;
    */
   site?: Site;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
@@ -308,7 +311,7 @@ export const CreateSiteResponseSchema: GenMessage<CreateSiteResponse> = /*@__PUR
  */
 export type GetSiteRequest = Message<"granary.v1.GetSiteRequest"> & {
   /**
-   * knowledgeBases/{kb}/sites/{site}
+   * Format: knowledgeBases/{kb}/sites/{site}.
    *
    * @generated from field: string name = 1;
    */
@@ -344,7 +347,7 @@ export const GetSiteResponseSchema: GenMessage<GetSiteResponse> = /*@__PURE__*/
  */
 export type ListSitesRequest = Message<"granary.v1.ListSitesRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
@@ -363,7 +366,7 @@ export const ListSitesRequestSchema: GenMessage<ListSitesRequest> = /*@__PURE__*
  */
 export type ListSitesResponse = Message<"granary.v1.ListSitesResponse"> & {
   /**
-   * All of them: there are 100 at most.
+   * All websites, at most 100. The list is not paginated.
    *
    * @generated from field: repeated granary.v1.Site sites = 1;
    */
@@ -382,20 +385,22 @@ export const ListSitesResponseSchema: GenMessage<ListSitesResponse> = /*@__PURE_
  */
 export type UpdateSiteRequest = Message<"granary.v1.UpdateSiteRequest"> & {
   /**
-   * Its name says which.
+   * The website to update, identified by name.
    *
    * @generated from field: granary.v1.Site site = 1;
    */
   site?: Site;
 
   /**
-   * Of max_pages, interval and paused.
+   * The fields to update: max_pages, interval and paused.
    *
    * @generated from field: google.protobuf.FieldMask update_mask = 2;
    */
   updateMask?: FieldMask;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -430,20 +435,22 @@ export const UpdateSiteResponseSchema: GenMessage<UpdateSiteResponse> = /*@__PUR
  */
 export type DeleteSiteRequest = Message<"granary.v1.DeleteSiteRequest"> & {
   /**
-   * knowledgeBases/{kb}/sites/{site}
+   * Format: knowledgeBases/{kb}/sites/{site}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Also delete the documents that it brought.
+   * Also deletes the documents that were synced from the website.
    *
    * @generated from field: bool delete_documents = 2;
    */
   deleteDocuments: boolean;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -461,20 +468,23 @@ export const DeleteSiteRequestSchema: GenMessage<DeleteSiteRequest> = /*@__PURE_
  */
 export type RunSiteRequest = Message<"granary.v1.RunSiteRequest"> & {
   /**
-   * knowledgeBases/{kb}/sites/{site}
+   * Format: knowledgeBases/{kb}/sites/{site}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Delete the documents of pages that are gone also if none of several would stay.
+   * Deletes the documents of removed pages even if the website has several documents and none would
+   * remain.
    *
    * @generated from field: bool force = 2;
    */
   force: boolean;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -509,7 +519,7 @@ export const RunSiteResponseSchema: GenMessage<RunSiteResponse> = /*@__PURE__*/
  */
 export type ListSiteRunsRequest = Message<"granary.v1.ListSiteRunsRequest"> & {
   /**
-   * knowledgeBases/{kb}/sites/{site}
+   * Format: knowledgeBases/{kb}/sites/{site}.
    *
    * @generated from field: string parent = 1;
    */
@@ -545,7 +555,7 @@ export const ListSiteRunsResponseSchema: GenMessage<ListSiteRunsResponse> = /*@_
  */
 export type PreviewSiteRequest = Message<"granary.v1.PreviewSiteRequest"> & {
   /**
-   * knowledgeBases/{id} or {id}
+   * Format: knowledgeBases/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
@@ -557,7 +567,7 @@ export type PreviewSiteRequest = Message<"granary.v1.PreviewSiteRequest"> & {
   address: string;
 
   /**
-   * As in Site.
+   * Maximum number of pages, as in Site.
    *
    * @generated from field: int32 max_pages = 3;
    */
@@ -576,36 +586,37 @@ export const PreviewSiteRequestSchema: GenMessage<PreviewSiteRequest> = /*@__PUR
  */
 export type PreviewSiteResponse = Message<"granary.v1.PreviewSiteResponse"> & {
   /**
-   * Pages that would become documents.
+   * Number of pages that would be added as new documents.
    *
    * @generated from field: int32 new_count = 1;
    */
   newCount: number;
 
   /**
-   * Pages with a document, which would be asked whether they changed.
+   * Number of pages that already have a document and would be checked for changes.
    *
    * @generated from field: int32 known_count = 2;
    */
   knownCount: number;
 
   /**
-   * Documents whose page is not listed. They would be deleted, unless the page leads to its
-   * new address.
+   * Number of documents whose page is no longer listed. They would be deleted unless the page
+   * redirects to a new URL.
    *
    * @generated from field: int32 gone_count = 3;
    */
   goneCount: number;
 
   /**
-   * Pages that robots.txt asks not to fetch.
+   * Number of pages disallowed by robots.txt.
    *
    * @generated from field: int32 forbidden_count = 4;
    */
   forbiddenCount: number;
 
   /**
-   * Nothing would be deleted without force: none of several documents would stay.
+   * The run would delete all of the website's several documents, so it deletes nothing without
+   * force.
    *
    * @generated from field: bool needs_force = 5;
    */
@@ -617,7 +628,7 @@ export type PreviewSiteResponse = Message<"granary.v1.PreviewSiteResponse"> & {
   notes: string[];
 
   /**
-   * The first 1,000 addresses of each kind.
+   * The first 1,000 URLs of new pages. gone_pages lists up to 1,000 removed ones.
    *
    * @generated from field: repeated string new_pages = 7;
    */
@@ -637,17 +648,16 @@ export const PreviewSiteResponseSchema: GenMessage<PreviewSiteResponse> = /*@__P
   messageDesc(file_granary_v1_site, 17);
 
 /**
- * Web sites whose pages a knowledge base has. The server compares a site with the
- * knowledge base in runs: pages that are new or changed are added, and the documents
- * of pages that are gone are deleted.
+ * Syncs websites into a knowledge base. Each sync run adds new and changed pages, and deletes the
+ * documents of removed pages.
  *
  * @generated from service granary.v1.SiteService
  */
 export const SiteService: GenService<{
   /**
-   * Begins to follow a site. With an interval the first run begins at once, else when
-   * RunSite is called. Errors: ALREADY_EXISTS (SITE_EXISTS), INVALID_ARGUMENT
-   * (URL_NOT_VALID), RESOURCE_EXHAUSTED (TOO_MANY) for more than 100 sites.
+   * Adds a website to sync. With an interval, the first run starts immediately; otherwise call
+   * RunSite. Errors: ALREADY_EXISTS (SITE_EXISTS), INVALID_ARGUMENT (URL_NOT_VALID),
+   * RESOURCE_EXHAUSTED (TOO_MANY) above 100 websites.
    *
    * @generated from rpc granary.v1.SiteService.CreateSite
    */
@@ -657,7 +667,7 @@ export const SiteService: GenService<{
     output: typeof CreateSiteResponseSchema;
   },
   /**
-   * Reads a site. Errors: NOT_FOUND (SITE_NOT_FOUND).
+   * Returns a website and its sync status. Errors: NOT_FOUND (SITE_NOT_FOUND).
    *
    * @generated from rpc granary.v1.SiteService.GetSite
    */
@@ -667,7 +677,7 @@ export const SiteService: GenService<{
     output: typeof GetSiteResponseSchema;
   },
   /**
-   * Lists the sites of a knowledge base in order of their names.
+   * Lists the websites of a knowledge base, ordered by name.
    *
    * @generated from rpc granary.v1.SiteService.ListSites
    */
@@ -677,7 +687,7 @@ export const SiteService: GenService<{
     output: typeof ListSitesResponseSchema;
   },
   /**
-   * Changes max_pages, interval or paused. Errors: NOT_FOUND (SITE_NOT_FOUND).
+   * Updates max_pages, interval or paused of a website. Errors: NOT_FOUND (SITE_NOT_FOUND).
    *
    * @generated from rpc granary.v1.SiteService.UpdateSite
    */
@@ -687,7 +697,7 @@ export const SiteService: GenService<{
     output: typeof UpdateSiteResponseSchema;
   },
   /**
-   * Follows a site no more. Errors: NOT_FOUND (SITE_NOT_FOUND).
+   * Stops syncing a website and removes it. Errors: NOT_FOUND (SITE_NOT_FOUND).
    *
    * @generated from rpc granary.v1.SiteService.DeleteSite
    */
@@ -697,9 +707,9 @@ export const SiteService: GenService<{
     output: typeof EmptySchema;
   },
   /**
-   * Begins a run and answers at once; GetSite and ListSiteRuns tell how it goes. One that is
-   * under way is the answer, unless force is asked for and it has none: the error is
-   * FAILED_PRECONDITION (SITE_RUNNING) then.
+   * Starts a sync run and returns immediately. Track it with GetSite or ListSiteRuns. If a run is
+   * in progress, that run is returned. Errors: FAILED_PRECONDITION (SITE_RUNNING) if force is set
+   * and the run in progress was started without it.
    *
    * @generated from rpc granary.v1.SiteService.RunSite
    */
@@ -709,7 +719,7 @@ export const SiteService: GenService<{
     output: typeof RunSiteResponseSchema;
   },
   /**
-   * Lists the last 20 runs of a site, the newest first.
+   * Lists the last 20 sync runs of a website, newest first.
    *
    * @generated from rpc granary.v1.SiteService.ListSiteRuns
    */
@@ -719,9 +729,8 @@ export const SiteService: GenService<{
     output: typeof ListSiteRunsResponseSchema;
   },
   /**
-   * Reads what the site at an address lists, and tells what a run would do. Nothing is
-   * changed, and the site need not be followed. Errors: FAILED_PRECONDITION
-   * (SITE_UNREADABLE) with the cause, as in SiteRun.error.
+   * Reports what syncing a URL would do, without changing anything. The website does not have to be
+   * added first. Errors: FAILED_PRECONDITION (SITE_UNREADABLE) with the cause, as in SiteRun.error.
    *
    * @generated from rpc granary.v1.SiteService.PreviewSite
    */

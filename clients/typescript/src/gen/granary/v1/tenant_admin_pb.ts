@@ -21,7 +21,7 @@ export const file_granary_v1_tenant_admin: GenFile = /*@__PURE__*/
  */
 export type CreateTenantRequest = Message<"granary.v1.CreateTenantRequest"> & {
   /**
-   * The id, chosen by the caller: lower-case letters, digits and hyphens.
+   * Id of the new tenant: lowercase letters, digits and hyphens.
    *
    * @generated from field: string tenant_id = 1;
    */
@@ -33,20 +33,22 @@ export type CreateTenantRequest = Message<"granary.v1.CreateTenantRequest"> & {
   displayName: string;
 
   /**
-   * starter, professional or enterprise. Default: the server's.
+   * The tier: starter, professional or enterprise. Default: the server's default tier.
    *
    * @generated from field: string tier = 3;
    */
   tier: string;
 
   /**
-   * Limits of this tenant alone; 0 is the tier's.
+   * Limits for this tenant only. 0 means the tier's limit.
    *
    * @generated from field: granary.v1.TenantLimits limit_overrides = 4;
    */
   limitOverrides?: TenantLimits;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 5;
    */
   requestId: string;
@@ -81,7 +83,7 @@ export const CreateTenantResponseSchema: GenMessage<CreateTenantResponse> = /*@_
  */
 export type DescribeTenantRequest = Message<"granary.v1.DescribeTenantRequest"> & {
   /**
-   * tenants/{id} or {id}
+   * Format: tenants/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -117,7 +119,7 @@ export const DescribeTenantResponseSchema: GenMessage<DescribeTenantResponse> = 
  */
 export type DescribeTenantUsageRequest = Message<"granary.v1.DescribeTenantUsageRequest"> & {
   /**
-   * tenants/{id} or {id}
+   * Format: tenants/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -153,7 +155,7 @@ export const DescribeTenantUsageResponseSchema: GenMessage<DescribeTenantUsageRe
  */
 export type RecountTenantUsageRequest = Message<"granary.v1.RecountTenantUsageRequest"> & {
   /**
-   * tenants/{id} or {id}
+   * Format: tenants/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -189,13 +191,15 @@ export const RecountTenantUsageResponseSchema: GenMessage<RecountTenantUsageResp
  */
 export type ListTenantsRequest = Message<"granary.v1.ListTenantsRequest"> & {
   /**
-   * Most entries of a page; 0 means 50.
+   * Maximum number of results per page. Default: 50.
    *
    * @generated from field: int32 page_size = 1;
    */
   pageSize: number;
 
   /**
+   * The next_page_token of the previous page.
+   *
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
@@ -213,14 +217,14 @@ export const ListTenantsRequestSchema: GenMessage<ListTenantsRequest> = /*@__PUR
  */
 export type ListTenantsResponse = Message<"granary.v1.ListTenantsResponse"> & {
   /**
-   * May be fewer than page_size before the end.
+   * The tenants. A page can be short even if more pages follow.
    *
    * @generated from field: repeated granary.v1.Tenant tenants = 1;
    */
   tenants: Tenant[];
 
   /**
-   * Empty at the end.
+   * Token for the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -244,7 +248,7 @@ export type UpdateTenantRequest = Message<"granary.v1.UpdateTenantRequest"> & {
   name: string;
 
   /**
-   * Unset fields stay as they are.
+   * The new display name. Unset fields of this request are left unchanged.
    *
    * @generated from field: optional string display_name = 2;
    */
@@ -256,20 +260,22 @@ export type UpdateTenantRequest = Message<"granary.v1.UpdateTenantRequest"> & {
   tier?: string;
 
   /**
-   * Replaces all overrides; 0 is the tier's.
+   * Replaces all limit overrides. 0 means the tier's limit.
    *
    * @generated from field: granary.v1.TenantLimits limit_overrides = 4;
    */
   limitOverrides?: TenantLimits;
 
   /**
-   * If set, must match.
+   * If set, it must match the current etag.
    *
    * @generated from field: string etag = 5;
    */
   etag: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 6;
    */
   requestId: string;
@@ -309,7 +315,7 @@ export type SuspendTenantRequest = Message<"granary.v1.SuspendTenantRequest"> & 
   name: string;
 
   /**
-   * For operators; the tenant's users are not told.
+   * A note for operators. It is not shown to the tenant's users.
    *
    * @generated from field: string reason = 2;
    */
@@ -321,6 +327,8 @@ export type SuspendTenantRequest = Message<"granary.v1.SuspendTenantRequest"> & 
   etag: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
@@ -365,6 +373,8 @@ export type ResumeTenantRequest = Message<"granary.v1.ResumeTenantRequest"> & {
   etag: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -404,7 +414,8 @@ export type DeleteTenantRequest = Message<"granary.v1.DeleteTenantRequest"> & {
   name: string;
 
   /**
-   * How long the deletion can be taken back. Default: 30 days; 0 s erases at once.
+   * The grace period in which the deletion can be undone. Default: 30 days. 0 seconds erases the
+   * tenant immediately.
    *
    * @generated from field: google.protobuf.Duration undelete_for = 2;
    */
@@ -416,6 +427,8 @@ export type DeleteTenantRequest = Message<"granary.v1.DeleteTenantRequest"> & {
   etag: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
@@ -460,6 +473,8 @@ export type UndeleteTenantRequest = Message<"granary.v1.UndeleteTenantRequest"> 
   etag: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -490,13 +505,13 @@ export const UndeleteTenantResponseSchema: GenMessage<UndeleteTenantResponse> = 
   messageDesc(file_granary_v1_tenant_admin, 19);
 
 /**
- * All tenants, for operators. A change is in force on every node within a second.
+ * Lets operators manage all tenants. Changes take effect on every node within one second.
  *
  * @generated from service granary.v1.TenantAdminService
  */
 export const TenantAdminService: GenService<{
   /**
-   * Creates a tenant, or takes over one that came to be by its first use.
+   * Creates a tenant, or adopts one that was created automatically on first use.
    * Errors: ALREADY_EXISTS (TENANT_EXISTS).
    *
    * @generated from rpc granary.v1.TenantAdminService.CreateTenant
@@ -507,7 +522,7 @@ export const TenantAdminService: GenService<{
     output: typeof CreateTenantResponseSchema;
   },
   /**
-   * Errors of this and all below: NOT_FOUND (TENANT_NOT_FOUND).
+   * Returns a tenant. Errors: NOT_FOUND (TENANT_NOT_FOUND), here and in the methods below.
    *
    * @generated from rpc granary.v1.TenantAdminService.DescribeTenant
    */
@@ -517,7 +532,7 @@ export const TenantAdminService: GenService<{
     output: typeof DescribeTenantResponseSchema;
   },
   /**
-   * Reads what a tenant has used of its limits, as the tenant itself may.
+   * Returns a tenant's usage, like TenantService.GetUsage.
    *
    * @generated from rpc granary.v1.TenantAdminService.DescribeTenantUsage
    */
@@ -527,7 +542,7 @@ export const TenantAdminService: GenService<{
     output: typeof DescribeTenantUsageResponseSchema;
   },
   /**
-   * Counts again what a tenant stores and processes, as the tenant itself may.
+   * Recounts a tenant's usage, like TenantService.RecountUsage.
    *
    * @generated from rpc granary.v1.TenantAdminService.RecountTenantUsage
    */
@@ -537,7 +552,7 @@ export const TenantAdminService: GenService<{
     output: typeof RecountTenantUsageResponseSchema;
   },
   /**
-   * Lists tenants by id, those that were created and those that came to be by use.
+   * Lists all tenants, ordered by id. Includes those created automatically on first use.
    *
    * @generated from rpc granary.v1.TenantAdminService.ListTenants
    */
@@ -547,7 +562,7 @@ export const TenantAdminService: GenService<{
     output: typeof ListTenantsResponseSchema;
   },
   /**
-   * Changes tier, display name and limits. Errors: ABORTED (ETAG_MISMATCH).
+   * Updates the tier, display name or limits of a tenant. Errors: ABORTED (ETAG_MISMATCH).
    *
    * @generated from rpc granary.v1.TenantAdminService.UpdateTenant
    */
@@ -557,7 +572,8 @@ export const TenantAdminService: GenService<{
     output: typeof UpdateTenantResponseSchema;
   },
   /**
-   * Locks everybody out (TENANT_SUSPENDED) and pauses processing; nothing is lost.
+   * Suspends a tenant. Its calls fail with TENANT_SUSPENDED and processing pauses. All data is
+   * kept.
    *
    * @generated from rpc granary.v1.TenantAdminService.SuspendTenant
    */
@@ -567,7 +583,7 @@ export const TenantAdminService: GenService<{
     output: typeof SuspendTenantResponseSchema;
   },
   /**
-   * Ends a suspension; processing goes on by itself.
+   * Resumes a suspended tenant. Processing continues automatically.
    *
    * @generated from rpc granary.v1.TenantAdminService.ResumeTenant
    */
@@ -577,8 +593,8 @@ export const TenantAdminService: GenService<{
     output: typeof ResumeTenantResponseSchema;
   },
   /**
-   * Locks everybody out (TENANT_DELETED), and erases everything when undelete_for
-   * is over.
+   * Soft-deletes a tenant. Its calls fail with TENANT_DELETED, and all its data is erased after the
+   * grace period undelete_for.
    *
    * @generated from rpc granary.v1.TenantAdminService.DeleteTenant
    */
@@ -588,7 +604,7 @@ export const TenantAdminService: GenService<{
     output: typeof DeleteTenantResponseSchema;
   },
   /**
-   * Takes a deletion back before its time is over.
+   * Restores a deleted tenant during its grace period.
    *
    * @generated from rpc granary.v1.TenantAdminService.UndeleteTenant
    */

@@ -17,7 +17,7 @@ export const file_granary_v1_tenant: GenFile = /*@__PURE__*/
   fileDesc("ChdncmFuYXJ5L3YxL3RlbmFudC5wcm90bxIKZ3JhbmFyeS52MSLAAQoMVGVuYW50TGltaXRzEh0KFWNvbmN1cnJlbnRfcHJvY2Vzc2luZxgBIAEoAxIkChxkb2N1bWVudHNfcGVyX2tub3dsZWRnZV9iYXNlGAIgASgDEhUKDXN0b3JhZ2VfYnl0ZXMYAyABKAMSGgoSYXBpX2NhbGxzX3Blcl9ob3VyGAQgASgDEiQKHHZlY3Rvcl9vcGVyYXRpb25zX3Blcl9taW51dGUYBSABKAMSEgoKZmlsZV9ieXRlcxgGIAEoAyL2AgoGVGVuYW50EgwKBG5hbWUYASABKAkSDAoEdGllchgCIAEoCRIoCgZsaW1pdHMYAyABKAsyGC5ncmFuYXJ5LnYxLlRlbmFudExpbWl0cxIqCg5kZWZhdWx0X2NvbmZpZxgEIAEoCzISLmdyYW5hcnkudjEuQ29uZmlnEhYKDmNvbmZpZ192ZXJzaW9uGAUgASgDEgwKBGV0YWcYBiABKAkSJgoFc3RhdGUYByABKA4yFy5ncmFuYXJ5LnYxLlRlbmFudFN0YXRlEhQKDGRpc3BsYXlfbmFtZRgIIAEoCRIxCg9saW1pdF9vdmVycmlkZXMYCSABKAsyGC5ncmFuYXJ5LnYxLlRlbmFudExpbWl0cxIWCg5zdXNwZW5kX3JlYXNvbhgKIAEoCRIuCgpwdXJnZV90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIbChNjcmVhdGVkX2J5X29wZXJhdG9yGAwgASgIIoACCgVRdW90YRIOCgZtZXRyaWMYASABKAkSDQoFbGltaXQYAiABKAMSDAoEYmFzZRgDIAEoAxIXCg9idXJzdF9hdmFpbGFibGUYBCABKAMSDAoEdXNlZBgFIAEoAxIWCg5ncmFudGVkX3VudXNlZBgGIAEoAxIRCglyZW1haW5pbmcYByABKAMSMAoMd2luZG93X3N0YXJ0GAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIuCgpyZXNldF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIWCg5rbm93bGVkZ2VfYmFzZRgKIAEoCSIqCgVVc2FnZRIhCgZxdW90YXMYASADKAsyES5ncmFuYXJ5LnYxLlF1b3RhIhEKD0dldFVzYWdlUmVxdWVzdCI0ChBHZXRVc2FnZVJlc3BvbnNlEiAKBXVzYWdlGAEgASgLMhEuZ3JhbmFyeS52MS5Vc2FnZSIVChNSZWNvdW50VXNhZ2VSZXF1ZXN0Ij0KFFJlY291bnRVc2FnZVJlc3BvbnNlEiUKCHJlY291bnRzGAEgAygLMhMuZ3JhbmFyeS52MS5SZWNvdW50InAKB1JlY291bnQSDgoGbWV0cmljGAEgASgJEhYKDmtub3dsZWRnZV9iYXNlGAIgASgJEg8KB2NvdW50ZXIYAyABKAMSDwoHcmVjb3VudBgEIAEoAxINCgVkcmlmdBgFIAEoAxIMCgRub3RlGAYgASgJIhIKEEdldFRlbmFudFJlcXVlc3QiNwoRR2V0VGVuYW50UmVzcG9uc2USIgoGdGVuYW50GAEgASgLMhIuZ3JhbmFyeS52MS5UZW5hbnQigAEKGVVwZGF0ZVRlbmFudENvbmZpZ1JlcXVlc3QSKgoOZGVmYXVsdF9jb25maWcYASABKAsyEi5ncmFuYXJ5LnYxLkNvbmZpZxIMCgRldGFnGAIgASgJEhUKDXZhbGlkYXRlX29ubHkYAyABKAgSEgoKcmVxdWVzdF9pZBgEIAEoCSJAChpVcGRhdGVUZW5hbnRDb25maWdSZXNwb25zZRIiCgZ0ZW5hbnQYASABKAsyEi5ncmFuYXJ5LnYxLlRlbmFudCqUAQoLVGVuYW50U3RhdGUSHAoYVEVOQU5UX1NUQVRFX1VOU1BFQ0lGSUVEEAASFwoTVEVOQU5UX1NUQVRFX0FDVElWRRABEhoKFlRFTkFOVF9TVEFURV9TVVNQRU5ERUQQAhIYChRURU5BTlRfU1RBVEVfREVMRVRFRBADEhgKFFRFTkFOVF9TVEFURV9QVVJHSU5HEAQy7AIKDVRlbmFudFNlcnZpY2USTQoJR2V0VGVuYW50EhwuZ3JhbmFyeS52MS5HZXRUZW5hbnRSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5HZXRUZW5hbnRSZXNwb25zZSIDkAIBEkoKCEdldFVzYWdlEhsuZ3JhbmFyeS52MS5HZXRVc2FnZVJlcXVlc3QaHC5ncmFuYXJ5LnYxLkdldFVzYWdlUmVzcG9uc2UiA5ACARJWCgxSZWNvdW50VXNhZ2USHy5ncmFuYXJ5LnYxLlJlY291bnRVc2FnZVJlcXVlc3QaIC5ncmFuYXJ5LnYxLlJlY291bnRVc2FnZVJlc3BvbnNlIgOQAgESaAoSVXBkYXRlVGVuYW50Q29uZmlnEiUuZ3JhbmFyeS52MS5VcGRhdGVUZW5hbnRDb25maWdSZXF1ZXN0GiYuZ3JhbmFyeS52MS5VcGRhdGVUZW5hbnRDb25maWdSZXNwb25zZSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_granary_v1_config]);
 
 /**
- * Limits of a tier.
+ * The quotas and rate limits of a tenant.
  *
  * @generated from message granary.v1.TenantLimits
  */
@@ -48,7 +48,7 @@ export type TenantLimits = Message<"granary.v1.TenantLimits"> & {
   vectorOperationsPerMinute: bigint;
 
   /**
-   * Of one document or file.
+   * Maximum size of one document or file, in bytes.
    *
    * @generated from field: int64 file_bytes = 6;
    */
@@ -63,20 +63,20 @@ export const TenantLimitsSchema: GenMessage<TenantLimits> = /*@__PURE__*/
   messageDesc(file_granary_v1_tenant, 0);
 
 /**
- * A tenant.
+ * A tenant: an isolated customer account with its own data, keys and limits.
  *
  * @generated from message granary.v1.Tenant
  */
 export type Tenant = Message<"granary.v1.Tenant"> & {
   /**
-   * tenants/{id}
+   * Format: tenants/{id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * starter, professional or enterprise.
+   * The tier: starter, professional or enterprise.
    *
    * @generated from field: string tier = 2;
    */
@@ -88,14 +88,14 @@ export type Tenant = Message<"granary.v1.Tenant"> & {
   limits?: TenantLimits;
 
   /**
-   * Defaults for all knowledge bases.
+   * Default settings for all of the tenant's knowledge bases.
    *
    * @generated from field: granary.v1.Config default_config = 4;
    */
   defaultConfig?: Config;
 
   /**
-   * Rises with each change of default_config.
+   * Incremented whenever default_config changes.
    *
    * @generated from field: int64 config_version = 5;
    */
@@ -117,28 +117,29 @@ export type Tenant = Message<"granary.v1.Tenant"> & {
   displayName: string;
 
   /**
-   * Limits an operator set for this tenant alone; 0 is the tier's. limits has what holds.
+   * Limits that an operator set for this tenant. 0 means the tier's limit. The effective values are
+   * in limits.
    *
    * @generated from field: granary.v1.TenantLimits limit_overrides = 9;
    */
   limitOverrides?: TenantLimits;
 
   /**
-   * Why it is suspended. For operators only.
+   * Why the tenant is suspended. Returned to operators only.
    *
    * @generated from field: string suspend_reason = 10;
    */
   suspendReason: string;
 
   /**
-   * When a deleted tenant is erased.
+   * When a deleted tenant will be erased.
    *
    * @generated from field: google.protobuf.Timestamp purge_time = 11;
    */
   purgeTime?: Timestamp;
 
   /**
-   * An operator created it; else it came to be by its first use.
+   * True if an operator created the tenant, false if it was created automatically on first use.
    *
    * @generated from field: bool created_by_operator = 12;
    */
@@ -153,13 +154,13 @@ export const TenantSchema: GenMessage<Tenant> = /*@__PURE__*/
   messageDesc(file_granary_v1_tenant, 1);
 
 /**
- * What is used of one limit.
+ * The usage of one quota or rate limit.
  *
  * @generated from message granary.v1.Quota
  */
 export type Quota = Message<"granary.v1.Quota"> & {
   /**
-   * api_calls_per_hour, vector_operations_per_minute, storage_bytes,
+   * The limit's name: api_calls_per_hour, vector_operations_per_minute, storage_bytes,
    * documents_per_knowledge_base or concurrent_processing.
    *
    * @generated from field: string metric = 1;
@@ -167,23 +168,22 @@ export type Quota = Message<"granary.v1.Quota"> & {
   metric: string;
 
   /**
-   * What may be used now: base and, of a limit in windows of time, the burst this
-   * window began with.
+   * The current limit: base, plus for a rate limit the burst allowance at the start of this window.
    *
    * @generated from field: int64 limit = 2;
    */
   limit: bigint;
 
   /**
-   * The limit of the tier, or the one set for this tenant.
+   * The tier's limit, or this tenant's override.
    *
    * @generated from field: int64 base = 3;
    */
   base: bigint;
 
   /**
-   * Left of the burst above the base. It is saved from what earlier windows left unused
-   * (a quarter of it, up to half of the base), and used when the base is.
+   * The remaining burst allowance, which is used after base is exhausted. A quarter of each
+   * window's unused capacity is carried over, up to half of base.
    *
    * @generated from field: int64 burst_available = 4;
    */
@@ -195,21 +195,21 @@ export type Quota = Message<"granary.v1.Quota"> & {
   used: bigint;
 
   /**
-   * Granted ahead to nodes and not used, as they told last.
+   * Capacity reserved by nodes but not yet used, as they last reported.
    *
    * @generated from field: int64 granted_unused = 6;
    */
   grantedUnused: bigint;
 
   /**
-   * Not granted to anybody yet.
+   * Capacity that is not yet reserved.
    *
    * @generated from field: int64 remaining = 7;
    */
   remaining: bigint;
 
   /**
-   * Of a limit in windows of time.
+   * Start of the current window, which ends at reset_time. Rate limits only.
    *
    * @generated from field: google.protobuf.Timestamp window_start = 8;
    */
@@ -221,7 +221,7 @@ export type Quota = Message<"granary.v1.Quota"> & {
   resetTime?: Timestamp;
 
   /**
-   * knowledgeBases/{kb}, of a limit that each knowledge base has for itself.
+   * For a per-knowledge-base quota, the knowledge base: knowledgeBases/{kb}.
    *
    * @generated from field: string knowledge_base = 10;
    */
@@ -236,7 +236,7 @@ export const QuotaSchema: GenMessage<Quota> = /*@__PURE__*/
   messageDesc(file_granary_v1_tenant, 2);
 
 /**
- * What a tenant has used of its limits.
+ * A tenant's usage of its quotas and rate limits.
  *
  * @generated from message granary.v1.Usage
  */
@@ -315,20 +315,20 @@ export const RecountUsageResponseSchema: GenMessage<RecountUsageResponse> = /*@_
   messageDesc(file_granary_v1_tenant, 7);
 
 /**
- * One counter beside a recount of what it counts.
+ * A usage counter compared with its recounted value.
  *
  * @generated from message granary.v1.Recount
  */
 export type Recount = Message<"granary.v1.Recount"> & {
   /**
-   * storage_bytes, documents_per_knowledge_base or concurrent_processing.
+   * The counter's name: storage_bytes, documents_per_knowledge_base or concurrent_processing.
    *
    * @generated from field: string metric = 1;
    */
   metric: string;
 
   /**
-   * knowledgeBases/{kb}, or empty for the tenant.
+   * Format: knowledgeBases/{kb}. Empty for a tenant-wide counter.
    *
    * @generated from field: string knowledge_base = 2;
    */
@@ -345,14 +345,14 @@ export type Recount = Message<"granary.v1.Recount"> & {
   recount: bigint;
 
   /**
-   * counter - recount: 0 unless something is wrong.
+   * The difference counter - recount. Any value other than 0 indicates a problem.
    *
    * @generated from field: int64 drift = 5;
    */
   drift: bigint;
 
   /**
-   * Why this line says nothing: the knowledge base cannot be reached, or is being deleted.
+   * Why the entry has no valid result: the knowledge base is unreachable or being deleted.
    *
    * @generated from field: string note = 6;
    */
@@ -406,7 +406,7 @@ export type UpdateTenantConfigRequest = Message<"granary.v1.UpdateTenantConfigRe
   defaultConfig?: Config;
 
   /**
-   * If set, must match.
+   * If set, it must match the current etag.
    *
    * @generated from field: string etag = 2;
    */
@@ -418,6 +418,8 @@ export type UpdateTenantConfigRequest = Message<"granary.v1.UpdateTenantConfigRe
   validateOnly: boolean;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
@@ -448,7 +450,7 @@ export const UpdateTenantConfigResponseSchema: GenMessage<UpdateTenantConfigResp
   messageDesc(file_granary_v1_tenant, 12);
 
 /**
- * Where a tenant is in its life.
+ * The lifecycle state of a tenant.
  *
  * @generated from enum granary.v1.TenantState
  */
@@ -464,21 +466,21 @@ export enum TenantState {
   ACTIVE = 1,
 
   /**
-   * Nobody gets in and nothing is processed; nothing is lost.
+   * Access is blocked and processing is paused. All data is kept.
    *
    * @generated from enum value: TENANT_STATE_SUSPENDED = 2;
    */
   SUSPENDED = 2,
 
   /**
-   * As suspended, until it is undeleted or its time is over.
+   * Soft-deleted: like SUSPENDED, until the tenant is undeleted or its grace period ends.
    *
    * @generated from enum value: TENANT_STATE_DELETED = 3;
    */
   DELETED = 3,
 
   /**
-   * Being erased; there is no way back.
+   * The tenant is being erased. This cannot be undone.
    *
    * @generated from enum value: TENANT_STATE_PURGING = 4;
    */
@@ -492,13 +494,13 @@ export const TenantStateSchema: GenEnum<TenantState> = /*@__PURE__*/
   enumDesc(file_granary_v1_tenant, 0);
 
 /**
- * The caller's own tenant.
+ * Settings, limits and usage of the caller's tenant.
  *
  * @generated from service granary.v1.TenantService
  */
 export const TenantService: GenService<{
   /**
-   * Reads tier, limits and default configuration.
+   * Returns the tenant's tier, limits and default configuration.
    *
    * @generated from rpc granary.v1.TenantService.GetTenant
    */
@@ -508,7 +510,7 @@ export const TenantService: GenService<{
     output: typeof GetTenantResponseSchema;
   },
   /**
-   * Reads what the tenant has used of its limits.
+   * Returns the tenant's usage of its quotas and rate limits.
    *
    * @generated from rpc granary.v1.TenantService.GetUsage
    */
@@ -518,8 +520,8 @@ export const TenantService: GenService<{
     output: typeof GetUsageResponseSchema;
   },
   /**
-   * Counts again what is stored and processed, beside what the counters say. It reads the
-   * state of every knowledge base and asks the store for every source.
+   * Recounts storage and processing usage and compares it with the usage counters. This is
+   * expensive: it reads every knowledge base and checks every source in the store.
    *
    * @generated from rpc granary.v1.TenantService.RecountUsage
    */

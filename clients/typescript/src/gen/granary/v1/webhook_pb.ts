@@ -19,14 +19,14 @@ export const file_granary_v1_webhook: GenFile = /*@__PURE__*/
  */
 export type Webhook = Message<"granary.v1.Webhook"> & {
   /**
-   * webhooks/{id}
+   * Format: webhooks/{id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Where events are posted: judged as the URL of a document is.
+   * The endpoint that events are posted to. The same restrictions apply as to document URLs.
    *
    * @generated from field: string url = 2;
    */
@@ -38,31 +38,31 @@ export type Webhook = Message<"granary.v1.Webhook"> & {
   displayName: string;
 
   /**
-   * Only events of these types, such as document.ready. Empty: all.
+   * The event types to deliver, such as document.ready. Default: all types.
    *
    * @generated from field: repeated string event_types = 4;
    */
   eventTypes: string[];
 
   /**
-   * Only events of these, as knowledgeBases/{id}, or {id} in a request. They need not exist
-   * yet. Empty: all.
+   * The knowledge bases whose events are delivered, as knowledgeBases/{id}; requests also accept
+   * {id}. They do not have to exist yet. Default: all.
    *
    * @generated from field: repeated string knowledge_bases = 5;
    */
   knowledgeBases: string[];
 
   /**
-   * Nothing is sent to it. When it is switched on again it hears of what happens from then on;
-   * ResendWebhookDeliveries brings what happened meanwhile.
+   * A disabled webhook receives no events. Once enabled again, it receives only new events; use
+   * ResendWebhookDeliveries for those it missed.
    *
    * @generated from field: bool disabled = 6;
    */
   disabled: boolean;
 
   /**
-   * Why it is disabled: REQUESTED, GONE (the address answered with 410), or FAILING (it took
-   * nothing for 5 days).
+   * Why the webhook is disabled: REQUESTED, GONE (the endpoint returned 410) or FAILING (no
+   * delivery succeeded for 5 days).
    *
    * @generated from field: string disabled_reason = 7;
    */
@@ -74,7 +74,7 @@ export type Webhook = Message<"granary.v1.Webhook"> & {
   disabledTime?: Timestamp;
 
   /**
-   * Since when the address has taken nothing; unset when the last delivery went through.
+   * Since when all deliveries have failed. Unset if the last delivery succeeded.
    *
    * @generated from field: google.protobuf.Timestamp failing_since = 9;
    */
@@ -86,7 +86,7 @@ export type Webhook = Message<"granary.v1.Webhook"> & {
   createTime?: Timestamp;
 
   /**
-   * Subject that made it.
+   * The subject that created the webhook.
    *
    * @generated from field: string created_by = 11;
    */
@@ -105,13 +105,15 @@ export const WebhookSchema: GenMessage<Webhook> = /*@__PURE__*/
  */
 export type CreateWebhookRequest = Message<"granary.v1.CreateWebhookRequest"> & {
   /**
-   * url, display_name, event_types, knowledge_bases and disabled count.
+   * The webhook. Only url, display_name, event_types, knowledge_bases and disabled are used.
    *
    * @generated from field: granary.v1.Webhook webhook = 1;
    */
   webhook?: Webhook;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -134,7 +136,7 @@ export type CreateWebhookResponse = Message<"granary.v1.CreateWebhookResponse"> 
   webhook?: Webhook;
 
   /**
-   * What requests are signed with: whsec_ and base64.
+   * The signing secret: whsec_ followed by base64.
    *
    * @generated from field: string secret = 2;
    */
@@ -153,7 +155,7 @@ export const CreateWebhookResponseSchema: GenMessage<CreateWebhookResponse> = /*
  */
 export type GetWebhookRequest = Message<"granary.v1.GetWebhookRequest"> & {
   /**
-   * webhooks/{id} or {id}
+   * Format: webhooks/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -202,7 +204,7 @@ export const ListWebhooksRequestSchema: GenMessage<ListWebhooksRequest> = /*@__P
  */
 export type ListWebhooksResponse = Message<"granary.v1.ListWebhooksResponse"> & {
   /**
-   * All of them.
+   * All webhooks. The list is not paginated.
    *
    * @generated from field: repeated granary.v1.Webhook webhooks = 1;
    */
@@ -221,20 +223,22 @@ export const ListWebhooksResponseSchema: GenMessage<ListWebhooksResponse> = /*@_
  */
 export type UpdateWebhookRequest = Message<"granary.v1.UpdateWebhookRequest"> & {
   /**
-   * Its name says which.
+   * The webhook to update, identified by name.
    *
    * @generated from field: granary.v1.Webhook webhook = 1;
    */
   webhook?: Webhook;
 
   /**
-   * Of url, display_name, event_types, knowledge_bases and disabled.
+   * The fields to update: url, display_name, event_types, knowledge_bases and disabled.
    *
    * @generated from field: google.protobuf.FieldMask update_mask = 2;
    */
   updateMask?: FieldMask;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -269,13 +273,15 @@ export const UpdateWebhookResponseSchema: GenMessage<UpdateWebhookResponse> = /*
  */
 export type DeleteWebhookRequest = Message<"granary.v1.DeleteWebhookRequest"> & {
   /**
-   * webhooks/{id} or {id}
+   * Format: webhooks/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 2;
    */
   requestId: string;
@@ -293,20 +299,23 @@ export const DeleteWebhookRequestSchema: GenMessage<DeleteWebhookRequest> = /*@_
  */
 export type RotateWebhookSecretRequest = Message<"granary.v1.RotateWebhookSecretRequest"> & {
   /**
-   * webhooks/{id} or {id}
+   * Format: webhooks/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Default: a day. 0 ends the former secret at once.
+   * The overlap period in which the previous secret stays valid. Default: 1 day. 0 revokes it
+   * immediately.
    *
    * @generated from field: google.protobuf.Duration keep_former = 2;
    */
   keepFormer?: Duration;
 
   /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
    * @generated from field: string request_id = 3;
    */
   requestId: string;
@@ -346,14 +355,14 @@ export const RotateWebhookSecretResponseSchema: GenMessage<RotateWebhookSecretRe
  */
 export type TestWebhookRequest = Message<"granary.v1.TestWebhookRequest"> & {
   /**
-   * webhooks/{id} or {id}
+   * Format: webhooks/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Default: the first of those that the webhook hears of.
+   * The type of the test event. Default: the first type that the webhook subscribes to.
    *
    * @generated from field: string event_type = 2;
    */
@@ -385,14 +394,14 @@ export const TestWebhookResponseSchema: GenMessage<TestWebhookResponse> = /*@__P
   messageDesc(file_granary_v1_webhook, 13);
 
 /**
- * An event on its way to a webhook.
+ * The delivery of one event to a webhook.
  *
  * @generated from message granary.v1.WebhookDelivery
  */
 export type WebhookDelivery = Message<"granary.v1.WebhookDelivery"> & {
   /**
-   * webhooks/{webhook}/deliveries/{id}. The id is the request's header webhook-id, the same
-   * in each try.
+   * Format: webhooks/{webhook}/deliveries/{id}. The id is sent in the webhook-id header and is the
+   * same for every attempt.
    *
    * @generated from field: string name = 1;
    */
@@ -409,7 +418,7 @@ export type WebhookDelivery = Message<"granary.v1.WebhookDelivery"> & {
   eventTime?: Timestamp;
 
   /**
-   * The document or the knowledge base that the event is about.
+   * The document or knowledge base that the event concerns.
    *
    * @generated from field: string subject = 4;
    */
@@ -421,7 +430,7 @@ export type WebhookDelivery = Message<"granary.v1.WebhookDelivery"> & {
   state: WebhookDeliveryState;
 
   /**
-   * Tries so far.
+   * Number of attempts so far.
    *
    * @generated from field: int32 attempts = 6;
    */
@@ -438,14 +447,14 @@ export type WebhookDelivery = Message<"granary.v1.WebhookDelivery"> & {
   lastAttemptDuration?: Duration;
 
   /**
-   * HTTP status of the last answer; 0 when there was none.
+   * HTTP status of the last response. 0 if there was no response.
    *
    * @generated from field: int32 status_code = 9;
    */
   statusCode: number;
 
   /**
-   * Why there was none, as in DocumentError: TIMEOUT, DNS_FAILED, TLS_FAILED …
+   * Why there was no response, as in DocumentError: for example TIMEOUT, DNS_FAILED or TLS_FAILED.
    *
    * @generated from field: string error_reason = 10;
    */
@@ -469,14 +478,14 @@ export const WebhookDeliverySchema: GenMessage<WebhookDelivery> = /*@__PURE__*/
  */
 export type ListWebhookDeliveriesRequest = Message<"granary.v1.ListWebhookDeliveriesRequest"> & {
   /**
-   * webhooks/{id} or {id}
+   * Format: webhooks/{id} or {id}.
    *
    * @generated from field: string parent = 1;
    */
   parent: string;
 
   /**
-   * Only those in this state.
+   * Returns only deliveries in this state.
    *
    * @generated from field: granary.v1.WebhookDeliveryState state = 2;
    */
@@ -512,7 +521,7 @@ export const ListWebhookDeliveriesResponseSchema: GenMessage<ListWebhookDeliveri
  */
 export type ResendWebhookDeliveriesRequest = Message<"granary.v1.ResendWebhookDeliveriesRequest"> & {
   /**
-   * webhooks/{id} or {id}
+   * Format: webhooks/{id} or {id}.
    *
    * @generated from field: string name = 1;
    */
@@ -523,7 +532,7 @@ export type ResendWebhookDeliveriesRequest = Message<"granary.v1.ResendWebhookDe
    */
   what: {
     /**
-     * Id of a delivery.
+     * Redelivers the delivery with this id.
      *
      * @generated from field: string delivery = 2;
      */
@@ -531,7 +540,7 @@ export type ResendWebhookDeliveriesRequest = Message<"granary.v1.ResendWebhookDe
     case: "delivery";
   } | {
     /**
-     * All events since then that the webhook hears of.
+     * Redelivers all subscribed events since this time.
      *
      * @generated from field: google.protobuf.Timestamp since = 3;
      */
@@ -557,21 +566,21 @@ export enum WebhookDeliveryState {
   UNSPECIFIED = 0,
 
   /**
-   * The address answered with a status from 200 to 299.
+   * The endpoint returned a 2xx status.
    *
    * @generated from enum value: WEBHOOK_DELIVERY_STATE_DELIVERED = 1;
    */
   DELIVERED = 1,
 
   /**
-   * It did not, and is tried again.
+   * The delivery failed and will be retried.
    *
    * @generated from enum value: WEBHOOK_DELIVERY_STATE_RETRYING = 2;
    */
   RETRYING = 2,
 
   /**
-   * It did not, and is tried no more.
+   * The delivery failed and will not be retried.
    *
    * @generated from enum value: WEBHOOK_DELIVERY_STATE_FAILED = 3;
    */
@@ -585,16 +594,17 @@ export const WebhookDeliveryStateSchema: GenEnum<WebhookDeliveryState> = /*@__PU
   enumDesc(file_granary_v1_webhook, 0);
 
 /**
- * Tells programs what happens in the tenant's knowledge bases, by signed HTTP requests as
- * Standard Webhooks specifies them. A tenant has at most 20 webhooks.
+ * Manages webhooks, which deliver the events of the tenant's knowledge bases as signed HTTP
+ * requests. Requests follow the Standard Webhooks specification. A tenant can have up to 20
+ * webhooks.
  *
  * @generated from service granary.v1.WebhookService
  */
 export const WebhookService: GenService<{
   /**
-   * Makes a webhook, which hears of what happens from then on. Its secret is in this answer,
-   * and in that to the same request_id. Errors: INVALID_ARGUMENT (URL_NOT_VALID),
-   * RESOURCE_EXHAUSTED (TOO_MANY).
+   * Creates a webhook, which receives events from now on. The signing secret is returned only in
+   * this response and in retries with the same request_id. Errors: INVALID_ARGUMENT
+   * (URL_NOT_VALID), RESOURCE_EXHAUSTED (TOO_MANY).
    *
    * @generated from rpc granary.v1.WebhookService.CreateWebhook
    */
@@ -604,7 +614,7 @@ export const WebhookService: GenService<{
     output: typeof CreateWebhookResponseSchema;
   },
   /**
-   * Reads a webhook. Errors: NOT_FOUND (WEBHOOK_NOT_FOUND), as of all methods below.
+   * Returns a webhook. Errors: NOT_FOUND (WEBHOOK_NOT_FOUND), here and in the methods below.
    *
    * @generated from rpc granary.v1.WebhookService.GetWebhook
    */
@@ -614,7 +624,7 @@ export const WebhookService: GenService<{
     output: typeof GetWebhookResponseSchema;
   },
   /**
-   * Lists webhooks by id.
+   * Lists webhooks, ordered by id.
    *
    * @generated from rpc granary.v1.WebhookService.ListWebhooks
    */
@@ -624,7 +634,7 @@ export const WebhookService: GenService<{
     output: typeof ListWebhooksResponseSchema;
   },
   /**
-   * Changes the address or what is sent to it, or switches it off and on.
+   * Updates the URL or event filters of a webhook, or disables or enables it.
    *
    * @generated from rpc granary.v1.WebhookService.UpdateWebhook
    */
@@ -634,7 +644,7 @@ export const WebhookService: GenService<{
     output: typeof UpdateWebhookResponseSchema;
   },
   /**
-   * Ends a webhook, with all that it was not told yet. One that is not there is no error.
+   * Deletes a webhook and its pending deliveries. Succeeds if the webhook does not exist.
    *
    * @generated from rpc granary.v1.WebhookService.DeleteWebhook
    */
@@ -644,8 +654,8 @@ export const WebhookService: GenService<{
     output: typeof EmptySchema;
   },
   /**
-   * Makes a new secret, which is in this answer as that of CreateWebhook is in its. Requests
-   * are signed with the former one too, for keep_former.
+   * Rotates the signing secret of a webhook. The new secret is returned as by CreateWebhook. For
+   * the overlap period keep_former, requests are also signed with the previous secret.
    *
    * @generated from rpc granary.v1.WebhookService.RotateWebhookSecret
    */
@@ -655,7 +665,7 @@ export const WebhookService: GenService<{
     output: typeof RotateWebhookSecretResponseSchema;
   },
   /**
-   * Sends an event that did not happen, once, and tells what came of it.
+   * Sends a test event once, without retries, and returns the result.
    *
    * @generated from rpc granary.v1.WebhookService.TestWebhook
    */
@@ -665,7 +675,7 @@ export const WebhookService: GenService<{
     output: typeof TestWebhookResponseSchema;
   },
   /**
-   * Lists the last 100 deliveries, the newest first.
+   * Lists the last 100 deliveries of a webhook, newest first.
    *
    * @generated from rpc granary.v1.WebhookService.ListWebhookDeliveries
    */
@@ -675,9 +685,8 @@ export const WebhookService: GenService<{
     output: typeof ListWebhookDeliveriesResponseSchema;
   },
   /**
-   * Sends again: one of the last deliveries, or all there was from a moment on, under the
-   * ids that they had. Errors: NOT_FOUND (DELIVERY_NOT_FOUND), FAILED_PRECONDITION
-   * (WEBHOOK_DISABLED).
+   * Redelivers one recent delivery, or all events since a given time. Deliveries keep their
+   * original ids. Errors: NOT_FOUND (DELIVERY_NOT_FOUND), FAILED_PRECONDITION (WEBHOOK_DISABLED).
    *
    * @generated from rpc granary.v1.WebhookService.ResendWebhookDeliveries
    */
