@@ -1496,7 +1496,7 @@ paths:
               text: |-
                 # Rooms
 
-                Room 5 has a beamer. Room 6 has a piano.
+                Room 5 has a projector. Room 6 has a piano.
       responses:
         "200":
           description: Success.
@@ -2317,7 +2317,7 @@ paths:
               $ref: "#/components/schemas/CreateTestRunRequest"
             example:
               knowledgeBase: handbook
-              label: words only
+              label: keyword only
               retrieval:
                 mode: SEARCH_MODE_KEYWORD
       responses:
