@@ -20,13 +20,12 @@ const (
 	atOnce = 4
 )
 
-// Add adds a file, a folder or a web page, and returns when the documents are durably queued; [KB.Wait]
-// waits until they are processed. edit can say more of each, such as its metadata.
+// Add adds a file, a folder or a web page. It returns when the documents are durably queued; use [KB.Wait]
+// to wait until they are processed. The edit functions can set metadata and other fields.
 //
-// A document belongs to the file or page that it comes from: an edited file is its document's next
-// version, and an unchanged one changes nothing. Of a folder, hidden files and those without text are
-// left out. One that fails does not stop the others: the documents are those that were added, and the
-// error tells of all others.
+// A document is identified by its source: an edited file becomes a new version, and an unchanged file
+// changes nothing. Hidden files and file types without text are skipped in folders. A failed source does
+// not stop the others: Add returns the documents that were added, and an error for the rest.
 func (k *KB) Add(ctx context.Context, source string, edit ...func(*granaryv1.DocumentSpec)) ([]*granaryv1.Document, error) {
 	if strings.HasPrefix(source, "http://") || strings.HasPrefix(source, "https://") {
 		spec := k.spec(source, edit)
@@ -85,7 +84,7 @@ func (k *KB) addFile(ctx context.Context, file sources.File, edit []func(*granar
 	return k.send(ctx, spec, content)
 }
 
-// AddContent adds what a reader gives, under this name.
+// AddContent adds the content of a reader as a document with the given name.
 func (k *KB) AddContent(ctx context.Context, name string, content io.Reader, edit ...func(*granaryv1.DocumentSpec)) (*granaryv1.Document, error) {
 	spec := &granaryv1.DocumentSpec{KnowledgeBase: k.ID, DisplayName: name}
 	for _, change := range edit {
@@ -102,7 +101,7 @@ func (k *KB) spec(name string, edit []func(*granaryv1.DocumentSpec)) *granaryv1.
 	return spec
 }
 
-// send adds a document in one message or, if it is larger, from parts.
+// send uploads a document in one request, or in parts if it is large.
 func (k *KB) send(ctx context.Context, spec *granaryv1.DocumentSpec, content io.Reader) (*granaryv1.Document, error) {
 	data := make([]byte, part)
 	token := ""

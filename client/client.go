@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Client speaks to a server as the owner of a token. It is safe for use by several goroutines.
+// Client calls a Granary server with one token. It is safe for concurrent use.
 type Client struct {
 	conn   *connect.Client
 	kbs    granaryv1connect.KnowledgeBaseServiceClient
@@ -23,7 +23,7 @@ type Client struct {
 	events granaryv1connect.EventServiceClient
 }
 
-// Option is a choice about a client.
+// Option configures a [Client].
 type Option func(*options)
 
 type options struct {
@@ -31,24 +31,23 @@ type options struct {
 	http  connecthttp.HTTPClient
 }
 
-// Token is an access token or API key.
+// Token authenticates with an access token or API key.
 func Token(token string) Option {
 	return TokenFunc(func(context.Context) (string, error) { return token, nil })
 }
 
-// TokenFunc tells the token for each call, for those that change.
+// TokenFunc supplies the token for each call. Use it for tokens that expire or rotate.
 func TokenFunc(token func(context.Context) (string, error)) Option {
 	return func(o *options) { o.token = token }
 }
 
-// HTTP makes calls by this client instead of one that follows no redirects.
+// HTTP sets the HTTP client. The default client does not follow redirects.
 func HTTP(client *http.Client) Option { return func(o *options) { o.http = client } }
 
-// New makes a client for the server with this address, such as http://127.0.0.1:8080. Nothing is
-// sent yet.
+// New creates a client for a server URL such as http://127.0.0.1:8080. It does not connect.
 func New(server string, choices ...Option) (*Client, error) {
 	if !strings.HasPrefix(server, "http://") && !strings.HasPrefix(server, "https://") {
-		return nil, errors.New("client: the server needs an address that begins with http:// or https://")
+		return nil, errors.New("client: the server address must start with http:// or https://")
 	}
 	o := options{http: &http.Client{
 		// An API does not redirect; following could carry the token elsewhere.
@@ -67,7 +66,7 @@ func New(server string, choices ...Option) (*Client, error) {
 	}, nil
 }
 
-// headers puts the token on every call, and the key that makes it safe to repeat.
+// headers adds the token and the idempotency key to every call.
 func (o *options) headers(next connect.ClientFunc) connect.ClientFunc {
 	return func(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
 		info, ok := connect.CallInfoForClientContext(ctx)
@@ -88,13 +87,13 @@ func (o *options) headers(next connect.ClientFunc) connect.ClientFunc {
 	}
 }
 
-// Conn is for the generated clients of package granaryv1connect. Their calls have the token.
+// Conn returns the authenticated connection, for the generated clients in package granaryv1connect.
 func (c *Client) Conn() *connect.Client { return c.conn }
 
 // callKey finds the idempotency key of a call in its context.
 type callKey struct{}
 
-// Call makes a call of a generated client, and makes it again where that is safe and helps.
+// Call calls a method of a generated client with an idempotency key, and retries transient errors.
 func Call[Req, Res any](ctx context.Context, method func(context.Context, Req) (Res, error), request Req) (Res, error) {
 	key := uuid.NewString()
 	if r, ok := any(request).(interface{ GetRequestId() string }); ok && r.GetRequestId() != "" {
@@ -109,13 +108,13 @@ func Call[Req, Res any](ctx context.Context, method func(context.Context, Req) (
 	return answer, err
 }
 
-// KB is a knowledge base, which is not asked for yet.
+// KB returns a handle to a knowledge base. It does not check that the knowledge base exists.
 func (c *Client) KB(id string) *KB {
 	return &KB{client: c, ID: strings.TrimPrefix(id, "knowledgeBases/")}
 }
 
-// CreateKB makes a knowledge base. If it is there, the error has the reason KNOWLEDGE_BASE_EXISTS, and
-// the knowledge base can be used all the same.
+// CreateKB creates a knowledge base. If it already exists, the error has the reason KNOWLEDGE_BASE_EXISTS,
+// and the returned handle is still usable.
 func (c *Client) CreateKB(ctx context.Context, id string) (*KB, error) {
 	_, err := Call(ctx, c.kbs.CreateKnowledgeBase, &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: id})
 	return c.KB(id), err

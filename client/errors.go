@@ -12,14 +12,14 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 )
 
-// Error is what a server answered, or what kept it from answering.
+// Error is an error from the server, or a failure to reach it.
 type Error struct {
 	Code       connect.Code
-	Reason     string // never changes, such as KNOWLEDGE_BASE_NOT_FOUND; "" if no server said it
+	Reason     string // stable, such as KNOWLEDGE_BASE_NOT_FOUND; "" if the server did not respond
 	Message    string
-	Metadata   map[string]string // what helps to fix the cause
-	Fields     map[string]string // what is wrong with which field of the request
-	RetryAfter time.Duration     // after which it is worth another try, if that is known
+	Metadata   map[string]string // details that depend on the reason
+	Fields     map[string]string // validation errors by request field
+	RetryAfter time.Duration     // delay before a retry, if the server gave one
 	cause      error
 }
 
@@ -31,10 +31,10 @@ func (e *Error) Error() string {
 	return e.Reason + ": " + e.Message
 }
 
-// Unwrap gives the error of connect.
+// Unwrap returns the underlying Connect error.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Reason is the stable reason of an error of a server, "" of others.
+// Reason returns the stable reason of a server error, or "" for any other error.
 func Reason(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Reason
@@ -42,7 +42,7 @@ func Reason(err error) string {
 	return ""
 }
 
-// explain gives an error of a call its reason.
+// explain converts the error of a call to an [*Error].
 func explain(err error) error {
 	rpc, ok := errors.AsType[*connect.Error](err)
 	if !ok {
@@ -76,7 +76,7 @@ const (
 	longestPause = 5 * time.Second
 )
 
-// retry makes a call until it succeeds, or another try does not help.
+// retry repeats a call until it succeeds, fails permanently, or exhausts the retry budget.
 func retry(ctx context.Context, try func() error) error {
 	left := budget
 	for n := 0; ; n++ {
@@ -92,8 +92,8 @@ func retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// pauseAfter says whether a call may be repeated, and when. Of reached limits only those count
-// that say when they end: a full knowledge base does not empty itself.
+// pauseAfter reports whether to retry a call, and the backoff. A quota error is retried only if the server
+// says when the quota resets.
 func pauseAfter(err error, n int) (time.Duration, bool) {
 	e, ok := errors.AsType[*Error](err)
 	switch {

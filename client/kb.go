@@ -9,14 +9,14 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// KB is a knowledge base of a server.
+// KB is a handle to a knowledge base.
 type KB struct {
 	client *Client
 	ID     string
 }
 
-// Search finds passages by meaning and by words, the best first. edit can ask for more, such as a
-// filter.
+// Search returns the passages that best match a query, best first. The edit functions can set a filter,
+// the search mode and other options.
 func (k *KB) Search(ctx context.Context, query string, edit ...func(*granaryv1.SearchRequest)) (*granaryv1.SearchResponse, error) {
 	request := &granaryv1.SearchRequest{KnowledgeBase: k.ID, Query: query}
 	for _, change := range edit {
@@ -25,7 +25,7 @@ func (k *KB) Search(ctx context.Context, query string, edit ...func(*granaryv1.S
 	return Call(ctx, k.client.search.Search, request)
 }
 
-// Documents are all documents, in order of creation. It ends with the first error.
+// Documents iterates over all documents in order of creation. It stops at the first error.
 func (k *KB) Documents(ctx context.Context) iter.Seq2[*granaryv1.Document, error] {
 	return k.list(ctx, &granaryv1.ListDocumentsRequest{Parent: k.ID, PageSize: 200})
 }
@@ -50,13 +50,13 @@ func (k *KB) list(ctx context.Context, request *granaryv1.ListDocumentsRequest) 
 	}
 }
 
-// Document reads a document, by its id or name.
+// Document returns a document by its id or resource name.
 func (k *KB) Document(ctx context.Context, id string) (*granaryv1.Document, error) {
 	answer, err := Call(ctx, k.client.docs.GetDocument, &granaryv1.GetDocumentRequest{Name: k.name(id)})
 	return answer.GetDocument(), err
 }
 
-// Remove deletes up to 1,000 documents, by their ids or names. One that is not there is no error.
+// Remove deletes up to 1,000 documents by their ids or resource names. Missing documents are ignored.
 func (k *KB) Remove(ctx context.Context, ids ...string) error {
 	request := &granaryv1.BatchDeleteDocumentsRequest{Parent: k.ID}
 	for _, id := range ids {
@@ -73,7 +73,7 @@ func (k *KB) name(id string) string {
 	return "knowledgeBases/" + k.ID + "/documents/" + id
 }
 
-// Citation is where the text of a hit stands, for people: "keys.md › Signing keys, page 3".
+// Citation formats the source of a hit, such as "keys.md › Signing keys, page 3".
 func Citation(hit *granaryv1.Hit) string {
 	place := strings.Join(append([]string{hit.GetDisplayName()}, hit.GetHeadings()...), " › ")
 	if hit.GetPage() > 0 {

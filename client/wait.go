@@ -12,8 +12,7 @@ import (
 // listMost is how many hashes, and documents, a list takes.
 const listMost = 1000
 
-// Wait returns when documents that were added are processed. The error tells of those that could not
-// be.
+// Wait blocks until the documents are processed. The error lists the documents that failed.
 func (k *KB) Wait(ctx context.Context, documents ...*granaryv1.Document) error {
 	w := waiting{left: map[string]*granaryv1.Document{}}
 	for _, d := range documents {
@@ -65,8 +64,7 @@ func (w *waiting) settle(name string, version int64, state granaryv1.DocumentSta
 	delete(w.left, name)
 }
 
-// reread asks for the documents by their bytes, many in a call, and one by one for those that have
-// others meanwhile.
+// reread looks the documents up by content hash in batches, and individually if their content has changed.
 func (k *KB) reread(ctx context.Context, w *waiting) error {
 	var sums []string
 	missing := map[string]bool{}

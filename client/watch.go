@@ -19,15 +19,15 @@ const (
 	silence = 3 * heartbeat
 )
 
-// Event is a change of a knowledge base, and how to go on behind it.
+// Event is a change in a knowledge base, with the token to resume after it.
 type Event struct {
 	*granaryv1.Event
 	ResumeToken string
 }
 
-// Watch gives every change of the knowledge base, in order and without gaps, until ctx or the loop
-// ends. It begins now, unless edit gives the request a resume token or asks for the start. A lost
-// connection is made again by itself; an error is the last thing that Watch gives.
+// Watch iterates over the knowledge base's events, in order and without gaps, until ctx ends or the loop
+// exits. It starts with new events, unless an edit function sets a resume token or FromStart. Watch
+// reconnects automatically, and stops after it yields an error.
 func (k *KB) Watch(ctx context.Context, edit ...func(*granaryv1.WatchEventsRequest)) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		request := &granaryv1.WatchEventsRequest{}
@@ -108,7 +108,7 @@ func (k *KB) stream(ctx context.Context, request *granaryv1.WatchEventsRequest, 
 	}
 }
 
-var errSilent = errors.New("client: the server fell silent")
+var errSilent = errors.New("client: the server stopped sending heartbeats")
 
 // lost reports whether a stream ended for want of a connection: the server's own verdict counts.
 func lost(err error) bool {

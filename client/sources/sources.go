@@ -1,6 +1,5 @@
-// Package sources says which files of a folder are documents, and what these are called. The
-// command line and all clients go by it, so that a folder has the same documents whoever adds it:
-// testdata/names.json holds them to it.
+// Package sources decides which files of a folder become documents, and derives their names and ids. The
+// CLI and all client libraries follow the same rules, which testdata/names.json checks.
 package sources
 
 import (
@@ -20,8 +19,8 @@ type File struct {
 	Origin string // address by which it is known again
 }
 
-// Files are those that a path stands for: a file, or all of a folder but hidden ones, links, and
-// those that hold no text by their extension. Of what cannot be read it gives the error, and goes on.
+// Files iterates over a file, or over the files in a folder except for hidden files, symbolic links and
+// file types without text. It yields an error for an unreadable entry and continues.
 func Files(path string) iter.Seq2[File, error] {
 	return func(yield func(File, error) bool) {
 		info, err := os.Stat(path)
@@ -91,7 +90,7 @@ func DisplayPath(arg string) string {
 	return strings.TrimLeft(name, "/")
 }
 
-// Origin is the address of a file or folder of this machine.
+// Origin returns the file:// URL of a local file or folder.
 func Origin(path string) string {
 	// A drive, as in C:/docs, needs the slash that other paths begin with.
 	return "file:///" + strings.TrimLeft(EscapePath(filepath.ToSlash(path)), "/")
