@@ -133,6 +133,7 @@ generate: ## Generate code, permissions and the reference of the API from the pr
 	$(GO) run ./cmd/internal/permissions gateway/permissions_gen.go
 	$(GO) run ./cmd/internal/reference .
 	$(GO) test ./cmd/internal/metrics -run ReferenceTables -update
+	$(GO) test ./cmd/granary -count 1 -vet=off -run TestCLIReferenceIsUpToDate -update
 
 .PHONY: dashboards
 dashboards: ## Write the Grafana dashboards in deploy/grafana

@@ -186,7 +186,7 @@ func TestMovedAndEmptiedFolders_K2(t *testing.T) {
 	}
 
 	check(t, os.RemoveAll(after), os.Mkdir(after, 0o755))
-	if _, errs, code := s.try("dev", nil, "sync", "hall", after); code == 0 || !strings.Contains(errs, "none of the 3 documents would stay") {
+	if _, errs, code := s.try("dev", nil, "sync", "hall", after); code == 0 || !strings.Contains(errs, "this would delete all 3 documents") {
 		t.Errorf("sync of an empty folder: %d, %s", code, errs)
 	}
 	check(t, os.Remove(after))

@@ -1,4 +1,4 @@
-// Command granary is a knowledge-base server and its client.
+// Command granary is the Granary retrieval server and its command-line client.
 package main
 
 import (

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,158 +14,115 @@ import (
 	"granary.dev/granary/cmd/internal/cli"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/reference/cli.md anew")
+var update = flag.Bool("update", false, "regenerate docs/reference/cli.md")
 
-const commandsPage = "../../docs/reference/cli.md"
-
-// The tables of the page stand between marks that name what they are made of: the
-// commands below some commands, or the flags a command shares with those below it.
-var (
-	commandsBlock = regexp.MustCompile(`(?s)(<!-- commands: ([^>]*) -->\n).*?(<!-- end -->)`)
-	sharedBlock   = regexp.MustCompile(`(?s)(<!-- shared flags: ([^>]*) -->\n).*?(<!-- end -->)`)
+const (
+	referencePage = "../../docs/reference/cli.md"
+	// generatedMarker ends the hand-written head of the page.
+	generatedMarker = "<!-- Generated from the help texts by `make generate`. Do not edit below this line. -->\n"
 )
 
-func TestThePageOfCommandsHasEveryCommandAndFlag(t *testing.T) {
-	have, err := os.ReadFile(commandsPage)
+func TestCLIReferenceIsUpToDate(t *testing.T) {
+	have, err := os.ReadFile(referencePage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree := command(cli.Env{})
-	told := map[*cobra.Command]bool{}
-	want := commandsBlock.ReplaceAllStringFunc(string(have), func(block string) string {
-		part := commandsBlock.FindStringSubmatch(block)
-		var list []*cobra.Command
-		for path := range strings.SplitSeq(part[2], ",") {
-			for _, cmd := range runnable(named(t, tree, path)) {
-				if told[cmd] {
-					t.Errorf("%s: %q is in two tables", commandsPage, cmd.CommandPath())
-				}
-				told[cmd] = true
-				list = append(list, cmd)
-			}
-		}
-		return part[1] + "\n" + commandTable(list) + flagTable(list) + "\n" + part[3]
-	})
-	want = sharedBlock.ReplaceAllStringFunc(want, func(block string) string {
-		part := sharedBlock.FindStringSubmatch(block)
-		return part[1] + "\n" + sharedTable(named(t, tree, part[2])) + "\n" + part[3]
-	})
-	for _, cmd := range runnable(tree) {
-		if !told[cmd] {
-			t.Errorf("%s: %q is in no table", commandsPage, cmd.CommandPath())
-		}
+	head, _, ok := strings.Cut(string(have), generatedMarker)
+	if !ok {
+		t.Fatalf("%s lacks the line %s", referencePage, generatedMarker)
 	}
-	switch {
+	switch want := head + generatedMarker + renderReference(command(cli.Env{})); {
 	case want == string(have):
 	case *update:
-		if err := os.WriteFile(commandsPage, []byte(want), 0o644); err != nil {
+		if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s: the tables are not those of the binary: %s; write them with: go test ./cmd/granary -update",
-			commandsPage, firstDifference(string(have), want))
+		t.Errorf("%s is stale (%s); run: go test ./cmd/granary -run %s -update", referencePage, firstDifference(string(have), want), t.Name())
 	}
 }
 
-// named finds the command of a path such as "cluster keys".
-func named(t *testing.T, tree *cobra.Command, path string) *cobra.Command {
-	t.Helper()
-	words := strings.Fields(path)
-	cmd, rest, err := tree.Find(words)
-	if err != nil || len(rest) > 0 || len(words) == 0 {
-		t.Fatalf("%s: there is no command %q", commandsPage, path)
+// renderReference renders the common flags, an index by group, and the help of every command.
+func renderReference(root *cobra.Command) string {
+	var index, sections strings.Builder
+	common, _, _ := root.Find([]string{"kb"})
+	index.WriteString("\n## Common flags\n\nEvery command that calls a server accepts these flags.\n")
+	index.WriteString(flagTable(common.PersistentFlags(), nil))
+	index.WriteString("\n## Commands\n")
+	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other:"}) {
+		fmt.Fprintf(&index, "\n| %s | |\n|---|---|\n", strings.TrimSuffix(group.Title, ":"))
+		for _, cmd := range root.Commands() {
+			if cmd.GroupID == group.ID && cmd.IsAvailableCommand() {
+				fmt.Fprintf(&index, "| [`%[1]s`](#%[1]s) | %s |\n", cmd.Name(), escape(cmd.Short))
+				renderCommand(&sections, cmd, "##", common.PersistentFlags())
+			}
+		}
 	}
-	return cmd
+	return index.String() + sections.String()
 }
 
-// runnable are the commands at and below cmd that do something by themselves.
-func runnable(cmd *cobra.Command) []*cobra.Command {
-	if cmd.Hidden || cmd.Name() == "help" {
-		return nil
+func renderCommand(b *strings.Builder, cmd *cobra.Command, level string, common *pflag.FlagSet) {
+	fmt.Fprintf(b, "\n%s %s\n\n", level, strings.TrimPrefix(cmd.CommandPath(), "granary "))
+	if !cmd.HasSubCommands() {
+		fmt.Fprintf(b, "`%s %s`: ", cmd.Parent().CommandPath(), cmd.Use)
+	}
+	fmt.Fprintf(b, "%s.\n", escape(cmd.Short))
+	for paragraph := range strings.SplitSeq(cmd.Long, "\n\n") {
+		switch {
+		case strings.HasPrefix(paragraph, "  "):
+			b.WriteString(codeBlock(paragraph))
+		case paragraph != "":
+			b.WriteString("\n" + escape(paragraph) + "\n")
+		}
+	}
+	if cmd.Flag("server") == nil {
+		common = nil // --data of serve, for example, is its own flag
+	}
+	b.WriteString(flagTable(cmd.LocalFlags(), common))
+	if cmd.Name() == "completion" { // cobra writes the help of its subcommands
+		b.WriteString(codeBlock(cmd.Example))
+		return
 	}
 	if !cmd.HasSubCommands() {
-		return []*cobra.Command{cmd}
+		b.WriteString(codeBlock(cmd.Example))
 	}
-	var list []*cobra.Command
 	for _, sub := range cmd.Commands() {
-		list = append(list, runnable(sub)...)
+		renderCommand(b, sub, "###", common)
 	}
-	return list
 }
 
-func commandTable(list []*cobra.Command) string {
-	var b strings.Builder
-	b.WriteString("| command | what it does |\n|---|---|\n")
-	for _, cmd := range list {
-		use := cmd.CommandPath() + strings.TrimPrefix(cmd.Use, cmd.Name())
-		fmt.Fprintf(&b, "| `%s` | %s |\n", use, cell(cmd.Short))
-	}
-	return b.String()
-}
-
-// flagTable has the flags of some commands, but for those all clients share. A flag that
-// means the same to several of them is one row.
-func flagTable(list []*cobra.Command) string {
-	var rows []string
-	of := map[string][]string{}
-	for _, cmd := range list {
-		client := cmd.InheritedFlags().Lookup("server") != nil || cmd.Flags().Lookup("server") != nil
-		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if f.Name == "help" || client && isShared(f.Name) {
-				return
-			}
-			row := flagRow(f)
-			if of[row] == nil {
-				rows = append(rows, row)
-			}
-			of[row] = append(of[row], "`"+strings.TrimPrefix(cmd.CommandPath(), "granary ")+"`")
-		})
-	}
-	if len(rows) == 0 {
+// flagTable renders flags as --help shows them, except for those in omit.
+func flagTable(flags, omit *pflag.FlagSet) string {
+	var rows strings.Builder
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || omit != nil && omit.Lookup(f.Name) != nil {
+			return
+		}
+		kind, usage := pflag.UnquoteUsage(f)
+		name := strings.TrimSpace("--" + f.Name + " " + kind)
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		if !slices.Contains([]string{"", "false", "0", "[]"}, f.DefValue) {
+			usage += " (default " + strings.Trim(f.DefValue, "[]") + ")"
+		}
+		fmt.Fprintf(&rows, "| `%s` | %s |\n", name, escape(usage))
+	})
+	if rows.Len() == 0 {
 		return ""
 	}
-	if len(list) == 1 {
-		return "\n| flag | meaning |\n|---|---|\n" + strings.Join(rows, "\n") + "\n"
-	}
-	var b strings.Builder
-	b.WriteString("\n| flag | meaning | of |\n|---|---|---|\n")
-	for _, row := range rows {
-		fmt.Fprintf(&b, "%s %s |\n", row, strings.Join(of[row], ", "))
-	}
-	return b.String()
+	return "\n| Flag | Description |\n|---|---|\n" + rows.String()
 }
 
-// isShared tells the flags of everything that calls a server.
-func isShared(name string) bool {
-	return slices.Contains([]string{"server", "token-file", "data", "timeout", "json", "color"}, name)
+// codeBlock fences text that a help page indents by two spaces.
+func codeBlock(text string) string {
+	return "\n```" + strings.ReplaceAll("\n"+text, "\n  ", "\n") + "\n```\n"
 }
 
-func sharedTable(cmd *cobra.Command) string {
-	var b strings.Builder
-	b.WriteString("| flag | meaning |\n|---|---|\n")
-	cmd.PersistentFlags().VisitAll(func(f *pflag.Flag) { b.WriteString(flagRow(f) + "\n") })
-	return b.String()
+// escape keeps Markdown from interpreting plain text. The dollar sign would start a formula.
+func escape(text string) string {
+	return strings.NewReplacer("|", `\|`, "*", `\*`, "<", `\<`, "$", `\$`).Replace(text)
 }
-
-// flagRow is a flag as its help shows it.
-func flagRow(f *pflag.Flag) string {
-	kind, usage := pflag.UnquoteUsage(f)
-	name := "--" + f.Name
-	if f.Shorthand != "" {
-		name = "-" + f.Shorthand + ", " + name
-	}
-	if kind != "" {
-		name += " " + kind
-	}
-	switch f.DefValue {
-	case "", "false", "0", "[]":
-	default:
-		usage += " (default " + strings.Trim(f.DefValue, "[]") + ")"
-	}
-	return fmt.Sprintf("| `%s` | %s |", name, cell(usage))
-}
-
-func cell(text string) string { return strings.ReplaceAll(text, "|", `\|`) }
 
 func firstDifference(have, want string) string {
 	a, b := strings.Split(have, "\n"), strings.Split(want, "\n")

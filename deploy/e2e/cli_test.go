@@ -170,7 +170,7 @@ func (u user) globs(t *testing.T) {
 	r := u.run(1, "", "doc", "add", "handbook", "notes/*", "--wait")
 	u.wants(r.errOut, "broken.docx", "MALFORMED", "3 added", "2 processed, 1 not")
 	u.wants(u.run(0, "", "doc", "list", "handbook", "--state", "failed").out, "notes/broken.docx", "MALFORMED")
-	u.wants(u.run(1, "", "doc", "add", "handbook", "nothing/*.txt").errOut, "nothing matches")
+	u.wants(u.run(1, "", "doc", "add", "handbook", "nothing/*.txt").errOut, "no files match the pattern")
 	u.wants(u.run(1, "", "doc", "add", "handbook", "missing.txt", "notes/one.txt").errOut, "missing.txt", "1 unchanged, 1 failed")
 }
 

@@ -67,7 +67,7 @@ func startLocal(t *testing.T, program, dir string) *local {
 		_ = l.cmd.Process.Kill()
 		<-l.done
 	})
-	l.await("^C drains")
+	l.await("Ctrl-C drains")
 	return l
 }
 
@@ -158,7 +158,7 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 		_, err := l.granary(2, "kb", "get", "handbook")
 		return err
 	})
-	l.await("n2 started again")
+	l.await("n2 restarted")
 	// A process that has only just begun cannot stop in order.
 	until(t, "n2 does not serve again", time.Minute, func(context.Context) error {
 		_, err := l.granary(1, "kb", "get", "handbook")

@@ -45,16 +45,16 @@ func newAuthority(until time.Time) (*authority, error) {
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("key of the authority: %w", err)
+		return nil, fmt.Errorf("generate the CA key: %w", err)
 	}
 	made, err := sign(template, until, key, template, key)
 	if err != nil {
-		return nil, fmt.Errorf("authority: %w", err)
+		return nil, fmt.Errorf("create the CA certificate: %w", err)
 	}
 	return parseAuthority(made)
 }
 
-var errAuthority = errors.New("not a certificate of an authority and its key")
+var errAuthority = errors.New("not a CA certificate with its private key")
 
 // parseAuthority reads one that was made before.
 func parseAuthority(p pair) (*authority, error) {
@@ -76,7 +76,7 @@ func parseAuthority(p pair) (*authority, error) {
 	}
 	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
 	if !ok || !public.Equal(parsed.PublicKey) {
-		return nil, fmt.Errorf("%w: they do not belong together", errAuthority)
+		return nil, fmt.Errorf("%w: the key does not match the certificate", errAuthority)
 	}
 	return &authority{pair: p, parsed: parsed, signer: signer}, nil
 }
@@ -112,11 +112,11 @@ func (a *authority) node(name string, hosts []string, until time.Time) (pair, er
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return pair{}, fmt.Errorf("key of %s: %w", name, err)
+		return pair{}, fmt.Errorf("generate the key of %s: %w", name, err)
 	}
 	made, err := sign(template, until, key, a.parsed, a.signer)
 	if err != nil {
-		return pair{}, fmt.Errorf("certificate of %s: %w", name, err)
+		return pair{}, fmt.Errorf("create the certificate of %s: %w", name, err)
 	}
 	return made, nil
 }

@@ -30,7 +30,7 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cert",
-		Short: "Make certificates for the nodes of a cluster",
+		Short: "Generate TLS certificates for cluster nodes",
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(devCommand())
@@ -42,15 +42,15 @@ func devCommand() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Make an authority, a certificate per node, and a gossip key",
-		Long: `Write to DIR: ca.pem and ca-key.pem (an authority), NAME.pem and NAME-key.pem per
-node (both ends of a connection), and gossip.key. Run again with other --nodes, it
-uses the authority and the gossip key that are there. It never writes over a
-node's files, unless --force makes everything again.
+		Short: "Generate a CA, a certificate for each node, and a gossip key",
+		Long: `Writes these files to the --out directory: ca.pem and ca-key.pem (the certificate authority),
+NAME.pem and NAME-key.pem for each node (for mutual TLS), and gossip.key. To add nodes, run it again
+with other --nodes: it reuses the existing CA and gossip key. It never overwrites a node's files,
+unless you pass --force.
 
-Whoever can read ca-key.pem can be a node: no node needs it, keep it away from
-them. Certificates of an authority of your own will do as well: nodes ask for
-the DNS name "granary-node" and the uses clientAuth and serverAuth.`,
+Anyone who can read ca-key.pem can impersonate a node. Nodes do not need it, so store it elsewhere.
+You can also use your own CA: node certificates need the DNS name "granary-node" and the extended
+key usages clientAuth and serverAuth.`,
 		Example: `  granary cert dev --out certs --nodes n1,n2,n3
   granary cert dev --out certs --nodes n4 --host n4.example.org --host 10.0.0.4
   granary serve --node n1 --store postgres://… --gossip :7946 --actors :7947 \
@@ -70,40 +70,40 @@ the DNS name "granary-node" and the uses clientAuth and serverAuth.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&r.dir, "out", "", "folder for the files")
-	f.StringSliceVar(&r.nodes, "nodes", []string{"n1", "n2", "n3"}, "names of the nodes")
-	f.StringSliceVar(&r.hosts, "host", nil, "further host name or address that all of them have")
-	f.IntVar(&days, "days", 365, "how long they are good")
-	f.BoolVar(&r.force, "force", false, "make all files again and overwrite those that exist")
+	f.StringVar(&r.dir, "out", "", "output directory (required)")
+	f.StringSliceVar(&r.nodes, "nodes", []string{"n1", "n2", "n3"}, "node names")
+	f.StringSliceVar(&r.hosts, "host", nil, "additional host name or IP address for every certificate (repeatable)")
+	f.IntVar(&days, "days", 365, "validity period in days")
+	f.BoolVar(&r.force, "force", false, "regenerate and overwrite all files")
 	return cmd
 }
 
 // check's errors are about how the command was called.
 func (r request) check(days int) error {
 	if r.dir == "" {
-		return usagef("--out is needed")
+		return usagef("--out is required")
 	}
 	if days < 1 || days > maxDays {
-		return usagef("--days: %d is not 1 to %d", days, maxDays)
+		return usagef("--days: %d is not between 1 and %d", days, maxDays)
 	}
 	if len(r.nodes) == 0 {
-		return usagef("--nodes: name one at least")
+		return usagef("--nodes: specify at least one node")
 	}
 	taken := map[string]bool{caFile: true, caKeyFile: true, gossipFile: true}
 	for _, n := range r.nodes {
 		if !nodeNames.MatchString(n) {
-			return usagef("--nodes: %q is not 1 to 63 letters, digits, '.', '_' and '-', the first one a letter or digit", n)
+			return usagef("--nodes: %q must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or digit", n)
 		}
 		for _, name := range []string{certFile(n), keyFile(n)} {
 			if taken[name] {
-				return usagef("--nodes: %q would need the file %s, which is another's", n, name)
+				return usagef("--nodes: the file name for %q, %s, is already in use; choose another node name", n, name)
 			}
 			taken[name] = true
 		}
 	}
 	for _, h := range r.hosts {
 		if net.ParseIP(h) == nil && (!hostNames.MatchString(h) || len(h) > 253) {
-			return usagef("--host: %q is neither a host name nor an address", h)
+			return usagef("--host: %q is not a host name or IP address", h)
 		}
 	}
 	return nil
@@ -118,7 +118,7 @@ func (r request) report(out io.Writer, written []string) error {
 	in := func(name string) string { return filepath.Join(r.dir, name) }
 	n := r.nodes[0]
 	_, err := fmt.Fprintf(out, `
-A node is given its own files, the authority's certificate and the gossip key:
+Start each node with its own certificate and key, the CA certificate and the gossip key:
 
   granary serve --node %s … \
     --cluster-ca %s --cluster-cert %s --cluster-key %s \

@@ -20,8 +20,8 @@ type placeFlags struct{ workspaces, kbs []string }
 
 func addPlaces(cmd *cobra.Command) *placeFlags {
 	p := &placeFlags{}
-	cmd.Flags().StringSliceVar(&p.workspaces, "workspace", nil, "only in this workspace; may be repeated")
-	cmd.Flags().StringSliceVar(&p.kbs, "kb", nil, "only in this knowledge base; may be repeated")
+	cmd.Flags().StringSliceVar(&p.workspaces, "workspace", nil, "limit the role to this workspace (repeatable)")
+	cmd.Flags().StringSliceVar(&p.kbs, "kb", nil, "limit the role to this knowledge base (repeatable)")
 	return p
 }
 
@@ -44,7 +44,7 @@ func (p *placeFlags) grants(role string) []*granaryv1.AccessGrant {
 func (p *placeFlags) one(role string) (*granaryv1.AccessGrant, error) {
 	all := p.grants(role)
 	if len(all) > 1 {
-		return nil, usagef("one place at a time: --workspace, --kb, or neither for the whole tenant")
+		return nil, usagef("specify one scope: --workspace, --kb, or neither for the whole tenant")
 	}
 	return all[0], nil
 }
@@ -73,7 +73,7 @@ func grantTexts(grants []*granaryv1.AccessGrant) string {
 func (a *app) whoamiCommand() *cobra.Command {
 	return a.client(&cobra.Command{
 		Use:     "whoami",
-		Short:   "Show who you are to the server, what you may do and where the credential came from",
+		Short:   "Show the current identity, its roles and where the token came from",
 		Example: "  granary whoami\n  granary whoami --json | jq .grants",
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
@@ -83,8 +83,8 @@ func (a *app) whoamiCommand() *cobra.Command {
 					{"tenant", shortTenant(res.GetTenant())},
 					{"subject", res.GetSubject()},
 					{"API key", shortKey(res.GetApiKey())},
-					{"may", firstOf(grantTexts(res.GetGrants()), "nothing")},
-					{"until", stamp(res.GetExpireTime())},
+					{"roles", firstOf(grantTexts(res.GetGrants()), "none")},
+					{"expires", stamp(res.GetExpireTime())},
 					{"credential", s.token.from},
 				})
 			})
@@ -95,9 +95,9 @@ func (a *app) whoamiCommand() *cobra.Command {
 func (a *app) keyCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "key",
-		Short: "Make, list and revoke API keys of your tenant",
-		Long: "API keys are credentials for programs. The server keeps no key, only a code to recognise it by: what is\n" +
-			"shown when it is made is not shown again.",
+		Short: "Create, list and revoke API keys",
+		Long: `API keys authenticate applications. The server stores only a hash of each key, so a key is shown
+once, when it is created.`,
 		Example: `  granary key create ci --role editor --kb handbook --expires 90d
   granary key revoke jb2xg4tfmzuwk3lp`,
 	}))
@@ -108,16 +108,16 @@ func (a *app) keyCommand() *cobra.Command {
 func (a *app) keyCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create [DISPLAY-NAME]",
-		Short: "Make an API key and print it, once",
-		Long: "Makes a key that may do no more than you. The key alone goes to standard output, so that it can be piped\n" +
-			"to where it is kept; what it may do goes to standard error.",
+		Short: "Create an API key and print it once",
+		Long: `Creates an API key with at most your own permissions. Only the key is written to standard output, so
+you can redirect it to a file or a secret manager. Its id and roles go to standard error.`,
 		Example: `  granary key create ci --role editor --kb handbook --kb papers --expires 90d >ci.key
   GRANARY_TOKEN=$(granary key create reader --role viewer) granary whoami`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	role := cmd.Flags().String("role", "viewer", "viewer, editor or admin")
+	role := cmd.Flags().String("role", "viewer", "role of the key: viewer, editor or admin")
 	places := addPlaces(cmd)
-	expires := cmd.Flags().String("expires", "", "when it ends by itself: in 90d or 12h, or at 2027-03-01T00:00:00Z (default never)")
+	expires := cmd.Flags().String("expires", "", "expiry, as a duration (90d, 12h) or a time (2027-03-01T00:00:00Z) (default: never)")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req := &granaryv1.CreateApiKeyRequest{DisplayName: strings.Join(args, ""), Grants: places.grants(*role), RequestId: requestID()}
 		var err error
@@ -127,7 +127,7 @@ func (a *app) keyCreate() *cobra.Command {
 		res, err := call(ctx, s, s.access.CreateApiKey, req)
 		return out.show(res, err, func() error {
 			k := res.GetApiKey()
-			out.notef("API key %s: %s%s; it is not shown again", shortKey(k.GetName()), grantTexts(k.GetGrants()), untilText(k.GetExpireTime()))
+			out.notef("created API key %s: %s%s. Store the key now: it is not shown again", shortKey(k.GetName()), grantTexts(k.GetGrants()), untilText(k.GetExpireTime()))
 			return out.printf("%s\n", res.GetSecret())
 		})
 	})
@@ -155,13 +155,13 @@ func untilText(t *timestamppb.Timestamp) string {
 	if t == nil {
 		return ""
 	}
-	return ", until " + stamp(t)
+	return ", expires " + stamp(t)
 }
 
 func (a *app) keyGet() *cobra.Command {
 	return &cobra.Command{
 		Use:     "get ID",
-		Short:   "Show what an API key may do and when it was last used",
+		Short:   "Show an API key's roles, expiry and last use",
 		Example: "  granary key get jb2xg4tfmzuwk3lp",
 		Args:    exactArgs("ID"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -171,7 +171,7 @@ func (a *app) keyGet() *cobra.Command {
 				return out.pairs(nil, [][2]string{
 					{"id", shortKey(k.GetName())},
 					{"display name", k.GetDisplayName()},
-					{"may", grantTexts(k.GetGrants())},
+					{"roles", grantTexts(k.GetGrants())},
 					{"created", stamp(k.GetCreateTime()) + " by " + k.GetCreatedBy()},
 					{"expires", firstOf(stamp(k.GetExpireTime()), "never")},
 					{"last used", firstOf(stamp(k.GetLastUsedTime()), "never")},
@@ -184,14 +184,14 @@ func (a *app) keyGet() *cobra.Command {
 func (a *app) keyList() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List the API keys of your tenant",
+		Short:   "List API keys",
 		Example: "  granary key list",
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := listAll(ctx, s, s.access.ListApiKeys, &granaryv1.ListApiKeysRequest{PageSize: listPage})
 			return out.show(all, err, func() error {
 				if len(all.GetApiKeys()) == 0 {
-					out.notef("no API keys yet: granary key create")
+					out.notef("no API keys; create one with: granary key create")
 					return nil
 				}
 				var rows [][]cell
@@ -199,7 +199,7 @@ func (a *app) keyList() *cobra.Command {
 					rows = append(rows, cells(shortKey(k.GetName()), dash(stamp(k.GetExpireTime())), dash(stamp(k.GetLastUsedTime())),
 						dash(k.GetDisplayName()), grantTexts(k.GetGrants())))
 				}
-				return out.table([]string{"ID", "EXPIRES", "LAST USED", "DISPLAY NAME", "MAY"}, rows)
+				return out.table([]string{"ID", "EXPIRES", "LAST USED", "DISPLAY NAME", "ROLES"}, rows)
 			})
 		}),
 	}
@@ -208,7 +208,8 @@ func (a *app) keyList() *cobra.Command {
 func (a *app) keyRevoke() *cobra.Command {
 	return &cobra.Command{
 		Use:     "revoke ID",
-		Short:   "End an API key for good, on all nodes within a second",
+		Short:   "Revoke an API key",
+		Long:    `Revokes an API key permanently. All nodes reject it within a second.`,
 		Example: "  granary key revoke jb2xg4tfmzuwk3lp",
 		Args:    exactArgs("ID"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {

@@ -133,15 +133,15 @@ func TestAccessUsageErrors_B1(t *testing.T) {
 	url := f.serve(t, false)
 	for args, says := range map[string]string{
 		"role grant jane":                             "ROLE is missing",
-		"role grant jane viewer --kb a --kb b":        "one place at a time",
+		"role grant jane viewer --kb a --kb b":        "specify one scope",
 		"role revoke":                                 "SUBJECT is missing",
 		"key create --expires soon":                   "--expires",
 		"key revoke":                                  "ID is missing",
 		"workspace update w":                          "nothing to change",
 		"tenant update acme":                          "nothing to change",
-		"tenant update acme --limit documents=1":      "there are concurrent_processing",
-		"tenant create acme --limit storage_bytes=-1": "want limit=number",
-		"tenant delete acme":                          "say --yes",
+		"tenant update acme --limit documents=1":      "valid limits are concurrent_processing",
+		"tenant create acme --limit storage_bytes=-1": "expected limit=number",
+		"tenant delete acme":                          "pass --yes",
 		"tenant delete acme -y --undelete-for x":      "--undelete-for",
 	} {
 		r := granary(t, url, world{}, strings.Fields(args)...)

@@ -32,20 +32,33 @@ type addOptions struct {
 func (a *app) docAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add KB SOURCE...",
-		Short: "Add files, folders, web pages or standard input",
-		Long: `Adds documents. SOURCE is a file, a folder, a glob, an http(s) URL or - for standard input.
+		Short: "Add documents from files, folders, URLs or standard input",
+		Long: `Adds documents to a knowledge base. SOURCE is one of:
 
-Of a folder, everything is added but hidden files and folders, node_modules, symbolic links and
-files that hold no text by their extension.
+  file     the file, whatever its name
+  folder   all files below it, except hidden files and folders, node_modules, symbolic links,
+           images, and file types that contain no text
+  'glob'   the matching files, except hidden ones
+  URL      a web page (http or https), which the server fetches
+  -        standard input
 
-A document belongs to the file or page that it comes from. Adding an edited file again makes it
-the next version of its document, adding an unchanged one changes nothing, and a file that was
-moved inside its folder keeps its document. Documents of files that are gone stay, unless --prune
-is given; granary sync does the same.
+A document is identified by its source. Its id is derived from the path below the folder, or from
+the URL, and never changes: keys.md becomes keys.md-16af9751. Use --id to choose another. Adding a
+source again has these results:
 
-One source that fails does not stop the others. Without --wait the command ends when all are
-durably queued; with it, when all are processed. --json prints each answer of the server as one
-object, and with --wait the event that ended each document.`,
+  changed content   a new version; searches return the old one until the new one is ready
+  same content      "unchanged", or "updated" if you pass a new name, metadata or expiry;
+                    a failed or cancelled document is retried; see also --on-duplicate
+  moved file        the same document, if the file is still inside the folder
+  URL               the page is fetched again; --wait shows whether it changed
+
+Documents whose files were deleted are kept, unless you pass --prune or use "granary sync".
+
+A failed source does not stop the others, but the exit code is 1. The command returns when all
+documents are durably queued, or with --wait when all are processed. --dry-run checks that files are
+readable; it does not parse files or fetch URLs.
+
+--json prints one object for each server response and, with --wait, each document's final event.`,
 		Example: `  granary doc add handbook ./docs --wait
   granary doc add handbook leave.md travel.pdf --meta team=people --meta year:=2027
   granary doc add handbook https://example.com/policy.html
@@ -54,9 +67,9 @@ object, and with --wait the event that ended each document.`,
 	}
 	var o addOptions
 	f := cmd.Flags()
-	f.StringVar(&o.id, "id", "", "document id, for a single source")
-	f.StringVar(&o.name, "name", "", "display name, for a single source")
-	f.BoolVar(&o.prune, "prune", false, "also delete the documents of files that are no longer in their folder")
+	f.StringVar(&o.id, "id", "", "document id (single source only)")
+	f.StringVar(&o.name, "name", "", "display name (single source only)")
+	f.BoolVar(&o.prune, "prune", false, "delete documents whose files were removed from the folder")
 	o.flags(f)
 	cmd.RunE = a.adding(&o)
 	return cmd
@@ -64,22 +77,22 @@ object, and with --wait the event that ended each document.`,
 
 // flags are what all commands that add documents have in common.
 func (o *addOptions) flags(f *pflag.FlagSet) {
-	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; fail if one failed")
+	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; exit with 1 if any fails")
 	o.describing(f)
-	f.IntVar(&o.concurrency, "concurrency", 4, "sources sent at the same time")
-	f.BoolVar(&o.force, "force", false, "delete documents also when none of a folder's would stay")
-	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be done, and do nothing")
+	f.IntVar(&o.concurrency, "concurrency", 4, "number of parallel uploads")
+	f.BoolVar(&o.force, "force", false, "allow deleting all documents of a folder or website")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show the planned changes without applying them")
 }
 
 // describing are the flags that say what is added, and what is said of it.
 func (o *addOptions) describing(f *pflag.FlagSet) {
-	f.StringVar(&o.mediaType, "type", "", "media type (default: told from name and content)")
-	f.StringArrayVar(&o.meta, "meta", nil, "metadata for filters: `key=value`, or key:=value for a number, a time, true or false; may be repeated")
-	f.StringVar(&o.onDuplicate, "on-duplicate", "return", "when the same bytes are there: return, new-version or fail")
-	f.BoolVar(&o.noRecursive, "no-recursive", false, "leave out folders inside folders")
-	f.StringVar(&o.ttl, "ttl", "", "erase the documents after this time, e.g. 30d or 12h")
+	f.StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
+	f.StringArrayVar(&o.meta, "meta", nil, "metadata for filters: `key=value`, or key:=value for a number, time or boolean (repeatable)")
+	f.StringVar(&o.onDuplicate, "on-duplicate", "return", "action if the content is unchanged: return, new-version or fail (DOCUMENT_DUPLICATE)")
+	f.BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")
+	f.StringVar(&o.ttl, "ttl", "", "erase the documents after this duration, such as 30d or 12h")
 	f.StringVar(&o.expires, "expires", "", "erase the documents at this `time` (RFC 3339)")
-	f.StringVar(&o.origin, "origin", "", "`address` that stands for the folder or file, wherever it lies on this machine (default: its path)")
+	f.StringVar(&o.origin, "origin", "", "stable `URL` that identifies the folder or file wherever it is stored (default: its path)")
 }
 
 // adding is the run of a command that adds documents.
@@ -101,7 +114,7 @@ func (a *app) adding(o *addOptions) func(*cobra.Command, []string) error {
 // spec is what all documents of one command have in common.
 func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 	if o.concurrency < 1 || o.concurrency > 64 {
-		return nil, usagef("--concurrency must be 1 to 64")
+		return nil, usagef("--concurrency must be between 1 and 64")
 	}
 	n, err := parseEnum(granaryv1.OnDuplicate(0).Descriptor(), o.onDuplicate)
 	if err != nil {
@@ -125,13 +138,13 @@ func (o *addOptions) sources(ctx context.Context, a *app, args []string) (*sourc
 		}
 	}
 	if stdins > 1 {
-		return nil, usagef("standard input can be read once only")
+		return nil, usagef("standard input (-) can be given only once")
 	}
 	if (o.id != "" || o.name != "") && len(args) > 1 {
-		return nil, usagef("--id and --name are for a single source")
+		return nil, usagef("--id and --name require a single source")
 	}
 	if o.origin != "" && len(args) > 1 {
-		return nil, usagef("--origin is for a single source")
+		return nil, usagef("--origin requires a single source")
 	}
 	set := &sourceSet{origin: o.origin, emptied: o.prune && o.force}
 	set.expand(args, func() ([]byte, error) {
@@ -141,11 +154,11 @@ func (o *addOptions) sources(ctx context.Context, a *app, args []string) (*sourc
 		_, _ = fmt.Fprintf(a.env.Stderr, "skipped %d hidden, %d of unsupported types\n", set.hidden, set.unsupported)
 	}
 	if len(set.list) == 0 && !o.prune {
-		return nil, &failure{message: "there is nothing to add in " + strings.Join(args, ", ")}
+		return nil, &failure{message: "no supported files found in " + strings.Join(args, ", ")}
 	}
 	if o.id != "" || o.name != "" {
 		if len(set.list) != 1 {
-			return nil, usagef("--id and --name are for a single source, %s has %d", args[0], len(set.list))
+			return nil, usagef("--id and --name require a single source, but %s has %d", args[0], len(set.list))
 		}
 		set.list[0].choose(o.id, o.name)
 	}

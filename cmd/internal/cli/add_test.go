@@ -84,7 +84,7 @@ func TestAddFolder(t *testing.T) {
 	}
 	r = granary(t, server, world{}, "doc", "add", "handbook", t.TempDir())
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "there is nothing to add in")
+	wantContains(t, r.stderr, "no supported files found in")
 }
 
 // Adding again: the same bytes change nothing, an edited file is the next version of its document.
@@ -137,8 +137,8 @@ func TestAddGlobAndFilesGoesOnAfterFailures(t *testing.T) {
 	server := f.serve(t, false)
 	r := granary(t, server, world{}, "doc", "add", "handbook", "docs/*.md", "missing.md", "no*match", "http://")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "failed       missing.md: stat missing.md: no such file", "failed       no*match: nothing matches",
-		"failed       http://: this is no URL", "granary: 3 of 5 sources were not added", "skipped 1 hidden")
+	wantContains(t, r.stderr, "failed       missing.md: stat missing.md: no such file", "failed       no*match: no files match the pattern",
+		"failed       http://: not a valid URL", "granary: 3 of 5 sources were not added", "skipped 1 hidden")
 	if n := names(f); !slices.Equal(n, []string{"docs/a.md", "docs/b.md"}) {
 		t.Errorf("added %q", n)
 	}
@@ -199,7 +199,7 @@ func TestAddSendsLargeFilesWhole(t *testing.T) {
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", huge)
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "UPLOAD_TOO_LARGE: 536870913 bytes are more than")
+	wantContains(t, r.stderr, "UPLOAD_TOO_LARGE: the file has 536870913 bytes; the maximum is")
 }
 
 func TestAddURL(t *testing.T) {
@@ -267,7 +267,7 @@ func TestAddShowsABarOnATerminal(t *testing.T) {
 	f := &fake{upload: accept(nil), watch: watchOf(eventOf("a.md-"+hash("a.md"), 1, ready))}
 	r := granary(t, f.serve(t, false), world{terminal: true, width: 80}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, ExitOK)
-	wantContains(t, r.stderr, "] 0/1", "] 1/1", "1 added, 0 new versions, 0 unchanged, 0 failed; 1 processed, 0 not\n")
+	wantContains(t, r.stderr, "] 0/1", "] 1/1", "1 added, 0 new versions, 0 unchanged, 0 failed; 1 processed, 0 not processed\n")
 	if i := strings.LastIndex(r.stderr, "] "); !strings.Contains(r.stderr[i:], "\r\x1b[K") {
 		t.Errorf("the bar stays: %q", r.stderr)
 	}

@@ -33,8 +33,11 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 		defer waiting.stop()
 	}
 	todo, err := ad.plan(ctx, set)
-	if err != nil || ad.options.dryRun {
+	if err != nil {
 		return err
+	}
+	if ad.options.dryRun {
+		return ad.dryRun(ctx, set, todo)
 	}
 	sources := len(todo.steps)
 	ad.show.total(sources, ad.options.wait)
@@ -187,7 +190,7 @@ func (ad *adder) summary(waiting *waiter) {
 		}
 	}
 	if waiting != nil {
-		text += fmt.Sprintf("; %d processed, %d not", waiting.ready, waiting.failed)
+		text += fmt.Sprintf("; %d processed, %d not processed", waiting.ready, waiting.failed)
 	}
 	ad.show.out.notef("%s", text)
 }

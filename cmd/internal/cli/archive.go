@@ -16,7 +16,7 @@ const importPiece = 512 << 10
 
 // compressionFlag gives cmd the flag of exports.
 func compressionFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().String("compression", "zstd", "zstd or none")
+	return cmd.Flags().String("compression", "zstd", "compression of the archive: zstd or none")
 }
 
 func compressionOf(text string) (granaryv1.Compression, error) {
@@ -47,9 +47,10 @@ func receiveArchive(to io.Writer, receive func() ([]byte, error)) error {
 func (a *app) kbExport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export NAME",
-		Short: "Write an archive of a knowledge base to standard output",
-		Long: "Writes an archive, a tar file with sources and documents, of the knowledge base as it is now. Writes that\n" +
-			"come meanwhile are not in it. When the command fails, what it has written is no archive: start again.",
+		Short: "Export a knowledge base to standard output",
+		Long: `Writes a tar archive with the documents and their source files. The archive is a consistent
+snapshot: it does not include writes made during the export. If the command fails, discard the
+partial output and run it again.`,
 		Example: "  granary kb export handbook > handbook.tar.zst",
 		Args:    exactArgs("NAME"),
 	}
@@ -75,9 +76,9 @@ func (a *app) kbExport() *cobra.Command {
 func (a *app) tenantExport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Write an archive of everything your tenant has to standard output",
-		Long: "Writes an archive with the tenant's settings, workspaces, role bindings and all of its knowledge bases. It holds no\n" +
-			"secrets: of API keys it says that they are there, and import makes none.",
+		Short: "Export all data of your tenant to standard output",
+		Long: `Writes an archive with the tenant's settings, workspaces, role bindings and knowledge bases. The
+archive contains no secrets: API keys are listed, but an import does not recreate them.`,
 		Example: "  granary tenant export > tenant.tar.zst",
 		Args:    cobra.NoArgs,
 	}
@@ -103,15 +104,15 @@ func (a *app) tenantExport() *cobra.Command {
 func (a *app) kbImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import NAME",
-		Short: "Make a knowledge base of an archive from standard input",
-		Long: "Makes a new knowledge base of an archive that kb export wrote, of this server or another. Documents are\n" +
-			"processed again, under the limits of your tenant. When it fails nothing is left; the same --request-id goes\n" +
-			"on with an import that was cut off.",
+		Short: "Import a knowledge base from standard input",
+		Long: `Creates a knowledge base from an archive written by "granary kb export" on any server. Documents are
+processed again and count toward your tenant's quotas. A failed import leaves nothing behind. To
+resume an interrupted import, repeat it with the same --request-id.`,
 		Example: "  granary kb import handbook-copy < handbook.tar.zst",
 		Args:    exactArgs("NAME"),
 	}
-	check := cmd.Flags().Bool("validate-only", false, "check the archive and change nothing")
-	request := cmd.Flags().String("request-id", "", "makes a retry safe (default: a new one)")
+	check := cmd.Flags().Bool("validate-only", false, "validate the archive without importing it")
+	request := cmd.Flags().String("request-id", "", "idempotency key; reuse it to resume an import (default: random)")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		id := *request
 		if id == "" {
@@ -127,13 +128,13 @@ func (a *app) kbImport() *cobra.Command {
 func (o *output) importedKB(res *granaryv1.ImportKnowledgeBaseResponse, checked bool) error {
 	verb := "imported"
 	if checked {
-		verb = "the archive is good:"
+		verb = "the archive is valid:"
 	}
 	if err := o.printf("%s %d documents, %s of sources", verb, res.GetDocuments(), o2bytes(o, res.GetSourceBytes())); err != nil {
 		return err
 	}
 	if n := res.GetExpiredDocuments(); n > 0 {
-		if err := o.printf("; %d whose time is over were left out", n); err != nil {
+		if err := o.printf("; skipped %d expired documents", n); err != nil {
 			return err
 		}
 	}

@@ -21,20 +21,21 @@ const patience = 10 * time.Minute
 func (a *app) askCommand() *cobra.Command {
 	cmd := a.client(&cobra.Command{
 		Use:   "ask KB QUESTION...",
-		Short: "Have a question answered from a knowledge base, with citations",
-		Long: "The server's language model answers from what a search finds. Numbers behind each sentence say which\n" +
-			"passages it rests on; they are listed below. A sentence without one is marked.",
+		Short: "Answer a question from a knowledge base, with citations (RAG)",
+		Long: `Searches the knowledge base and has the server's LLM write an answer from the results. Each sentence
+is followed by the numbers of the passages it cites, or by "(no source)". The cited passages are
+listed below the answer. If no passage answers the question, the closest matches are listed instead.`,
 		Example: `  granary ask handbook "how do I take parental leave?"
   granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027' --top 20
   granary ask handbook "who pays?" --json | jq -r '.statement.text // empty'`,
 		Args: minArgs("KB", "QUESTION"),
 	})
 	req := &granaryv1.AskRequest{}
-	cmd.Flags().StringVar(&req.Filter, "filter", "", "only chunks for which this `expression` holds")
-	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "answer from at least this revision")
-	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "answer from the documents as they were at this revision")
-	cmd.Flags().StringVar(&req.Style, "style", "", "what you wish for the form of the answer, such as \"two sentences\"")
-	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "ask the model also when nothing found seems to answer")
+	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
+	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "wait for this revision before searching (read-your-writes)")
+	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
+	cmd.Flags().StringVar(&req.Style, "style", "", "instructions for the style of the answer, such as \"two sentences\"")
+	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "call the LLM even if the search results have low confidence")
 	set := addSettings(cmd, "retrieval.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req.KnowledgeBase = kbName(args[0])
@@ -142,7 +143,7 @@ func (r *reply) end(e *granaryv1.AnswerEnd) error {
 		}
 	}
 	if e.GetCutShort() {
-		r.notef("note: the answer is longer than it may be, and is cut")
+		r.notef("note: the answer was truncated at the length limit")
 	}
 	if e.GetMessage() != "" {
 		r.notef("note: %s", oneLine(e.GetMessage()))

@@ -18,10 +18,12 @@ import (
 func (a *app) auditCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "audit",
-		Short: "Show, export and verify who did what",
-		Long: "Every call and every change is recorded, tamper-evident: records are chained, and signed checkpoints\n" +
-			"say how far all chains had come. It takes a token of a tenant's admin; with --tenant one of an operator\n" +
-			"($GRANARY_OPERATOR_TOKEN, DATA/" + DevOperatorTokenFile + "), who sees no data of events.",
+		Short: "List, export and verify the audit log",
+		Long: `The audit log records every API call and every change. It is tamper-evident: records form hash
+chains, and signed checkpoints record the position of every chain.
+
+These commands require a tenant admin's token. With --tenant they require an operator token
+($GRANARY_OPERATOR_TOKEN). Operators cannot see event payloads.`,
 		Example: `  granary audit list --since 24h --principal ci
   granary audit verify
   granary audit export > audit.jsonl
@@ -41,15 +43,15 @@ type auditScope struct {
 
 // audited adds --tenant to a command, and picks the credential by it.
 func (a *app) audited(cmd *cobra.Command, body func(ctx context.Context, s *session, out *output, of auditScope) error) *cobra.Command {
-	tenant := cmd.Flags().String("tenant", "", "as an operator: the `tenant`; \"\" is calls of nobody known, and operators' own")
-	life := cmd.Flags().String("life", "", "with --tenant, if the name was used again: the tenant whose predecessor was erased at this `time`; verify and list show the times")
+	tenant := cmd.Flags().String("tenant", "", "use this `tenant`'s audit log (operator only); \"\" selects unauthenticated and operator calls")
+	life := cmd.Flags().String("life", "", "with --tenant, for a reused name: select the tenant whose predecessor was erased at this `time` (shown by list and verify)")
 	cmd.Args = cobra.NoArgs
 	cmd.RunE = func(c *cobra.Command, args []string) error {
 		of := auditScope{tenant: *tenant, given: c.Flags().Changed("tenant")}
 		if *life != "" {
 			at, err := time.Parse(time.RFC3339Nano, *life)
 			if err != nil || !of.given {
-				return usagef("--life takes a time as list and verify print it, and needs --tenant")
+				return usagef("--life requires --tenant and a time as printed by audit list or audit verify")
 			}
 			of.life = timestamppb.New(at)
 		}
@@ -65,18 +67,18 @@ func (a *app) audited(cmd *cobra.Command, body func(ctx context.Context, s *sess
 func (a *app) auditList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List calls: who, what, when, from where, what came of it",
-		Long:  "Lists calls by time. A record is in the list some seconds after the call.",
+		Short: "List API calls with caller, time, address and outcome",
+		Long:  `Lists API calls in time order. A call appears in the list after a few seconds.`,
 		Example: `  granary audit list --since 1h
   granary audit list --method granary.v1.DocumentService/DeleteDocument --json | jq -r '.events[].principal'`,
 	}
-	since := cmd.Flags().Duration("since", time.Hour, "how far back; 0: from the start")
-	principal := cmd.Flags().String("principal", "", "only calls of this `subject`")
-	method := cmd.Flags().String("method", "", "only calls of this `method`, as package.Service/Method")
-	limit := cmd.Flags().Int("limit", 1000, "at most so many")
+	since := cmd.Flags().Duration("since", time.Hour, "list calls within this duration before now; 0 lists all")
+	principal := cmd.Flags().String("principal", "", "filter by `subject`")
+	method := cmd.Flags().String("method", "", "filter by `method`, as package.Service/Method")
+	limit := cmd.Flags().Int("limit", 1000, "maximum number of records")
 	return a.audited(cmd, func(ctx context.Context, s *session, out *output, of auditScope) error {
 		if *since < 0 || *limit <= 0 {
-			return usagef("--since must not be below 0, and --limit above it")
+			return usagef("--since must not be negative, and --limit must be positive")
 		}
 		f := &granaryv1.AuditFilter{Principal: *principal, Method: *method}
 		if *since > 0 {
@@ -88,7 +90,7 @@ func (a *app) auditList() *cobra.Command {
 				return err
 			}
 			for _, at := range all.GetLaterLives() {
-				out.notef("a later tenant of the name: --life %s", lifeText(at))
+				out.notef("this name was reused; select the later tenant with --life %s", lifeText(at))
 			}
 			return nil
 		})
@@ -119,7 +121,7 @@ func (s *session) auditEvents(ctx context.Context, of auditScope, f *granaryv1.A
 
 func (o *output) auditEvents(list []*granaryv1.AuditEvent) error {
 	if len(list) == 0 {
-		o.notef("there are no records")
+		o.notef("no audit records")
 		return nil
 	}
 	var rows [][]cell
@@ -138,15 +140,16 @@ func (o *output) auditEvents(list []*granaryv1.AuditEvent) error {
 		row := cells(stamp(e.GetTime()), dash(e.GetPrincipal()), dash(e.GetRemoteAddress()), strings.TrimSpace(what), dash(e.GetResource()))
 		rows = append(rows, append(row, code))
 	}
-	return o.table([]string{"TIME", "WHO", "FROM", "WHAT", "RESOURCE", "OUTCOME"}, rows)
+	return o.table([]string{"TIME", "PRINCIPAL", "ADDRESS", "METHOD", "RESOURCE", "OUTCOME"}, rows)
 }
 
 func (a *app) auditExport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Write the whole audit to standard output, as lines of JSON",
-		Long: "Writes checkpoints, journals and accesses, one JSON object a line. granary audit verify --from-export\n" +
-			"proves it anywhere, without a server. An operator's export has hashes instead of the data of events.",
+		Short: "Export the audit log to standard output as JSON Lines",
+		Long: `Writes checkpoints, journals and access records, one JSON object per line. Verify the export offline
+with "granary audit verify --from-export". An operator's export contains hashes in place of event
+payloads.`,
 		Example: `  granary audit export > audit.jsonl
   granary audit export --tenant acme > acme.jsonl`,
 	}
@@ -168,30 +171,33 @@ func (a *app) auditExport() *cobra.Command {
 type problemsError struct{ n int }
 
 // Error implements error.
-func (e problemsError) Error() string { return fmt.Sprintf("the audit is not whole: %d problems", e.n) }
+func (e problemsError) Error() string {
+	return fmt.Sprintf("audit log verification failed: %d problems", e.n)
+}
 
 func (a *app) auditVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "Prove that the audit is whole, or name what is wrong first",
-		Long: "Verifies all chains against each other and against the signed checkpoints: on the server, or with\n" +
-			"--from-export here, without one. Exit code 1 when something is wrong.\n\n" +
-			"A database that was set back as a whole looks whole. Keep number and hash of the last checkpoint\n" +
-			"elsewhere, and give them with --expect when you verify an export.",
+		Short: "Verify the integrity of the audit log",
+		Long: `Verifies all hash chains against each other and against the signed checkpoints. Verification runs on
+the server, or offline with --from-export. The exit code is 1 if it finds a problem.
+
+Verification alone cannot detect a rollback of the entire database. To detect one, store the number
+and hash of the latest checkpoint elsewhere and pass them with --expect when you verify an export.`,
 		Example: `  granary audit verify
   granary audit verify --tenant acme
   granary audit verify --from-export audit.jsonl --public-key audit-key.pem --expect 42:9f3c…`,
 	}
-	file := cmd.Flags().String("from-export", "", "verify this `file` of granary audit export, without a server")
-	keys := cmd.Flags().String("public-key", "", "`file` with the public keys (PEM) the checkpoints must be signed with")
-	expect := cmd.Flags().String("expect", "", "`number:hash` of a checkpoint known from before")
+	file := cmd.Flags().String("from-export", "", "verify this `file` from \"granary audit export\" offline")
+	keys := cmd.Flags().String("public-key", "", "PEM `file` with the public keys that must have signed the checkpoints")
+	expect := cmd.Flags().String("expect", "", "`number:hash` of a known checkpoint that the export must contain")
 	online := a.audited(cmd, func(ctx context.Context, s *session, out *output, of auditScope) error {
-		r, err := s.verifyAudit(ctx, of, func(items int64) { out.notef("%d rows are verified", items) })
+		r, err := s.verifyAudit(ctx, of, func(items int64) { out.notef("verified %d rows", items) })
 		if err != nil {
 			return err
 		}
 		if *expect != "" {
-			return usagef("--expect needs --from-export: a server cannot prove what it had")
+			return usagef("--expect requires --from-export: a server cannot prove that it was not rolled back")
 		}
 		return out.auditReport(r)
 	})
@@ -201,7 +207,7 @@ func (a *app) auditVerify() *cobra.Command {
 			return run(c, args)
 		}
 		if *keys == "" {
-			return usagef("--from-export needs --public-key: keys from the export itself prove nothing")
+			return usagef("--from-export requires --public-key: the keys inside an export cannot be trusted")
 		}
 		out, err := a.output()
 		if err != nil {
@@ -266,25 +272,25 @@ func (o *output) auditReportText(r *granaryv1.AuditReport) error {
 		}
 	}
 	if len(r.GetProblems()) == 0 {
-		if err := o.printf("%s\n", o.paint(green, "the audit is whole")); err != nil {
+		if err := o.printf("%s\n", o.paint(green, "the audit log is intact")); err != nil {
 			return err
 		}
 	}
 	last := "-"
 	if r.GetLastCheckpoint() > 0 {
-		last = fmt.Sprintf("%d:%x of %s", r.GetLastCheckpoint(), r.GetLastCheckpointHash(), stamp(r.GetLastCheckpointTime()))
+		last = fmt.Sprintf("%d:%x at %s", r.GetLastCheckpoint(), r.GetLastCheckpointHash(), stamp(r.GetLastCheckpointTime()))
 	}
 	pairs := [][2]string{
-		{"journals", fmt.Sprint(r.GetJournals())}, {"events", fmt.Sprint(r.GetEvents())}, {"streams of calls", fmt.Sprint(r.GetStreams())},
+		{"journals", fmt.Sprint(r.GetJournals())}, {"events", fmt.Sprint(r.GetEvents())}, {"access streams", fmt.Sprint(r.GetStreams())},
 		{"calls", fmt.Sprint(r.GetAccesses())}, {"checkpoints", fmt.Sprint(r.GetCheckpoints())},
 		{"after the last checkpoint", fmt.Sprint(r.GetUncovered())}, {"last checkpoint", last},
 	}
 	if r.GetRetired() > 0 || r.GetFirstCheckpoint() > 1 {
-		pairs = append(pairs, [2]string{"retired calls", fmt.Sprint(r.GetRetired())},
-			[2]string{"proved from checkpoint", fmt.Sprintf("%d of %s", r.GetFirstCheckpoint(), stamp(r.GetFirstCheckpointTime()))})
+		pairs = append(pairs, [2]string{"calls past retention", fmt.Sprint(r.GetRetired())},
+			[2]string{"verified from checkpoint", fmt.Sprintf("%d at %s", r.GetFirstCheckpoint(), stamp(r.GetFirstCheckpointTime()))})
 	}
 	for _, at := range r.GetLaterLives() {
-		pairs = append(pairs, [2]string{"later tenant of the name", "--life " + lifeText(at)})
+		pairs = append(pairs, [2]string{"later tenant with this name", "--life " + lifeText(at)})
 	}
 	for _, e := range r.GetErasures() {
 		pairs = append(pairs, [2]string{"erased", fmt.Sprintf("%s up to %d", e.GetChain(), e.GetSequence())})
@@ -298,8 +304,9 @@ func lifeText(at *timestamppb.Timestamp) string { return at.AsTime().Format(time
 func (a *app) auditCheckpoint() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "checkpoint",
-		Short: "Sign a checkpoint now, if anything changed since the last",
-		Long:  "Prints number:hash of the last checkpoint. Kept elsewhere, it shows later that the store was not set back.",
+		Short: "Create a signed checkpoint and print its number and hash",
+		Long: `Signs a checkpoint if anything changed since the last one, then prints the latest checkpoint as
+number:hash. Store it outside Granary to detect a rollback of the database later.`,
 		Example: `  granary audit checkpoint
   granary audit checkpoint --tenant acme --json`,
 	}
@@ -312,7 +319,7 @@ func (a *app) auditCheckpoint() *cobra.Command {
 func (a *app) auditKey() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "key",
-		Short:   "Print the public keys that checkpoints are verified with",
+		Short:   "Print the public keys that verify checkpoints",
 		Example: "  granary audit key > audit-key.pem",
 	}
 	return a.audited(cmd, func(ctx context.Context, s *session, out *output, of auditScope) error {

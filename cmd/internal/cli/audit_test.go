@@ -178,7 +178,7 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	nowhere := "http://127.0.0.1:1"
 	r := granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key)
 	wantCode(t, r, ExitOK)
-	wantContains(t, r.stdout, "the audit is whole", "calls", "last checkpoint")
+	wantContains(t, r.stdout, "the audit log is intact", "calls", "last checkpoint")
 	write(bytes.Replace(lines.Bytes(), []byte(`"principal":"ada"`), []byte(`"principal":"eve"`), 1))
 	r = granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key)
 	wantCode(t, r, ExitFailed)

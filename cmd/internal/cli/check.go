@@ -12,14 +12,15 @@ import (
 func (a *app) kbCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check NAME",
-		Short: "Compare the vectors in Qdrant with a knowledge base",
-		Long: "Tells which documents lack vectors in Qdrant, and how many vectors there nobody needs. Those of former versions go\n" +
-			"by themselves within 15 minutes. --repair writes what is missing, without embedding anything, and removes the rest.",
+		Short: "Check a knowledge base's vectors in Qdrant",
+		Long: `Reports documents whose vectors are missing from Qdrant, and orphaned vectors. Vectors of previous
+versions are removed automatically within 15 minutes. --repair writes the missing vectors without
+embedding again, and removes the orphans.`,
 		Example: `  granary kb check handbook
   granary kb check handbook --repair`,
 		Args: exactArgs("NAME"),
 	}
-	repair := cmd.Flags().Bool("repair", false, "write what is missing, and remove what is left over")
+	repair := cmd.Flags().Bool("repair", false, "write missing vectors and remove orphaned ones")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		sum := &granaryv1.CheckKnowledgeBaseResponse{}
 		for {
@@ -33,7 +34,7 @@ func (a *app) kbCheck() *cobra.Command {
 			if sum = res; !goes {
 				break
 			}
-			out.notef("%s chunks written, %s are left", out.number(sum.GetWrittenChunks()), out.number(sum.GetMissingChunks()))
+			out.notef("%s chunks written, %s remaining", out.number(sum.GetWrittenChunks()), out.number(sum.GetMissingChunks()))
 		}
 		return out.show(sum, nil, func() error { return out.checked(sum) })
 	})
@@ -42,17 +43,17 @@ func (a *app) kbCheck() *cobra.Command {
 
 func (o *output) checked(r *granaryv1.CheckKnowledgeBaseResponse) error {
 	if r.GetVectors() == "embedded" && r.GetDocuments() == 0 {
-		o.notef("its vectors are with its documents: there is nothing to compare")
+		o.notef("nothing to check: this knowledge base keeps its vectors in the built-in index, not in Qdrant")
 		return nil
 	}
-	err := o.pairs(nil, [][2]string{{"vectors in", r.GetVectors()}, {"documents", o.number(r.GetDocuments())}, {"chunks", o.number(r.GetChunks())},
-		{"missing", o.number(r.GetMissingChunks())}, {"left over", o.number(r.GetLeftOverChunks())},
+	err := o.pairs(nil, [][2]string{{"vector store", r.GetVectors()}, {"documents", o.number(r.GetDocuments())}, {"chunks", o.number(r.GetChunks())},
+		{"missing", o.number(r.GetMissingChunks())}, {"orphaned", o.number(r.GetLeftOverChunks())},
 		{"written", o.number(r.GetWrittenChunks())}, {"removed", o.number(r.GetRemovedChunks())}})
 	if err != nil {
 		return err
 	}
 	if n := r.GetMissingDocuments(); n > 0 {
-		o.notef("%s documents lack vectors, among them %s", o.number(n), strings.Join(r.GetMissing(), ", "))
+		o.notef("%s documents are missing vectors, including %s", o.number(n), strings.Join(r.GetMissing(), ", "))
 	}
 	return nil
 }

@@ -41,12 +41,12 @@ func (a *app) client(cmd *cobra.Command) *cobra.Command {
 
 func (a *app) clientWith(cmd *cobra.Command, from credential) *cobra.Command {
 	f := cmd.PersistentFlags()
-	f.StringVar(&a.flags.server, "server", "", "URL of the server (default $GRANARY_SERVER, else that of granary login, else "+DefaultServer+")")
-	f.StringVar(&a.flags.tokenFile, "token-file", "", "file with the access token (default $"+from.env+", else granary login, else DATA/"+from.file+")")
-	f.StringVar(&a.flags.dataDir, "data", DefaultDataDir, "data directory of a local server, for its "+from.file)
-	f.DurationVar(&a.flags.timeout, "timeout", defaultTimeout, "longest wait for one answer")
-	f.BoolVar(&a.flags.json, "json", false, "print protobuf JSON")
-	f.StringVar(&a.flags.color, "color", "auto", "auto, always or never")
+	f.StringVar(&a.flags.server, "server", "", "server URL (default: $GRANARY_SERVER, then the saved login, then "+DefaultServer+")")
+	f.StringVar(&a.flags.tokenFile, "token-file", "", "file with a token or API key (default: $"+from.env+", then the saved login, then DATA/"+from.file+")")
+	f.StringVar(&a.flags.dataDir, "data", DefaultDataDir, "data directory of a development server, to read its "+from.file)
+	f.DurationVar(&a.flags.timeout, "timeout", defaultTimeout, "timeout for each request")
+	f.BoolVar(&a.flags.json, "json", false, "print the API response as JSON")
+	f.StringVar(&a.flags.color, "color", "auto", "use colors: auto, always or never")
 	return cmd
 }
 
@@ -121,7 +121,7 @@ func (a *app) connect(from credential) (*session, error) {
 // session is a connection to a server with a token.
 func (a *app) session(server *url.URL, found foundToken) (*session, error) {
 	if a.flags.timeout <= 0 {
-		return nil, usagef("--timeout must be above 0")
+		return nil, usagef("--timeout must be positive")
 	}
 	address := addressOf(server)
 	tr := newTransport(address)

@@ -24,13 +24,13 @@ func shortTenant(name string) string { return strings.TrimPrefix(name, tenantPre
 func (a *app) clusterCommand() *cobra.Command {
 	cmd := a.clientWith(a.group(&cobra.Command{
 		Use:   "cluster",
-		Short: "See and steer a cluster, as its operator",
-		Long: "Shows who takes part in a cluster, where everything lives and what is wrong, and moves things. Any\n" +
-			"node answers for all. It takes an operator's token: granary token issue --operator.",
+		Short: "Inspect and manage the cluster (operator)",
+		Long: `Shows membership, placement and health, and moves tenants between nodes. Any node can answer for the
+whole cluster. These commands require an operator token ("granary token issue --operator").`,
 		Example: `  granary cluster nodes
   granary cluster placement kb/handbook --tenant acme
   granary cluster drain n2 --wait
-  granary cluster health || echo "look at it"`,
+  granary cluster health || echo "cluster is unhealthy"`,
 	}), operatorCredential())
 	cmd.AddCommand(a.clusterNodes(), a.clusterView(), a.clusterPlacement(), a.clusterActivations(), a.clusterHealth(), a.clusterAdvise(), a.clusterReport(), a.clusterUpgrade(), a.clusterScalingPlan(), a.clusterScalingBacktest(),
 		a.clusterDrain(), a.clusterRelocate(), a.clusterRebalance(), a.clusterDeadLetters(), a.clusterRetry(),
@@ -46,10 +46,11 @@ func (a *app) operate(body clientRun) func(*cobra.Command, []string) error {
 func (a *app) clusterNodes() *cobra.Command {
 	return &cobra.Command{
 		Use:   "nodes",
-		Short: "List the nodes: where they stand, how busy they are, what is wrong",
-		Long: "Lists the nodes of the view and those only gossip knows (ABSENT). LEASE is the time since the lease\n" +
-			"was last renewed. LOAD is 0 when idle, 1 when fully used, above it when work queues up. --json has more:\n" +
-			"versions, all addresses, when each process started.",
+		Short: "List nodes with their state, load and health",
+		Long: `Lists the cluster's members, and nodes known only through gossip (ABSENT). LEASE is the time since
+the node last renewed its lease. LOAD is 0 when idle, 1 at full utilization, and above 1 when work
+is queuing. GRAINS counts the active virtual actors: tenants and knowledge bases in memory. --json
+adds versions, all addresses and process start times.`,
 		Example: `  granary cluster nodes
   granary cluster nodes --json | jq -r '.nodes[] | select(.healthy | not) | .name'`,
 		Args: cobra.NoArgs,
@@ -75,7 +76,7 @@ func (o *output) nodes(nodes []*granaryv1.Node) error {
 		}
 		health := cell{"ok", green}
 		if !n.GetHealthy() {
-			health = cell{firstOf(strings.Join(n.GetProblems(), "; "), "sick"), red}
+			health = cell{firstOf(strings.Join(n.GetProblems(), "; "), "unhealthy"), red}
 		}
 		row := []cell{name, {nodeStateText(n.GetState()), nodeStateStyle(n.GetState())}}
 		row = append(row, cells(gossipText(n.GetGossip()), dash(n.GetZone()), dash(strings.Join(n.GetRoles(), ",")),
@@ -89,7 +90,9 @@ func (o *output) nodes(nodes []*granaryv1.Node) error {
 func (a *app) clusterView() *cobra.Command {
 	return &cobra.Command{
 		Use:   "view",
-		Short: "Show the view: the row in the store that decides who owns what",
+		Short: "Show the membership view that determines placement",
+		Long: `Shows the view: the database record that lists the members and determines which node owns each
+tenant and knowledge base.`,
 		Example: `  granary cluster view
   granary cluster view --json | jq .view.overrides`,
 		Args: cobra.NoArgs,
@@ -108,7 +111,7 @@ func (o *output) view(v *granaryv1.ClusterView) error {
 	if err := o.pairs(nil, [][2]string{
 		{"version", fmt.Sprint(v.GetVersion())},
 		{"committed", stamp(v.GetCommitTime())},
-		{"partitions move", moving},
+		{"moving partitions", moving},
 		{"fingerprint", v.GetFingerprint()},
 	}); err != nil {
 		return err
@@ -146,10 +149,11 @@ func (o *output) section(header []string, rows [][]cell) error {
 func (a *app) clusterHealth() *cobra.Command {
 	return &cobra.Command{
 		Use:   "health",
-		Short: "Tell whether something is wrong; fail if so",
-		Long: "Prints OK, DEGRADED (all is served, with less than there should be) or UNAVAILABLE (something is not\n" +
-			"served), and why. A breaker that is not closed is a service that failed and is left alone until its next\n" +
-			"try. The exit code is 0 only for OK.",
+		Short: "Check cluster health; exit with 1 unless it is OK",
+		Long: `Prints the cluster's state and the reasons for it: OK, DEGRADED (all requests are served, with
+reduced capacity or features) or UNAVAILABLE (some requests are not served). It also lists circuit
+breakers that are not closed: calls to those services are suspended until the next retry. The exit
+code is 0 only for OK.`,
 		Example: `  granary cluster health
   granary cluster health --json | jq -r '.health.problems[].reason'`,
 		Args: cobra.NoArgs,
@@ -187,7 +191,7 @@ func (o *output) health(h *granaryv1.ClusterHealth) error {
 			append([]cell{{shortEnum(b.GetState().Descriptor(), b.GetState().Number()), yellow}},
 				cells(stamp(b.GetSinceTime()), stamp(b.GetNextTryTime()), dash(b.GetLastFailure()))...)...))
 	}
-	return o.section([]string{"BREAKER", "NODE", "STATE", "SINCE", "NEXT TRY", "LAST FAILURE"}, rows)
+	return o.section([]string{"BREAKER", "NODE", "STATE", "SINCE", "NEXT RETRY", "LAST FAILURE"}, rows)
 }
 
 func nodeStateText(s granaryv1.NodeState) string { return shortEnum(s.Descriptor(), s.Number()) }

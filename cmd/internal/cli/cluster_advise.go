@@ -11,10 +11,10 @@ import (
 func (a *app) clusterAdvise() *cobra.Command {
 	return &cobra.Command{
 		Use:   "advise",
-		Short: "Tell what would make the cluster faster or cheaper",
-		Long: "Looks at what PostgreSQL and the nodes have counted: indexes that are missing or that nobody uses, tables\n" +
-			"with many dead rows, waits for connections, reranking that changes nothing. Each advice has its figure and\n" +
-			"what to do. Without any it prints nothing.",
+		Short: "Recommend performance and cost improvements",
+		Long: `Analyzes PostgreSQL and node statistics for missing or unused indexes, tables with many dead rows,
+connection pool waits, and reranking that has no effect. Each recommendation shows the measurement
+and the action to take. Standard output is empty if there are none.`,
 		Example: `  granary cluster advise
   granary cluster advise --json | jq -r '.advice[].command'`,
 		Args: cobra.NoArgs,
@@ -22,10 +22,10 @@ func (a *app) clusterAdvise() *cobra.Command {
 			res, err := call(ctx, s, s.cluster.GetAdvice, &granaryv1.GetAdviceRequest{})
 			return out.show(res, err, func() error {
 				for _, n := range res.GetUnreachableNodes() {
-					out.notef("%s does not answer", shortNode(n))
+					out.notef("node %s is unreachable", shortNode(n))
 				}
 				if len(res.GetAdvice()) == 0 {
-					out.notef("nothing is worth a change")
+					out.notef("no recommendations")
 				}
 				return out.advice(res.GetAdvice())
 			})

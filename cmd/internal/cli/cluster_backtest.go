@@ -16,24 +16,26 @@ const backtestDays = 366
 func (a *app) clusterScalingBacktest() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scaling-backtest",
-		Short: "Play a month of load, with the scaling of Granary and of Kubernetes",
-		Long: "Makes loads of several shapes and plays them against the rules and forecasts of scaling-plan, and against\n" +
-			"Kubernetes' own autoscaler (70 % of the processors). COST is in hours of instances, SLOW the share of the\n" +
-			"time in which answers took more than a second. ERROR is that of forecasts a quarter of an hour ahead, beside\n" +
-			"the guesses \"as now\" and \"as a day ago\". It asks no server.",
+		Short: "Simulate Granary's autoscaling against the Kubernetes HPA",
+		Long: `Generates several synthetic load patterns. It replays each against the rules and forecasts of
+"granary cluster scaling-plan", and against the Kubernetes Horizontal Pod Autoscaler (HPA) with a
+70% CPU target. It runs locally and needs no server.
+
+COST is in instance-hours. SLOW is the share of time with latency above one second. ERROR is the
+error of the 15-minute forecast; LAST VALUE and PREVIOUS DAY are the errors of two naive forecasts.`,
 		Example: `  granary cluster scaling-backtest
   granary cluster scaling-backtest --seed 7 --start 3m --json | jq '.[].granary.slow'`,
 		Args: cobra.NoArgs,
 	}
-	days := cmd.Flags().Int("days", 30, "length of the load")
-	seed := cmd.Flags().Uint64("seed", 1, "equal ones make equal loads")
-	start := cmd.Flags().Duration("start", time.Minute, "time until a new instance serves")
+	days := cmd.Flags().Int("days", 30, "number of days to simulate")
+	seed := cmd.Flags().Uint64("seed", 1, "random seed; the same seed generates the same load")
+	start := cmd.Flags().Duration("start", time.Minute, "startup time of a new instance")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		switch {
 		case *days < 2 || *days > backtestDays:
-			return usagef("--days must be 2 to %d", backtestDays)
+			return usagef("--days must be between 2 and %d", backtestDays)
 		case *start < 0 || *start > time.Hour:
-			return usagef("--start must be 0 to 1h")
+			return usagef("--start must be between 0 and 1h")
 		}
 		out, err := a.output()
 		if err != nil {
@@ -58,5 +60,5 @@ func (o *output) backtest(all []backtest.Comparison) error {
 		rows = append(rows, cells(c.Load, fmt.Sprintf("%.0f", c.Granary.Hours), fmt.Sprintf("%.0f", c.HPA.Hours), share(c.Granary.Slow), share(c.HPA.Slow),
 			fmt.Sprintf("%.1f %%", 100*c.Errors.Forecast), fmt.Sprintf("%.1f %%", 100*c.Errors.AsNow), fmt.Sprintf("%.1f %%", 100*c.Errors.AsYesterday)))
 	}
-	return o.table([]string{"LOAD", "COST", "HPA", "SLOW", "HPA", "ERROR", "AS NOW", "AS A DAY AGO"}, rows)
+	return o.table([]string{"LOAD", "COST", "HPA", "SLOW", "HPA", "ERROR", "LAST VALUE", "PREVIOUS DAY"}, rows)
 }

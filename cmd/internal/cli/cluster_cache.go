@@ -13,9 +13,10 @@ import (
 func (a *app) clusterCache() *cobra.Command {
 	cmd := a.group(&cobra.Command{
 		Use:   "cache",
-		Short: "Drop what is cached",
-		Long: "Servers keep answers of searches and vectors of questions for a while, in memory and in Redis. They are\n" +
-			"never out of date by what is written, but do not notice that an embedding or reranking service changed.",
+		Short: "Manage the search and query embedding caches",
+		Long: `Nodes cache search results and query embeddings in memory and in Redis. Writes never leave stale
+results in the cache. A change of model behind an embedding or reranking service is not detected:
+invalidate the cache after one.`,
 		Example: `  granary cluster cache invalidate`,
 	})
 	cmd.AddCommand(a.clusterCacheInvalidate())
@@ -25,19 +26,20 @@ func (a *app) clusterCache() *cobra.Command {
 func (a *app) clusterCacheInvalidate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invalidate [PATTERN]",
-		Short: "Drop what is cached on all nodes and in Redis",
-		Long: "PATTERN is questions (their vectors), answers (of searches) or answers/KB, in which * stands for any\n" +
-			"characters. Without it everything is dropped. The exit code is 0 only if all nodes and Redis have done so.",
+		Short: "Invalidate caches on all nodes and in Redis",
+		Long: `PATTERN is "questions" (query embeddings), "answers" (search results) or "answers/KB", where *
+matches any characters. Without PATTERN, everything is invalidated. The exit code is 0 only if all
+nodes and Redis confirm.`,
 		Example: `  granary cluster cache invalidate
   granary cluster cache invalidate questions
   granary cluster cache invalidate 'answers/news-*' --tenant acme`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	tenant := cmd.Flags().String("tenant", "", "only of this tenant")
+	tenant := cmd.Flags().String("tenant", "", "invalidate only this tenant's entries")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
 		if cmd.Flags().Changed("tenant") && *tenant == "" {
 			// A script's empty variable must not concern all tenants.
-			return usagef("--tenant is empty; leave it out to name all tenants")
+			return usagef("--tenant is empty; omit it to select all tenants")
 		}
 		req := &granaryv1.InvalidateCacheRequest{Tenant: *tenant}
 		if len(args) > 0 {
@@ -60,7 +62,7 @@ func (o *output) invalidated(r *granaryv1.InvalidateCacheResponse) error {
 	if r.GetSharedCache() == granaryv1.SharedCacheState_SHARED_CACHE_STATE_DROPPED {
 		where += " and in Redis"
 	}
-	return o.printf("dropped %s; %d values were in memory\n", where, r.GetValueCount())
+	return o.printf("invalidated %s; %d entries were in memory\n", where, r.GetValueCount())
 }
 
 // missed is the failure of those that did not answer.
@@ -75,5 +77,5 @@ func missed(r *granaryv1.InvalidateCacheResponse) error {
 	if len(who) == 0 {
 		return nil
 	}
-	return &failure{message: "not dropped by " + strings.Join(who, ", ") + ", which did not answer; try again"}
+	return &failure{message: "cache not invalidated on " + strings.Join(who, ", ") + ": unreachable; try again"}
 }

@@ -19,23 +19,25 @@ const drainPoll = 500 * time.Millisecond
 func (a *app) clusterDrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Make a node give everything away and leave",
-		Long: "Makes a node hand over what it owns, step by step, and leave the cluster. Clients notice a delay at most.\n" +
-			"With --wait the command ends when the node has left; if other nodes come or go at the moment, it waits\n" +
-			"for them first. Ask another node than the one that leaves, which stops answering in the end. --json\n" +
-			"prints the answer, and with --wait the node as it was last.",
+		Short: "Drain a node and remove it from the cluster",
+		Long: `Moves the node's partitions to other nodes in steps, then removes the node from the cluster. Clients
+see at most added latency.
+
+With --wait, the command first waits for any membership change in progress, and returns when the
+node has left. Send it to a different node, because the drained node stops responding. --json prints
+the response, or with --wait the node's final state.`,
 		Example: `  granary cluster drain n2
   granary cluster drain n2 --wait --server https://n1.example.com`,
 		Args: exactArgs("NODE"),
 	}
-	wait := cmd.Flags().Bool("wait", false, "wait until the node has left; fail if it died instead")
+	wait := cmd.Flags().Bool("wait", false, "wait until the node has left; exit with 1 if it dies instead")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
 		d := &drain{session: s, out: out, name: shortNode(args[0])}
 		if *wait {
 			return d.follow(ctx)
 		}
 		res, err := d.begin(ctx)
-		return out.show(res, err, func() error { return out.printf("%s gives its share away\n", d.name) })
+		return out.show(res, err, func() error { return out.printf("draining %s\n", d.name) })
 	})
 	return cmd
 }
@@ -69,7 +71,7 @@ func (d *drain) follow(ctx context.Context) error {
 		switch {
 		case err != nil && d.self && ctx.Err() == nil:
 			return &failure{
-				message: d.name + " is the node that was asked, and answers no more: whether it has left, another node knows",
+				message: d.name + " was serving this command and stopped responding; ask another node whether it has left",
 				notes:   []string{"last seen: " + d.last, "granary cluster nodes --server URL"}, cause: err,
 			}
 		case err != nil:
@@ -93,7 +95,7 @@ func (d *drain) beginWhenSettled(ctx context.Context) error {
 		if !errors.As(err, &rpc) || detailsOf(rpc).reason != kb.ReasonClusterMoving {
 			return err
 		}
-		d.progress("other nodes come or go; waiting for them")
+		d.progress("waiting for another membership change to finish")
 		if err := d.session.sleep(ctx, drainPoll); err != nil {
 			return err
 		}
@@ -130,7 +132,7 @@ func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err
 		}
 	}
 	if found == nil && d.id == "" {
-		return nil, false, &failure{reason: kb.ReasonNodeNotFound, message: "there is no node " + d.name}
+		return nil, false, &failure{reason: kb.ReasonNodeNotFound, message: "no such node: " + d.name}
 	}
 	// A life that nobody knows any more was replaced by the next one of that name.
 	return found, found == nil || gone(found), nil
@@ -148,7 +150,7 @@ func gone(n *granaryv1.Node) bool {
 // end reports how it ended; node is nil when nobody knows that life any more.
 func (d *drain) end(node *granaryv1.Node) error {
 	if node.GetState() == granaryv1.NodeState_NODE_STATE_DEAD {
-		return &failure{message: d.name + " died before it had left; others take over"}
+		return &failure{message: d.name + " died before the drain finished; other nodes take over its partitions"}
 	}
 	if !d.out.json {
 		return d.out.printf("%s has left\n", d.name)

@@ -30,7 +30,7 @@ func grainDoc(arg string) (string, error) {
 	rest, ok := strings.CutPrefix(arg, grainPrefix)
 	kb, doc, found := strings.Cut(rest, "/")
 	if !ok || !found || kb == "" || doc == "" {
-		return "", usagef("%s: want kb/NAME/DOC", arg)
+		return "", usagef("%s: expected kb/NAME/DOC", arg)
 	}
 	return docName(kb, doc), nil
 }
@@ -42,7 +42,7 @@ func shortGrain(doc string) string {
 
 // tenantFlag adds --tenant. Whoever operates a development server may leave it out.
 func tenantFlag(cmd *cobra.Command) func(*session) (string, error) {
-	tenant := cmd.Flags().String("tenant", "", "the tenant (default dev with the token of a data directory)")
+	tenant := cmd.Flags().String("tenant", "", "tenant name (default: dev, with a development server's token)")
 	return func(s *session) (string, error) {
 		switch {
 		case *tenant != "":
@@ -50,16 +50,17 @@ func tenantFlag(cmd *cobra.Command) func(*session) (string, error) {
 		case s.token.dev:
 			return devTenant, nil
 		}
-		return "", usagef("--tenant is missing: an operator belongs to none")
+		return "", usagef("--tenant is required: an operator token has no tenant")
 	}
 }
 
 func (a *app) clusterPlacement() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "placement [kb/NAME]",
-		Short: "Show where a knowledge base, or a tenant, belongs and where it is",
-		Long: "Shows which node the view gives a knowledge base to, and which one the store takes its writes from.\n" +
-			"Without kb/NAME it is about the tenant itself. Names nobody uses have a place too.",
+		Short: "Show which node owns a knowledge base or tenant",
+		Long: `Shows the node that the view assigns a knowledge base to, and the node that the store currently
+accepts its writes from. Without kb/NAME, it shows the tenant's own placement. Names that do not
+exist yet have a placement too.`,
 		Example: `  granary cluster placement kb/handbook --tenant acme
   granary cluster placement --tenant acme --json | jq -r .placement.node`,
 		Args: cobra.MaximumNArgs(1),
@@ -83,13 +84,13 @@ func (a *app) clusterPlacement() *cobra.Command {
 func (o *output) placement(p *granaryv1.Placement) error {
 	by := "partition table"
 	if p.GetOverridden() {
-		by = "relocation of the tenant; the partition table has " + shortNode(p.GetTableNode())
+		by = "tenant relocation; the partition table assigns " + shortNode(p.GetTableNode())
 	}
-	active := "unknown, the node does not answer"
+	active := "unknown (the node is unreachable)"
 	if p.Active != nil {
 		active = map[bool]string{true: "yes", false: "no"}[p.GetActive()]
 	}
-	holder := "nobody"
+	holder := "none"
 	if p.GetHolder() != "" {
 		holder = fmt.Sprintf("%s (epoch %d)", p.GetHolder(), p.GetEpoch())
 	}
@@ -103,9 +104,9 @@ func (o *output) placement(p *granaryv1.Placement) error {
 		{"node", shortNode(p.GetNode())},
 		{"placed by", by},
 		{"partition", fmt.Sprintf("%d of %d", p.GetPartition(), p.GetPartitionCount())},
-		{"there since", since},
-		{"active there", active},
-		{"may write", holder},
+		{"placed since", since},
+		{"active", active},
+		{"current writer", holder},
 		{"view", fmt.Sprint(p.GetViewVersion())},
 	})
 }
@@ -113,16 +114,17 @@ func (o *output) placement(p *granaryv1.Placement) error {
 func (a *app) clusterActivations() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "activations",
-		Short: "List the knowledge bases and tenants that are in memory",
-		Long: "Lists active grains by node. QUEUED calls wait in front of one, PENDING ones it works on. Nodes change\n" +
-			"while they are read: an entry may be missing or outdated.",
+		Short: "List the knowledge bases and tenants loaded in memory",
+		Long: `Lists active grains (virtual actors) by node. QUEUED counts the calls waiting in a grain's mailbox,
+PENDING the calls in progress. The list is not a consistent snapshot: entries may be missing or
+stale.`,
 		Example: `  granary cluster activations --node n2
   granary cluster activations --tenant acme --limit 0 --json | jq '.activations | length'`,
 		Args: cobra.NoArgs,
 	}
-	node := cmd.Flags().String("node", "", "only on this node")
-	tenant := cmd.Flags().String("tenant", "", "only of this tenant")
-	limit := cmd.Flags().Int("limit", activationLimit, "show at most this many; 0 shows all")
+	node := cmd.Flags().String("node", "", "filter by node")
+	tenant := cmd.Flags().String("tenant", "", "filter by tenant")
+	limit := cmd.Flags().Int("limit", activationLimit, "maximum number of entries; 0 shows all")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 		if *limit < 0 {
 			return usagef("--limit must not be negative")
@@ -133,10 +135,10 @@ func (a *app) clusterActivations() *cobra.Command {
 		}
 		err = out.show(all, nil, func() error { return out.activations(all.GetActivations()) })
 		if all.GetNextPageToken() != "" {
-			out.notef("there are more than %d: --limit 0 shows all", *limit)
+			out.notef("showing the first %d; use --limit 0 to show all", *limit)
 		}
 		for _, n := range all.GetUnreachableNodes() {
-			out.notef("%s does not answer: what is active there is missing", shortNode(n))
+			out.notef("node %s is unreachable: its activations are not listed", shortNode(n))
 		}
 		return err
 	})
@@ -175,7 +177,7 @@ func (s *session) activations(ctx context.Context, req *granaryv1.ListActivation
 
 func (o *output) activations(list []*granaryv1.Activation) error {
 	if len(list) == 0 {
-		o.notef("nothing is active")
+		o.notef("no activations")
 		return nil
 	}
 	var rows [][]cell

@@ -13,9 +13,10 @@ import (
 func (a *app) clusterKeys() *cobra.Command {
 	cmd := a.group(&cobra.Command{
 		Use:   "keys",
-		Short: "See and rotate the keys everything is stored under",
-		Long: "Everything a tenant stores is encrypted with keys of its own, which the master key wraps. These commands\n" +
-			"show which keys there are, and rotate both kinds while the cluster serves. No command shows a key.",
+		Short: "List and rotate encryption keys",
+		Long: `Each tenant's data is encrypted with the tenant's own data keys, which the master key wraps
+(envelope encryption). These commands list the keys and rotate both kinds without downtime. They
+never print key material.`,
 		Example: `  granary cluster keys list
   granary cluster keys rotate --tenant acme
   granary cluster keys reencrypt --tenant acme
@@ -28,7 +29,7 @@ func (a *app) clusterKeys() *cobra.Command {
 func (a *app) clusterKeysList() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the keys of tenants: which, how old, under which master key",
+		Short: "List each tenant's data key, its age and its master key",
 		Example: `  granary cluster keys list
   granary cluster keys list --json | jq -r '.keys[] | select(.masterKeyId != "c0ffee00") | .tenant'`,
 		Args: cobra.NoArgs,
@@ -55,9 +56,10 @@ func (o *output) tenantKeys(list []*granaryv1.TenantKeys) error {
 func (a *app) clusterKeysRotate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rotate",
-		Short: "Give a tenant a new key; what is stored stays readable",
-		Long: "What the tenant writes from now on is sealed with a new key, on all nodes within seconds. What it wrote\n" +
-			"before stays under the keys it was written with, which are kept until it is re-encrypted.",
+		Short: "Rotate a tenant's data key",
+		Long: `Creates a new data key. Within seconds, all nodes encrypt the tenant's new writes with it. Existing
+data stays readable under the previous keys, which are kept until you run "granary cluster keys
+reencrypt".`,
 		Example: `  granary cluster keys rotate --tenant acme`,
 		Args:    cobra.NoArgs,
 	}
@@ -71,7 +73,7 @@ func (a *app) clusterKeysRotate() *cobra.Command {
 		res, err := call(ctx, s, s.keys.RotateKey, req)
 		return out.show(res, err, func() error {
 			k := res.GetKeys()
-			return out.printf("%s is sealed with key %s from now on (version %d)\n", shortTenant(k.GetTenant()), k.GetKeyId(), k.GetVersion())
+			return out.printf("new data of %s is encrypted with key %s (version %d)\n", shortTenant(k.GetTenant()), k.GetKeyId(), k.GetVersion())
 		})
 	})
 	return cmd
@@ -80,12 +82,14 @@ func (a *app) clusterKeysRotate() *cobra.Command {
 func (a *app) clusterKeysReencrypt() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reencrypt",
-		Short: "Encrypt all that a tenant stored with its last key, and destroy the earlier keys",
-		Long: "Encrypts again, with the key that seals now, all that the tenant stored under earlier ones, while the cluster\n" +
-			"serves; it works half of the time, so that others come first. Search indexes are forgotten and built again when\n" +
-			"they are needed. A pass that begins ten minutes after the last rotation ends with the destruction of the\n" +
-			"earlier keys; after an earlier one this says when to run it again. It may be ended and run again at any time:\n" +
-			"what is done is not done again. Back-ups from before still need the earlier keys, which are in them.",
+		Short: "Re-encrypt a tenant's data and destroy its previous keys",
+		Long: `Re-encrypts all of the tenant's data with its current key, without downtime. The work is throttled
+to half of the time, to leave room for other requests. Search indexes are discarded and rebuilt on
+demand.
+
+A run that starts at least ten minutes after the last rotation destroys the previous keys when it
+finishes. An earlier run prints when to run the command again. You can interrupt and restart it at
+any time without repeating work. Older backups still need the previous keys, and contain them.`,
 		Example: `  granary cluster keys reencrypt --tenant acme`,
 		Args:    cobra.NoArgs,
 	}
@@ -105,7 +109,7 @@ func (a *app) clusterKeysReencrypt() *cobra.Command {
 			res.SealedCount += sum.GetSealedCount()
 			res.BrokenCount += sum.GetBrokenCount()
 			if sum = res; res.GetNextPageToken() != "" && !out.json {
-				if err := out.printf("%s next: %d values seen, %d encrypted again\n", res.GetStage(), res.GetSeenCount(), res.GetSealedCount()); err != nil {
+				if err := out.printf("next stage %s: %d values scanned, %d re-encrypted\n", res.GetStage(), res.GetSeenCount(), res.GetSealedCount()); err != nil {
 					return err
 				}
 			}
@@ -117,28 +121,30 @@ func (a *app) clusterKeysReencrypt() *cobra.Command {
 
 func (o *output) reencrypted(r *granaryv1.ReencryptTenantResponse) error {
 	if n := r.GetBrokenCount(); n > 0 {
-		if err := o.printf("%d values do not open and stay as they are: the log says which\n", n); err != nil {
+		if err := o.printf("%d values could not be decrypted and were left unchanged; see the server log\n", n); err != nil {
 			return err
 		}
 	}
-	what := fmt.Sprintf("%d values seen, %d encrypted again", r.GetSeenCount(), r.GetSealedCount())
+	what := fmt.Sprintf("%d values scanned, %d re-encrypted", r.GetSeenCount(), r.GetSealedCount())
 	switch {
 	case r.GetDestroyedCount() > 0:
-		return o.printf("%s; earlier keys destroyed: %d\n", what, r.GetDestroyedCount())
+		return o.printf("%s; previous keys destroyed: %d\n", what, r.GetDestroyedCount())
 	case r.GetComplete():
-		return o.printf("%s; there are no earlier keys\n", what)
+		return o.printf("%s; no previous keys remain\n", what)
 	}
-	return o.printf("%s; the earlier keys are still there: run this again after %s to destroy them\n", what, r.GetNotBefore().AsTime().Format(time.RFC3339))
+	return o.printf("%s; the previous keys still exist: run this command again after %s to destroy them\n", what, r.GetNotBefore().AsTime().Format(time.RFC3339))
 }
 
 func (a *app) clusterKeysMaster() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rotate-master",
-		Short: "Wrap the keys of all tenants under the first master key",
-		Long: "Wraps the keys of all tenants under the first key of the master key file, or, with a key service, under a\n" +
-			"new one. With a file: add the new key as the last line on all nodes, then make it the first on all nodes\n" +
-			"(granary master-key), then run this; nodes read the file again by themselves. It may be ended and run again\n" +
-			"at any time. When it is done, and back-ups that need the old key are gone, the old key can go.",
+		Short: "Rewrap all data keys with the primary master key",
+		Long: `Rewraps every tenant's data keys with the primary (first) key of the master key file. With a key
+management service (KMS), it uses a new master key. You can interrupt and restart it at any time.
+
+With a key file, first add the new key on all nodes, then make it the primary key on all nodes (see
+"granary master-key"), then run this command. Nodes reload the file automatically. Remove the old
+key only after this command has finished and no backup needs it.`,
 		Example: `  granary cluster keys rotate-master`,
 		Args:    cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
@@ -152,7 +158,7 @@ func (a *app) clusterKeysMaster() *cobra.Command {
 				sum = res
 			}
 			return out.show(sum, nil, func() error {
-				return out.printf("all keys are wrapped by master key %s, %d of them newly\n", sum.GetMasterKeyId(), sum.GetWrappedCount())
+				return out.printf("all data keys are wrapped by master key %s (%d rewrapped)\n", sum.GetMasterKeyId(), sum.GetWrappedCount())
 			})
 		}),
 	}

@@ -11,9 +11,9 @@ import (
 func (a *app) clusterDeadLetters() *cobra.Command {
 	return &cobra.Command{
 		Use:   "dead-letters",
-		Short: "List documents whose processing was given up",
-		Long: "Lists documents of all tenants that took a node down too often while they were processed. They are left\n" +
-			"alone until somebody retries them.",
+		Short: "List documents in the dead-letter queue",
+		Long: `Lists documents of all tenants that repeatedly crashed a node during processing. They are not
+processed again until you run "granary cluster retry".`,
 		Example: `  granary cluster dead-letters
   granary cluster dead-letters --json | jq -r '.deadLetters[] | .tenant + " " + .document'`,
 		Args: cobra.NoArgs,
@@ -21,7 +21,7 @@ func (a *app) clusterDeadLetters() *cobra.Command {
 			all, err := listAll(ctx, s, s.cluster.ListDeadLetters, &granaryv1.ListDeadLettersRequest{PageSize: listPage})
 			return out.show(all, err, func() error {
 				if len(all.GetDeadLetters()) == 0 {
-					out.notef("there are no dead letters")
+					out.notef("no dead letters")
 					return nil
 				}
 				var rows [][]cell
@@ -37,8 +37,8 @@ func (a *app) clusterDeadLetters() *cobra.Command {
 func (a *app) clusterRetry() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "retry kb/NAME/DOC",
-		Short:   "Process a document again that was given up",
-		Long:    "Queues a dead letter again. It is one more chance: if it takes nodes down again, it is given up again.",
+		Short:   "Retry a document from the dead-letter queue",
+		Long:    `Queues the document again. If it keeps crashing nodes, it returns to the dead-letter queue.`,
 		Example: "  granary cluster retry kb/handbook/leave.md --tenant acme",
 		Args:    exactArgs("kb/NAME/DOC"),
 	}
@@ -53,7 +53,7 @@ func (a *app) clusterRetry() *cobra.Command {
 			return err
 		}
 		res, err := call(ctx, s, s.cluster.RetryDeadLetter, req)
-		return out.show(res, err, func() error { return out.printf("%s is queued again\n", shortGrain(req.GetDocument())) })
+		return out.show(res, err, func() error { return out.printf("requeued %s\n", shortGrain(req.GetDocument())) })
 	})
 	return cmd
 }

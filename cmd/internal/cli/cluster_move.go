@@ -12,18 +12,18 @@ import (
 func (a *app) clusterRelocate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "relocate TENANT",
-		Short: "Move a tenant with all its knowledge bases to a node",
-		Long: "Places a tenant on the node of --to, whatever the partition table says. Without --to it goes back to\n" +
-			"where the table has it.",
+		Short: "Move a tenant and its knowledge bases to a node",
+		Long: `Pins a tenant to the node given by --to, overriding the partition table. Without --to, it removes
+the override.`,
 		Example: `  granary cluster relocate acme --to n3
   granary cluster relocate acme`,
 		Args: exactArgs("TENANT"),
 	}
-	to := cmd.Flags().String("to", "", "the node; without it the partition table decides again")
+	to := cmd.Flags().String("to", "", "target node (default: follow the partition table)")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
 		if cmd.Flags().Changed("to") && *to == "" {
 			// A script's empty variable must not move a tenant.
-			return usagef("--to is empty; leave it out to give the tenant back to the partition table")
+			return usagef("--to is empty; omit it to place the tenant by the partition table")
 		}
 		res, err := call(ctx, s, s.cluster.RelocateTenant, &granaryv1.RelocateTenantRequest{Tenant: args[0], Node: *to})
 		return out.show(res, err, func() error {
@@ -39,15 +39,16 @@ func (a *app) clusterRelocate() *cobra.Command {
 func (a *app) clusterRebalance() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Move tenants off overloaded and sick nodes now",
-		Long: "Moves tenants away from nodes that are sick or at a load of 0.8 and above, to where 0.4 locality + 0.4\n" +
-			"headroom + 0.2 nearness is clearly better, and those back whose own node has room again. The cluster\n" +
-			"does the same by itself from time to time.",
+		Short: "Move tenants off overloaded and unhealthy nodes",
+		Long: `Moves tenants off nodes that are unhealthy or have a load of 0.8 or more. A tenant moves only to a
+node with a clearly better score (0.4 locality + 0.4 headroom + 0.2 nearness). Relocated tenants
+return when their original node has capacity again. The cluster also rebalances periodically on its
+own.`,
 		Example: `  granary cluster rebalance --dry-run
   granary cluster rebalance --json | jq '.moves | length'`,
 		Args: cobra.NoArgs,
 	}
-	dryRun := cmd.Flags().Bool("dry-run", false, "print the moves, make none")
+	dryRun := cmd.Flags().Bool("dry-run", false, "show the planned moves without applying them")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 		res, err := call(ctx, s, s.cluster.Rebalance, &granaryv1.RebalanceRequest{DryRun: *dryRun})
 		return out.show(res, err, func() error {
@@ -59,7 +60,7 @@ func (a *app) clusterRebalance() *cobra.Command {
 				return err
 			}
 			if *dryRun {
-				out.notef("%d tenants would move; none did", len(res.GetMoves()))
+				out.notef("dry run: %d tenants would move", len(res.GetMoves()))
 			}
 			return nil
 		})
@@ -74,7 +75,7 @@ func (o *output) moves(moves []*granaryv1.TenantMove) error {
 		rows = append(rows, cells(shortTenant(m.GetTenant()), dash(shortNode(m.GetFrom())), shortNode(m.GetTo()), m.GetReason(),
 			scoreTotalText(from)+" -> "+scoreTotalText(to), scorePartsText(from)+" -> "+scorePartsText(to)))
 	}
-	return o.table([]string{"TENANT", "FROM", "TO", "WHY", "SCORE", "LOCALITY/HEADROOM/NEARNESS"}, rows)
+	return o.table([]string{"TENANT", "FROM", "TO", "REASON", "SCORE", "LOCALITY/HEADROOM/NEARNESS"}, rows)
 }
 
 func scoreTotalText(s *granaryv1.PlacementScore) string {

@@ -13,12 +13,16 @@ func (a *app) clusterReport() *cobra.Command {
 	req := &granaryv1.GetUsageReportRequest{}
 	cmd := &cobra.Command{
 		Use:   "report",
-		Short: "Tell what the service was used for, day by day",
-		Long: "Lists days of UTC with what tenants did: different USERS on the day and in the 30 days that end with it\n" +
-			"(30D), CALLS and those that FAILED by the server's fault, SEARCHES and the average score of their best hit,\n" +
-			"knowledge bases created (KBS), the share of new ones that are ready, documents that became ready (DOCS) and\n" +
-			"what they took on average, how often answers were RATED, the average rating, and the availability (UP).\n" +
-			"The sums are exact, whatever happened to nodes: nothing is lost or counted twice.",
+		Short: "Show daily usage statistics",
+		Long: `Shows usage for each UTC day. The totals are exact: node failures neither lose nor duplicate counts.
+
+  USERS, 30D       distinct users on that day, and in the 30 days up to it
+  CALLS, FAILED    API calls, and those that failed with a server error
+  SEARCHES, SCORE  searches, and the average score of their top hit
+  KBS, READY       knowledge bases created, and the share of them that are ready
+  DOCS, TIME       documents processed, and the average processing time
+  RATED, AVG       ratings received, and the average rating
+  UP               availability`,
 		Example: `  granary cluster report --days 7
   granary cluster report --tenant acme
   granary cluster report --json | jq .total.documentsProcessed`,
@@ -28,8 +32,8 @@ func (a *app) clusterReport() *cobra.Command {
 			return out.show(res, err, func() error { return out.report(res) })
 		}),
 	}
-	cmd.Flags().Int32Var(&req.Days, "days", 30, "how many days, up to 400; the last one is today")
-	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "only of this tenant (default: all)")
+	cmd.Flags().Int32Var(&req.Days, "days", 30, "number of days up to and including today, at most 400")
+	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "filter by tenant (default: all)")
 	return cmd
 }
 
@@ -52,7 +56,7 @@ func (o *output) report(r *granaryv1.GetUsageReportResponse) error {
 	for i := range total {
 		total[i].style = bold
 	}
-	return o.table([]string{"DAY", "USERS", "30D", "CALLS", "FAILED", "SEARCHES", "SCORE", "KBS", "READY", "DOCS", "EACH", "RATED", "GOOD", "UP"}, append(rows, total))
+	return o.table([]string{"DAY", "USERS", "30D", "CALLS", "FAILED", "SEARCHES", "SCORE", "KBS", "READY", "DOCS", "TIME", "RATED", "AVG", "UP"}, append(rows, total))
 }
 
 // average prints one, or that there was nothing to average.

@@ -14,10 +14,11 @@ import (
 func (a *app) clusterScalingPlan() *cobra.Command {
 	return &cobra.Command{
 		Use:   "scaling-plan",
-		Short: "Tell how many nodes there should be, and why",
-		Long: "Shows for the nodes that serve clients (api), those that own knowledge bases (processing) and those that\n" +
-			"search vectors how many there are and should be, by their load now and in a quarter of an hour. LOAD and\n" +
-			"EXPECTED are in instances that would be fully used. It changes nothing: granary-autoscaler does.",
+		Short: "Show the recommended number of nodes, with reasons",
+		Long: `Shows the current and recommended number of instances for each group: api (serves clients),
+processing (owns knowledge bases) and vector search. LOAD is the current load and EXPECTED the
+15-minute forecast, both in fully utilized instances. This command changes nothing;
+granary-autoscaler applies the plan.`,
 		Example: `  granary cluster scaling-plan
   granary cluster scaling-plan --json | jq -r '.decisions[] | select(.targetInstances != .instances) | .group'`,
 		Args: cobra.NoArgs,
@@ -25,7 +26,7 @@ func (a *app) clusterScalingPlan() *cobra.Command {
 			res, err := call(ctx, s, s.cluster.GetScalingPlan, &granaryv1.GetScalingPlanRequest{})
 			return out.show(res, err, func() error {
 				for _, n := range res.GetUnreachableNodes() {
-					out.notef("%s does not answer", shortNode(n))
+					out.notef("node %s is unreachable", shortNode(n))
 				}
 				return out.scalingPlan(res.GetDecisions())
 			})
@@ -54,7 +55,7 @@ func (o *output) scalingPlan(all []*granaryv1.ScalingDecision) error {
 		row := append(cells(scalingGroupText(d.GetGroup()), dashZero(d.GetInstances())), target)
 		rows = append(rows, append(row, cells(load, expected, latency, fmt.Sprint(d.GetQueueLength()), strings.Join(why, "; "))...))
 	}
-	return o.table([]string{"GROUP", "INSTANCES", "TARGET", "LOAD", "EXPECTED", "LATENCY", "QUEUE", "WHY"}, rows)
+	return o.table([]string{"GROUP", "INSTANCES", "TARGET", "LOAD", "EXPECTED", "LATENCY", "QUEUE", "REASON"}, rows)
 }
 
 func scalingGroupText(g granaryv1.ScalingGroup) string {

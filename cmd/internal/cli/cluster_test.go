@@ -168,12 +168,12 @@ func TestClusterUsageErrors_A7(t *testing.T) {
 		{[]string{"relocate"}, "TENANT is missing"},
 		{[]string{"relocate", "acme", "--to", ""}, "--to is empty"},
 		{[]string{"cache", "invalidate", "--tenant", ""}, "--tenant is empty"},
-		{[]string{"placement", "kb/handbook"}, "--tenant is missing"},
+		{[]string{"placement", "kb/handbook"}, "--tenant is required"},
 		{[]string{"placement", "a", "b", "--tenant", "acme"}, "accepts at most 1 arg"},
 		{[]string{"activations", "--limit", "-1"}, "--limit must not be negative"},
-		{[]string{"retry", "handbook/d1", "--tenant", "acme"}, "want kb/NAME/DOC"},
-		{[]string{"retry", "kb/handbook", "--tenant", "acme"}, "want kb/NAME/DOC"},
-		{[]string{"retry", "kb/handbook/d1"}, "--tenant is missing"},
+		{[]string{"retry", "handbook/d1", "--tenant", "acme"}, "expected kb/NAME/DOC"},
+		{[]string{"retry", "kb/handbook", "--tenant", "acme"}, "expected kb/NAME/DOC"},
+		{[]string{"retry", "kb/handbook/d1"}, "--tenant is required"},
 		{[]string{"node"}, `did you mean "nodes"`},
 	} {
 		r := granary(t, url, world{}, append([]string{"cluster"}, c.args...)...)
@@ -221,7 +221,7 @@ func TestEmptyClusterListsSaySo_A7(t *testing.T) {
 		return &granaryv1.RebalanceResponse{}, nil
 	}}
 	url := f.serve(t, false)
-	for command, says := range map[string]string{"activations": "nothing is active", "dead-letters": "no dead letters", "advise": "nothing is worth a change", "rebalance": "nothing to move"} {
+	for command, says := range map[string]string{"activations": "no activations", "dead-letters": "no dead letters", "advise": "no recommendations", "rebalance": "nothing to move"} {
 		r := granary(t, url, world{}, "cluster", command)
 		wantCode(t, r, ExitOK)
 		if r.stdout != "" || !strings.Contains(r.stderr, says) {
@@ -322,10 +322,10 @@ func TestDrainWaitFollowsTheNodeUntilItHasLeft_A7(t *testing.T) {
 		"forgotten":            {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), nil}}, ExitOK, []string{"n2 has left"}},
 		"came back as another": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#c", live, 9)}}, ExitOK, []string{"n2 has left"}},
 		"had left":             {&draining{states: []*granaryv1.Node{n2("n2#b", left, 0)}}, ExitOK, []string{"n2 has left"}},
-		"dies":                 {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", dead, 0)}}, ExitFailed, []string{"n2 died before it had left"}},
+		"dies":                 {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", dead, 0)}}, ExitFailed, []string{"n2 died before the drain finished"}},
 		"waits for others": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}, begin: []error{moving, moving}}, ExitOK,
-			[]string{"other nodes come or go", "n2 has left"}},
-		"is not there": {&draining{states: []*granaryv1.Node{nil}}, ExitFailed, []string{"NODE_NOT_FOUND: there is no node n2"}},
+			[]string{"waiting for another membership change", "n2 has left"}},
+		"is not there": {&draining{states: []*granaryv1.Node{nil}}, ExitFailed, []string{"NODE_NOT_FOUND: no such node: n2"}},
 		"is refused": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1)}, begin: []error{rpcError(t, connect.CodeFailedPrecondition, "NODE_STATE", "the last node", 0)}},
 			ExitFailed, []string{"NODE_STATE: the last node"}},
 		"the connection breaks": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1)}, fail: rpcError(t, connect.CodeInternal, "INTERNAL", "broken", 0)},
@@ -349,7 +349,7 @@ func TestDrainWaitOfTheNodeThatAnswersSaysWhatItSawLast_A7(t *testing.T) {
 	var sleeps []time.Duration
 	r := granary(t, (&fake{answer: d.answer}).serve(t, false), world{sleeps: &sleeps}, "cluster", "drain", "n2", "--wait")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "n2 is the node that was asked, and answers no more", "last seen: n2: DRAINING, 5 partitions")
+	wantContains(t, r.stderr, "n2 was serving this command and stopped responding", "last seen: n2: DRAINING, 5 partitions")
 	if len(sleeps) < 2 || sleeps[0] != drainPoll || sleeps[len(sleeps)-1] != 20*time.Second {
 		t.Errorf("pauses %v", sleeps)
 	}
@@ -370,11 +370,11 @@ func TestWhatDidNotDropItsCacheIsNamed_D2(t *testing.T) {
 	url := (&fake{answer: clusterScript}).serve(t, false)
 	r := granary(t, url, world{}, "cluster", "cache", "invalidate", "questions")
 	wantCode(t, r, ExitOK)
-	wantContains(t, r.stdout, "dropped on 2 nodes and in Redis; 12 values were in memory")
+	wantContains(t, r.stdout, "invalidated on 2 nodes and in Redis; 12 entries were in memory")
 	r = granary(t, url, world{}, "cluster", "cache", "invalidate", "--tenant", "away")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stdout, "dropped on n1;")
-	wantContains(t, r.stderr, "not dropped by n2, Redis, which did not answer")
+	wantContains(t, r.stdout, "invalidated on n1;")
+	wantContains(t, r.stderr, "cache not invalidated on n2, Redis: unreachable")
 }
 
 // H3: an operator is told how far an upgrade is, and until when there is a way back.
@@ -382,7 +382,7 @@ func TestAnUpgradeIsTold_H3(t *testing.T) {
 	until := timestamppb.New(time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC))
 	for says, r := range map[string]*granaryv1.FinishUpgradeResponse{
 		"finished":                   {Finished: true},
-		"n1, n3 still":               {OlderNodes: []string{"nodes/n1", "nodes/n3"}},
+		"waiting for n1, n3":         {OlderNodes: []string{"nodes/n1", "nodes/n3"}},
 		"until 2027-01-02T03:04:05Z": {FinishTime: until},
 	} {
 		f := &fake{answer: func(proto.Message) (proto.Message, error) { return r, nil }}

@@ -12,14 +12,15 @@ import (
 func (a *app) clusterUpgrade() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Tell whether an upgrade is finished, or finish it",
-		Long: "For a day after all nodes have a new release, those of the one before can be started again. What is new\n" +
-			"waits until that is over: by itself, or with --finish at once.",
+		Short: "Show the status of a rolling upgrade, or finalize it",
+		Long: `After all nodes run a new release, you can roll back to the previous release for one day by default
+(the rollback window, cluster.way_back). Features that the previous release cannot read stay
+disabled until the window closes. --finish closes it immediately.`,
 		Example: `  granary cluster upgrade
   granary cluster upgrade --finish`,
 		Args: cobra.NoArgs,
 	}
-	finish := cmd.Flags().Bool("finish", false, "end the way back to the release before")
+	finish := cmd.Flags().Bool("finish", false, "close the rollback window now; this cannot be undone")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 		res, err := call(ctx, s, s.cluster.FinishUpgrade, &granaryv1.FinishUpgradeRequest{DryRun: !*finish})
 		return out.show(res, err, func() error { return out.upgrade(res) })
@@ -34,11 +35,11 @@ func (o *output) upgrade(r *granaryv1.FinishUpgradeResponse) error {
 	}
 	switch {
 	case r.GetFinished():
-		return o.printf("finished: the release before cannot be started any more\n")
+		return o.printf("finished: rollback to the previous release is no longer possible\n")
 	case len(older) > 0:
-		return o.printf("under way: %s still to be replaced\n", strings.Join(older, ", "))
+		return o.printf("in progress: waiting for %s to be upgraded\n", strings.Join(older, ", "))
 	case r.GetFinishTime() == nil:
-		return o.printf("all nodes are replaced; the release before can still be started\n")
+		return o.printf("all nodes are upgraded; rollback is still possible\n")
 	}
-	return o.printf("all nodes are replaced; the release before can still be started until %s\n", stamp(r.GetFinishTime()))
+	return o.printf("all nodes are upgraded; rollback is possible until %s\n", stamp(r.GetFinishTime()))
 }

@@ -424,7 +424,7 @@ func TestAnswersSayWhenNothingSeemsToAnswer_C5(t *testing.T) {
 	}}
 	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "capital of Australia")
 	wantCode(t, r, ExitOK)
-	if want := "note: nothing seems to answer this; the hits are what comes nearest\n"; r.stderr != want {
+	if want := "note: low confidence: these are the closest matches, but none appears to answer the query\n"; r.stderr != want {
 		t.Errorf("stderr %q, want %q", r.stderr, want)
 	}
 }
@@ -442,8 +442,8 @@ func TestAnswersSayWhatTheyLack_K5(t *testing.T) {
 	}}
 	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "q", "--allow-stale")
 	wantCode(t, r, ExitOK)
-	for _, want := range []string{"note: the hits have no text\n", "note: stale: as of revision 78, newer changes may be missing\n",
-		"note: documents still being processed: 2 not found yet, 5 found by words only\n"} {
+	for _, want := range []string{"note: the hits have no text\n", "note: stale results as of revision 78; newer changes may be missing\n",
+		"note: documents are still being processed: 2 not searchable yet, 5 by keyword search only\n"} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("stderr lacks %q: %q", want, r.stderr)
 		}
@@ -474,4 +474,15 @@ func TestDocDeleteGoesOnAfterAFailure(t *testing.T) {
 	wantCode(t, r, ExitFailed)
 	wantContains(t, r.stdout, "deleted b")
 	wantContains(t, r.stderr, "failed a: DOCUMENT_NOT_FOUND: no such document", "1 of 2 documents")
+}
+
+// B4: CONCURRENCY_LIMIT also stands for a node at capacity, so the CLI does not blame the tenant alone.
+func TestQueuedDocumentNamesBothCausesOfItsWait_B4(t *testing.T) {
+	f := &fake{answer: func(proto.Message) (proto.Message, error) {
+		return &granaryv1.GetDocumentResponse{Document: &granaryv1.Document{
+			State: granaryv1.DocumentState_DOCUMENT_STATE_QUEUED, WaitReason: "CONCURRENCY_LIMIT"}}, nil
+	}}
+	r := granary(t, f.serve(t, false), world{}, "doc", "get", "handbook", "a")
+	wantCode(t, r, ExitOK)
+	wantContains(t, r.stdout, "CONCURRENCY_LIMIT", "the node is at capacity", "concurrency limit", "granary usage")
 }

@@ -19,20 +19,25 @@ import (
 func (a *app) kbCompare() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "compare NAME BEFORE [AFTER]",
-		Short: "Compare two revisions, settings or generations on a set of questions",
-		Long: "Searches for each question twice, and tells which answers got better and which got worse.\n\n" +
-			"BEFORE and AFTER are now, a revision, generation=N or settings such as mode=keyword, joined by commas.\n" +
-			"AFTER is now unless it is given. Flags hold for both.\n\n" +
-			"The questions are the knowledge base's test questions, or those of a file: one a line, or CSV, TSV,\n" +
-			"JSON or JSON Lines with question and, for the right answer, document or phrase.",
+		Short: "Compare search quality between revisions, settings or index versions",
+		Long: `Runs each test question against two configurations and reports which results improved and which
+regressed.
+
+BEFORE and AFTER are comma-separated lists of: "now", a revision number, generation=N (an index
+version), or search settings such as mode=keyword. AFTER defaults to "now". Flags apply to both
+sides.
+
+The questions are the knowledge base's test questions, or those in --questions. The file has one
+question per line, or is CSV, TSV, JSON or JSON Lines with a "question" field. A "document" or
+"phrase" field gives the expected result.`,
 		Example: `  granary kb compare handbook 42
   granary kb compare handbook mode=keyword mode=hybrid,keyword-weight=0.3 --questions questions.csv
   granary kb compare handbook now generation=2 --fail-if-worse`,
 		Args: argRange(3, []string{"NAME", "BEFORE"}),
 	}
-	file := cmd.Flags().String("questions", "", "`file` with the questions, - for standard input")
-	filter := cmd.Flags().String("filter", "", "only chunks for which this `expression` holds")
-	strict := cmd.Flags().Bool("fail-if-worse", false, "exit with 1 if an answer got worse, or could not be judged")
+	file := cmd.Flags().String("questions", "", "`file` with test questions, or - for standard input")
+	filter := cmd.Flags().String("filter", "", "filter `expression` on document fields and metadata")
+	strict := cmd.Flags().Bool("fail-if-worse", false, "exit with 1 if any result regressed or could not be judged")
 	set := addSettings(cmd, "retrieval.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
 		var sides [2]*granaryv1.SearchRequest
@@ -55,7 +60,7 @@ func (a *app) kbCompare() *cobra.Command {
 			return err
 		}
 		if worse, open := c.Counts[quality.Worse], c.Counts[quality.Changed]+c.Counts[quality.Unsure]; *strict && worse+open > 0 {
-			return &failure{message: fmt.Sprintf("%d of %d answers got worse, %d could not be judged", worse, len(pairs), open)}
+			return &failure{message: fmt.Sprintf("%d of %d results got worse, %d could not be judged", worse, len(pairs), open)}
 		}
 		return nil
 	})
@@ -77,7 +82,7 @@ func parseSide(text string, both *granaryv1.Config) (*granaryv1.SearchRequest, e
 		if number := numbers[key]; number != nil {
 			n, err := strconv.ParseInt(value, 10, 64)
 			if err != nil || n < 1 {
-				return nil, fmt.Errorf("%q is not the number of a %s", value, key)
+				return nil, fmt.Errorf("%q is not a valid %s number", value, key)
 			}
 			*number = n
 			continue
@@ -89,7 +94,7 @@ func parseSide(text string, both *granaryv1.Config) (*granaryv1.SearchRequest, e
 			}
 		}
 		if !strings.HasPrefix(path, "retrieval.") {
-			return nil, fmt.Errorf("%s is no setting of a search; build it with granary kb rebuild --hold, and compare generation=N", key)
+			return nil, fmt.Errorf("%s is not a search setting; reindex with granary kb rebuild --hold, then compare generation=N", key)
 		}
 		if err := setPath(config, path, value); err != nil {
 			return nil, err
@@ -130,7 +135,7 @@ func (s *session) searchBoth(ctx context.Context, out *output, sides [2]*granary
 func (s *session) searchAsAsked(ctx context.Context, req *granaryv1.SearchRequest) (*granaryv1.SearchResponse, error) {
 	res, err := call(ctx, s, s.search.Search, req)
 	if err == nil && (req.GetAsOfRevision() != 0 || req.GetGeneration() != 0) && res.GetCurrentRevision() == 0 {
-		return nil, &failure{message: "the server is of a release that cannot search other revisions or generations"}
+		return nil, &failure{message: "the server does not support searching other revisions or generations; upgrade it"}
 	}
 	return res, err
 }
@@ -168,7 +173,7 @@ func (o *output) comparison(c quality.Comparison) error {
 		}
 	}
 	if len(rows) > 0 {
-		if err := o.table([]string{"ANSWER", "RANK BEFORE", "AFTER", "FIRST HIT BEFORE", "AFTER", "QUESTION"}, rows); err != nil {
+		if err := o.table([]string{"RESULT", "RANK BEFORE", "AFTER", "FIRST HIT BEFORE", "AFTER", "QUESTION"}, rows); err != nil {
 			return err
 		}
 		if err := o.printf("\n"); err != nil {

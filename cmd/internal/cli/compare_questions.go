@@ -37,7 +37,7 @@ func (a *app) questions(ctx context.Context, s *session, out *output, base, file
 func (s *session) testQuestions(ctx context.Context, base string) (list []kb.TestQuestion, err error) {
 	res, err := call(ctx, s, s.quality.ListTestQuestions, &granaryv1.ListTestQuestionsRequest{KnowledgeBase: kbName(base)})
 	if err == nil && len(res.GetQuestions()) == 0 {
-		err = &failure{reason: kb.ReasonTestSetEmpty, message: "the knowledge base has no test questions; add some in the console, or name a file with --questions"}
+		err = &failure{reason: kb.ReasonTestSetEmpty, message: "the knowledge base has no test questions; add some in the console, or pass a file with --questions"}
 	}
 	for _, stored := range res.GetQuestions() {
 		q := kb.TestQuestion{Query: stored.GetQuery(), Phrase: stored.GetPhrase()}
@@ -57,7 +57,7 @@ func (s *session) resolveDocuments(ctx context.Context, out *output, base string
 			if ids[name] == "" {
 				id, err := s.documentID(ctx, base, name)
 				if noSuchDocument(err) {
-					out.notef("note: there is no document %q; neither side can find it", name)
+					out.notef("note: the expected document %q does not exist, so neither side can find it", name)
 					id, err = name, nil
 				}
 				if err != nil {

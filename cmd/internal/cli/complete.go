@@ -30,6 +30,7 @@ func flagValues() map[string][]string {
 		"says":         enumValues(granaryv1.FeedbackKind(0).Descriptor()),
 		"state":        enumValues(granaryv1.DocumentState(0).Descriptor()),
 		"tier":         {"starter", "professional", "enterprise"},
+		"vectors":      {"embedded", "qdrant"},
 	}
 }
 

@@ -43,7 +43,7 @@ func (f foundToken) note() string {
 		return "no token was sent: " + f.from
 	}
 	if f.kept {
-		return "the token came from " + f.from + "; log in again, or forget it: granary logout"
+		return "the token came from " + f.from + "; log in again, or remove it with: granary logout"
 	}
 	return "the token came from " + f.from
 }
@@ -65,10 +65,10 @@ func (a *app) server() (*url.URL, error) {
 func parseServer(raw string) (*url.URL, error) {
 	u, err := url.Parse(raw)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, usagef("the server must be an http:// or https:// URL, such as %s", DefaultServer)
+		return nil, usagef("the server address must be an http:// or https:// URL, such as %s", DefaultServer)
 	}
 	if u.RawQuery != "" || u.Fragment != "" {
-		return nil, usagef("the server's URL must have no query and no fragment")
+		return nil, usagef("the server URL must not contain a query or fragment")
 	}
 	return u, nil
 }
@@ -93,7 +93,7 @@ func (a *app) logins() (login.Logins, error) {
 	}
 	known, err := login.Read(path)
 	if err != nil {
-		return known, &failure{message: "cannot read the logins: " + err.Error(), cause: err}
+		return known, &failure{message: "cannot read the saved logins: " + err.Error(), cause: err}
 	}
 	return known, nil
 }
@@ -120,7 +120,7 @@ func (a *app) token(from credential, server *url.URL) (foundToken, error) {
 	}
 	if known.Server == addressOf(server) && !onThisMachine(server) {
 		// The data directory is another server's: its token is nobody else's business.
-		return foundToken{from: from.env + " is not set and there is no login to " + server.Redacted() + "; log in: " + from.command}, nil
+		return foundToken{from: from.env + " is not set and you are not logged in to " + server.Redacted() + "; log in: " + from.command}, nil
 	}
 	path := filepath.Join(a.flags.dataDir, from.file)
 	t, err := readToken(path)
@@ -155,7 +155,7 @@ func readToken(path string) (login.Token, error) {
 func oneToken(text string) (login.Token, error) {
 	t := strings.TrimSpace(text)
 	if t == "" || strings.ContainsAny(t, "\r\n") {
-		return "", errors.New("must hold one token")
+		return "", errors.New("must contain exactly one token")
 	}
 	return login.Token(t), nil
 }

@@ -90,7 +90,7 @@ func (d *display) ended(name string, e ending) {
 		d.bad++
 		text := errorText(e.err)
 		if text == "" {
-			text = "it ended as " + stateText(e.state)
+			text = "processing ended in state " + stateText(e.state)
 		}
 		_, _ = fmt.Fprintf(d.out.err, "failed       %s: %s\n", oneLine(name), oneLine(text))
 	}
@@ -120,7 +120,7 @@ func (d *display) progress(p *granaryv1.Progress) {
 		d.current += fmt.Sprintf(" %.0f%%", p.GetFraction()*100)
 	}
 	if w := p.GetWaitReason(); w != "" {
-		d.current += ", waits: " + oneLine(w)
+		d.current += ", waiting: " + waitText(w, nil)
 	}
 	d.draw(false)
 }

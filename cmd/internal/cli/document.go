@@ -24,7 +24,8 @@ const (
 func (a *app) docCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "doc",
-		Short: "Add, read and delete documents",
+		Short: "Add, inspect and delete documents",
+		Long:  `DOC is a document's id, or its display name if only one document has that name.`,
 		Example: `  granary doc add handbook ./docs --wait
   granary doc list handbook --state failed`,
 	}))
@@ -36,7 +37,7 @@ func (a *app) docCommand() *cobra.Command {
 func (a *app) docGet() *cobra.Command {
 	return &cobra.Command{
 		Use:     "get KB DOC",
-		Short:   "Show a document and where its processing stands",
+		Short:   "Show a document and its processing status",
 		Example: "  granary doc get handbook leave.md-1f3870be\n  granary doc get handbook leave.md-1f3870be --json | jq .document.state",
 		Args:    exactArgs("KB", "DOC"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -51,12 +52,12 @@ func (a *app) docGet() *cobra.Command {
 func (a *app) docList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list KB",
-		Short: "List the documents of a knowledge base",
+		Short: "List the documents in a knowledge base",
 		Example: `  granary doc list handbook
   granary doc list handbook --state failed --state embedding`,
 		Args: exactArgs("KB"),
 	}
-	states := cmd.Flags().StringSlice("state", nil, "only documents in this `state`; may be repeated")
+	states := cmd.Flags().StringSlice("state", nil, "filter by `state` (repeatable)")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req := &granaryv1.ListDocumentsRequest{Parent: kbName(args[0]), PageSize: listPage}
 		for _, text := range *states {
@@ -109,7 +110,7 @@ func (o *output) document(d *granaryv1.Document) error {
 		searchable = fmt.Sprintf("version %d", v)
 	}
 	if d.GetKeywordSearchable() {
-		searchable += ", the newest by keywords"
+		searchable += ", latest version by keyword search only"
 	}
 	var metadata []string
 	for k, v := range d.GetMetadata() {
@@ -126,7 +127,7 @@ func (o *output) document(d *granaryv1.Document) error {
 		{"title", d.GetTitle()},
 		{"version", fmt.Sprint(d.GetVersion())},
 		{"state", progressText(d)},
-		{"waits", waitText(d.GetWaitReason(), d.GetWaitUntil())},
+		{"waiting", waitText(d.GetWaitReason(), d.GetWaitUntil())},
 		{"error", errorText(d.GetError())},
 		{"searchable", searchable},
 		{"chunks", fmt.Sprintf("%d, %d with vectors", d.GetChunkCount(), d.GetEmbeddedChunkCount())},
@@ -149,7 +150,7 @@ func (o *output) document(d *granaryv1.Document) error {
 func (a *app) docDelete() *cobra.Command {
 	return &cobra.Command{
 		Use:     "delete KB DOC...",
-		Short:   "Delete documents; searches find nothing of them from then on",
+		Short:   "Delete documents and remove them from search results",
 		Example: "  granary doc delete handbook leave.md-1f3870be",
 		Args:    minArgs("KB", "DOC"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -181,7 +182,7 @@ func (a *app) docDelete() *cobra.Command {
 func (a *app) docCancel() *cobra.Command {
 	return &cobra.Command{
 		Use:     "cancel KB DOC",
-		Short:   "Stop processing a document",
+		Short:   "Cancel the processing of a document",
 		Example: "  granary doc cancel handbook big.pdf-9a0364b9",
 		Args:    exactArgs("KB", "DOC"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -196,9 +197,9 @@ func (a *app) docCancel() *cobra.Command {
 func (a *app) docReprocess() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reprocess KB DOC",
-		Short: "Process a document again from its stored source",
-		Long: "Processes a document again, as a new version, with the settings now in force. What is searchable\n" +
-			"stays so meanwhile.",
+		Short: "Reprocess a document from its stored source",
+		Long: `Processes the document again with the current settings, as a new version. The existing version stays
+searchable until the new one is ready.`,
 		Example: "  granary doc reprocess handbook leave.md-1f3870be\n  granary doc reprocess handbook leave.md-1f3870be --target-words 80",
 		Args:    exactArgs("KB", "DOC"),
 	}
@@ -217,7 +218,7 @@ func (a *app) docReprocess() *cobra.Command {
 func (a *app) docChunks() *cobra.Command {
 	return &cobra.Command{
 		Use:     "chunks KB DOC",
-		Short:   "List the chunks that searches see",
+		Short:   "List a document's indexed chunks",
 		Example: "  granary doc chunks handbook leave.md-1f3870be\n  granary doc chunks handbook leave.md-1f3870be --json | jq '.chunks | length'",
 		Args:    exactArgs("KB", "DOC"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -250,7 +251,7 @@ func (a *app) docText() *cobra.Command {
 	return &cobra.Command{
 		Use:     "text KB DOC",
 		Short:   "Print the text extracted from a document",
-		Long:    "Prints the extracted text, the one that byte offsets of chunks and hits point into.",
+		Long:    `Prints the extracted text. The byte offsets of chunks and search hits refer to this text.`,
 		Example: "  granary doc text handbook leave.md-1f3870be | less",
 		Args:    exactArgs("KB", "DOC"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -281,7 +282,7 @@ func (s *session) text(ctx context.Context, name string) (*granaryv1.GetDocument
 			return nil, err
 		}
 		if req.GetOffset() > 0 && part.GetVersion() != all.GetVersion() {
-			return nil, &failure{message: "the document changed while it was read: run the command again"}
+			return nil, &failure{message: "the document changed while it was being read; run the command again"}
 		}
 		all.Version, all.TotalBytes = part.GetVersion(), part.GetTotalBytes()
 		text.WriteString(part.GetText())

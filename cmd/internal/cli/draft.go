@@ -16,9 +16,10 @@ import (
 func (a *app) draftCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "draft",
-		Short: "Put documents together and look at them before they are added",
-		Long: "A draft holds sources beside a knowledge base for some hours. It shows how they would be cut into chunks and\n" +
-			"what they would come to, and adds all of them at once. To look at a file only, granary doc preview is enough.",
+		Short: "Stage and preview documents before adding them",
+		Long: `A draft is a temporary staging area for a knowledge base. Use it to preview chunking, estimate
+storage and processing time, and then add all sources atomically. Anyone who can add documents to
+the knowledge base can use its drafts. To preview a single file, use "granary doc preview".`,
 		Example: `  granary draft create handbook may
   granary draft add handbook may ./docs travel.pdf
   granary draft estimate handbook may
@@ -43,11 +44,11 @@ func shortDraft(name string) string { return name[strings.LastIndexByte(name, '/
 func (a *app) draftCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "create KB [NAME]",
-		Short:   "Begin a draft",
+		Short:   "Create a draft",
 		Example: "  granary draft create handbook may --keep 8h",
 		Args:    argRange(2, []string{"KB"}),
 	}
-	keep := cmd.Flags().Duration("keep", kb.DefaultDraftLife, "how long it is kept, up to 23h")
+	keep := cmd.Flags().Duration("keep", kb.DefaultDraftLife, "time until the draft expires, at most 23h")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req := &granaryv1.CreateDraftRequest{Parent: kbName(args[0]), Ttl: durationpb.New(*keep), RequestId: requestID()}
 		if len(args) > 1 {
@@ -81,7 +82,7 @@ func (a *app) draftList() *cobra.Command {
 					rows = append(rows, cells(shortDraft(d.GetName()), fmt.Sprint(d.GetSourceCount()), out.bytesText(d.GetSizeBytes()),
 						stamp(d.GetCreateTime()), stamp(d.GetExpireTime())))
 				}
-				return out.table([]string{"DRAFT", "SOURCES", "BYTES", "CREATED", "KEPT UNTIL"}, rows)
+				return out.table([]string{"DRAFT", "SOURCES", "BYTES", "CREATED", "EXPIRES"}, rows)
 			})
 		}),
 	}
@@ -97,7 +98,7 @@ func (a *app) draftShow() *cobra.Command {
 			res, err := call(ctx, s, s.drafts.GetDraft, &granaryv1.GetDraftRequest{Name: draftName(args[0], args[1])})
 			return out.show(res, err, func() error {
 				d := res.GetDraft()
-				out.notef("%d sources, kept until %s", d.GetSourceCount(), stamp(d.GetExpireTime()))
+				out.notef("%d sources, expires %s", d.GetSourceCount(), stamp(d.GetExpireTime()))
 				return out.draftSources(d.GetSources(), false)
 			})
 		}),
@@ -127,15 +128,16 @@ func (o *output) draftSources(sources []*granaryv1.DraftSource, estimated bool) 
 func (a *app) draftAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add KB DRAFT SOURCE...",
-		Short: "Add files, folders, web pages or standard input to a draft",
-		Long:  "Takes the same sources as granary doc add. Adding a file again takes the place of its former bytes.",
+		Short: "Add files, folders, URLs or standard input to a draft",
+		Long: `Accepts the same sources as "granary doc add". Adding a file again replaces its content in the
+draft.`,
 		Example: `  granary draft add handbook may ./docs travel.pdf
   granary draft add handbook may https://example.com/policy.html`,
 		Args: minArgs("KB", "DRAFT", "SOURCE"),
 	}
 	o := addOptions{concurrency: 1}
-	cmd.Flags().StringVar(&o.id, "id", "", "document id, for a single source")
-	cmd.Flags().StringVar(&o.name, "name", "", "display name, for a single source")
+	cmd.Flags().StringVar(&o.id, "id", "", "document id (single source only)")
+	cmd.Flags().StringVar(&o.name, "name", "", "display name (single source only)")
 	o.describing(cmd.Flags())
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		template, err := o.spec(args[0])
@@ -154,7 +156,8 @@ func (a *app) draftAdd() *cobra.Command {
 func (a *app) draftRemove() *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove KB DRAFT NUMBER...",
-		Short:   "Take sources out of a draft, by the numbers that show lists",
+		Short:   "Remove sources from a draft",
+		Long:    `Removes sources by their numbers, which "granary draft show" lists.`,
 		Example: "  granary draft remove handbook may 3",
 		Args:    minArgs("KB", "DRAFT", "NUMBER"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -175,7 +178,7 @@ func (a *app) draftRemove() *cobra.Command {
 func (a *app) draftPreview() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "preview KB DRAFT [NUMBER]",
-		Short:   "Show the chunks that a source of a draft would be cut into",
+		Short:   "Preview the chunks of a source in a draft",
 		Example: "  granary draft preview handbook may 3\n  granary draft preview handbook may 3 --target-words 200 --max-words 250",
 		Args:    argRange(3, []string{"KB", "DRAFT"}),
 	}
@@ -190,7 +193,7 @@ func (a *app) draftPreview() *cobra.Command {
 			return err
 		}
 		if n := len(res.GetDraft().GetSources()); n != 1 {
-			return usagef("the draft has %d sources: say the NUMBER of one, which granary draft show lists", n)
+			return usagef("the draft has %d sources; specify a NUMBER from granary draft show", n)
 		}
 		return s.preview(ctx, out, res.GetDraft().GetSources()[0].GetName(), set.config.GetChunking())
 	})
@@ -200,7 +203,7 @@ func (a *app) draftPreview() *cobra.Command {
 func (a *app) draftEstimate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "estimate KB DRAFT",
-		Short:   "Tell what committing a draft would come to: documents, chunks, storage and time",
+		Short:   "Estimate a draft's documents, chunks, storage and processing time",
 		Example: "  granary draft estimate handbook may\n  granary draft estimate handbook may --target-words 200 --max-words 250",
 		Args:    exactArgs("KB", "DRAFT"),
 	}
@@ -214,14 +217,14 @@ func (a *app) draftEstimate() *cobra.Command {
 func (a *app) draftCommit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "commit KB DRAFT",
-		Short: "Add all sources of a draft to the knowledge base, or none",
-		Long: "Adds all sources of a draft, as granary doc add would, in one step: if one is refused, none is added. Without\n" +
-			"--wait the command ends when all documents are durably queued.",
+		Short: "Add all sources of a draft to the knowledge base atomically",
+		Long: `Adds all sources as "granary doc add" would, in one transaction: if one is rejected, none is added.
+The command returns when all documents are durably queued, or with --wait when all are processed.`,
 		Example: "  granary draft commit handbook may --wait",
 		Args:    exactArgs("KB", "DRAFT"),
 	}
 	set := addSettings(cmd, "chunking.")
-	wait := cmd.Flags().Bool("wait", false, "wait until all documents are processed; fail if one failed")
+	wait := cmd.Flags().Bool("wait", false, "wait until all documents are processed; exit with 1 if any fails")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req := &granaryv1.CommitDraftRequest{Name: draftName(args[0], args[1]), Chunking: set.config.GetChunking(), RequestId: requestID()}
 		show := newDisplay(out)
@@ -280,7 +283,7 @@ func (o *output) committed(res *granaryv1.CommitDraftResponse) error {
 func (a *app) draftDelete() *cobra.Command {
 	return &cobra.Command{
 		Use:     "delete KB DRAFT",
-		Short:   "Delete a draft; the knowledge base stays as it is",
+		Short:   "Discard a draft without changing the knowledge base",
 		Example: "  granary draft delete handbook may",
 		Args:    exactArgs("KB", "DRAFT"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {

@@ -100,7 +100,7 @@ func TestC3_PreviewShowsChunksAndLeavesNoDraft(t *testing.T) {
 	r := granary(t, url, world{}, "doc", "preview", "handbook", file, "--target-words", "90")
 	wantCode(t, r, 0)
 	wantContains(t, r.stdout, "chunk 1 · page 1 · 6 words · Leave\n# Leave\n\nThirty days a year.\n", "chunk 2 · 6 words\nAsk [31mearly.")
-	wantContains(t, r.stderr, "chunks: 2, of about 120 words, 150 at most. Nothing is added yet.")
+	wantContains(t, r.stderr, "chunks: 2 (target 120 words, maximum 150). Preview only: nothing was added.")
 	if added := got[*granaryv1.AddDraftSourceRequest](f); len(added) != 1 || string(added[0].GetData()) != "# Leave" || added[0].GetSpec().GetOrigin() == "" {
 		t.Errorf("added %v", added)
 	}
@@ -117,7 +117,7 @@ func TestC3_PreviewShowsChunksAndLeavesNoDraft(t *testing.T) {
 	r = granary(t, url, world{}, "doc", "preview", "handbook", dir)
 	wantCode(t, r, 1)
 	wantContains(t, r.stdout, "1 new, 0 new versions, 0 unchanged", "about 1.23s", "no: DOCUMENT_LIMIT: it is full")
-	wantContains(t, r.stderr, "1 of 1 sources are still being read", "bad.md: REQUEST_INVALID", "1 of 2 sources were not added")
+	wantContains(t, r.stderr, "1 of 1 sources are still being parsed", "bad.md: REQUEST_INVALID", "1 of 2 sources were not added")
 	if gone := got[*granaryv1.DeleteDraftRequest](f); len(gone) != 2 {
 		t.Errorf("deleted %v", gone)
 	}

@@ -165,7 +165,10 @@ func (s *session) explain(ctx context.Context, err error) error {
 	var f *failure
 	var usage *usageError
 	var rpc *connect.Error
+	var mismatch *tlsError
 	switch {
+	case errors.As(err, &mismatch):
+		return &mismatch.failure
 	case err == nil, errors.As(err, &f), errors.As(err, &usage):
 		return err
 	case ctx.Err() != nil:
@@ -181,28 +184,28 @@ func (s *session) explain(ctx context.Context, err error) error {
 		f.reason = strings.ToUpper(rpc.Code().String())
 	}
 	if f.message == "" {
-		f.message = "the server gave no reason"
+		f.message = "the server returned no error message"
 	}
 	switch {
 	case rpc.Code() == connect.CodeUnauthenticated:
 		f.notes = append(f.notes, s.token.note())
 	case rpc.Code() == connect.CodeDeadlineExceeded && !rpc.IsRemote():
-		f.reason, f.message = kb.ReasonDeadline, fmt.Sprintf("no answer within %s", s.timeout)
-		f.notes = append(f.notes, "a longer wait: --timeout")
+		f.reason, f.message = kb.ReasonDeadline, fmt.Sprintf("no response within %s", s.timeout)
+		f.notes = append(f.notes, "use --timeout to wait longer")
 	}
 	return f
 }
 
 func (s *session) unreachable() string {
-	return fmt.Sprintf("cannot reach %s: is `granary serve --dev` running?", s.server)
+	return fmt.Sprintf("cannot reach %s: check the address and that the server is running (`granary serve --dev` starts a local one)", s.server)
 }
 
-// isDialError reports whether no connection was made, so that the server
-// cannot have seen the request.
+// isDialError reports whether no connection was made, its TLS handshake included, so that the
+// server cannot have seen the request.
 func isDialError(err error) bool {
 	var op *net.OpError
 	var dns *net.DNSError
-	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &dns)
+	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &dns) || errors.As(err, new(*tlsError))
 }
 
 // dialCause is the innermost reason a connection was not made.

@@ -33,24 +33,24 @@ func TestUsageErrorsExitTwo(t *testing.T) {
 		`SOURCE is missing`:                              {"doc", "add", "handbook"},
 		`unknown flag: --nope`:                           {"kb", "list", "--nope"},
 		`"x" is not one of hybrid, vector, keyword`:      {"search", "handbook", "q", "--mode", "x"},
-		`"many" is not a whole number`:                   {"kb", "create", "a", "--top", "many"},
+		`"many" is not an integer`:                       {"kb", "create", "a", "--top", "many"},
 		`nothing to change`:                              {"kb", "update", "a"},
-		`the same command sets it`:                       {"kb", "update", "a", "--top", "3", "--unset", "config.retrieval"},
+		`cannot set and unset the same field`:            {"kb", "update", "a", "--top", "3", "--unset", "config.retrieval"},
 		`--unset: unknown setting "foo"`:                 {"kb", "update", "a", "--unset", "foo"},
-		`want setting=value`:                             {"tenant", "config", "--set", "retrieval"},
+		`expected setting=value`:                         {"tenant", "config", "--set", "retrieval"},
 		`is a group of settings`:                         {"tenant", "config", "--set", "retrieval=3"},
-		`has no part "x"`:                                {"tenant", "config", "--unset", "retrieval.top_n.x"},
-		`--meta novalue: want key=value`:                 {"doc", "add", "h", "x", "--meta", "novalue"},
+		`has no field "x"`:                               {"tenant", "config", "--unset", "retrieval.top_n.x"},
+		`--meta novalue: expected key=value`:             {"doc", "add", "h", "x", "--meta", "novalue"},
 		`--on-duplicate: "replace" is not one of`:        {"doc", "add", "h", "x", "--on-duplicate", "replace"},
 		`--concurrency must be`:                          {"doc", "add", "h", "x", "--concurrency", "0"},
-		`--id and --name are for a single source`:        {"doc", "add", "h", "x", "y", "--id", "z"},
-		`standard input can be read once only`:           {"doc", "add", "h", "-", "-"},
-		`exclude each other`:                             {"watch", "h", "--from-start", "--resume", "t"},
+		`--id and --name require a single source`:        {"doc", "add", "h", "x", "y", "--id", "z"},
+		`standard input (-) can be given only once`:      {"doc", "add", "h", "-", "-"},
+		`mutually exclusive`:                             {"watch", "h", "--from-start", "--resume", "t"},
 		`--color must be`:                                {"kb", "list", "--color", "red"},
-		`--timeout must be above 0`:                      {"kb", "list", "--timeout", "-1s"},
+		`--timeout must be positive`:                     {"kb", "list", "--timeout", "-1s"},
 		`must be an http:// or https:// URL`:             {"kb", "list", "--server", "localhost:8080"},
-		`must have no query`:                             {"kb", "list", "--server", "http://localhost?x=1"},
-		`say --yes`:                                      {"kb", "delete", "a"},
+		`must not contain a query`:                       {"kb", "list", "--server", "http://localhost?x=1"},
+		`pass --yes`:                                     {"kb", "delete", "a"},
 	}
 	f := &fake{answer: script}
 	url := f.serve(t, false)
@@ -92,7 +92,7 @@ func TestServerErrorWithoutDetailsShowsItsCode(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) { return nil, connect.NewError(connect.CodeNotFound, "") }}
 	r := granary(t, f.serve(t, false), world{}, "kb", "get", "handbook")
 	wantCode(t, r, ExitFailed)
-	if r.stderr != "granary: NOT_FOUND: the server gave no reason\n" {
+	if r.stderr != "granary: NOT_FOUND: the server returned no error message\n" {
 		t.Errorf("got %q", r.stderr)
 	}
 }
@@ -115,7 +115,7 @@ func TestUnreachableServerSaysWhatToDo(t *testing.T) {
 		var sleeps []time.Duration
 		r := granary(t, url, world{sleeps: &sleeps}, args...)
 		wantCode(t, r, ExitFailed)
-		wantContains(t, r.stderr, "granary: cannot reach http://user:xxxxx@127.0.0.1:", ": is `granary serve --dev` running?\n", "connection refused")
+		wantContains(t, r.stderr, "granary: cannot reach http://user:xxxxx@127.0.0.1:", "(`granary serve --dev` starts a local one)\n", "connection refused")
 		if len(sleeps) > 0 || strings.Contains(r.stderr, "pa55") {
 			t.Errorf("%v: pauses %v, stderr %q", args, sleeps, r.stderr)
 		}
@@ -182,7 +182,7 @@ func TestAnAnswerThatTakesTooLongIsATimeout(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) { <-release; return nil, nil }}
 	r := granary(t, f.serve(t, false), world{}, "kb", "list", "--timeout", "50ms")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "granary: DEADLINE_EXCEEDED: no answer within 50ms", "--timeout")
+	wantContains(t, r.stderr, "granary: DEADLINE_EXCEEDED: no response within 50ms", "--timeout")
 }
 
 func TestInterruptIsShortlySaid(t *testing.T) {

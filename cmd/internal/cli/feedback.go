@@ -12,9 +12,9 @@ import (
 func (a *app) feedbackCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "feedback",
-		Short: "Say how good answers were, and read what others said",
-		Long: "Feedback is about a search, a document, or both. It is kept with the knowledge base, and counts in the\n" +
-			"satisfaction that operators see.",
+		Short: "Submit and list feedback on search results",
+		Long: `Feedback refers to a search, a document, or both. It is stored with the knowledge base and counts
+toward the satisfaction metric that operators see.`,
 		Example: `  granary feedback give handbook --query "parental leave" --rating 4
   granary feedback list handbook --says missing`,
 	}))
@@ -41,21 +41,21 @@ func (a *app) feedbackGive() *cobra.Command {
 	f := &granaryv1.Feedback{}
 	cmd := &cobra.Command{
 		Use:   "give KB",
-		Short: "Say how good an answer was",
-		Long: "Needs --rating or --says, and what it is about: --query, --search or --doc. Without a rating, right counts as\n" +
-			"5, wrong and missing as 1.",
+		Short: "Rate a search result",
+		Long: `Requires a verdict (--rating or --says) and a subject (--query, --search or --doc). Without
+--rating, "right" counts as 5, and "wrong" and "missing" count as 1.`,
 		Example: `  granary feedback give handbook --query "parental leave" --rating 4 --comment "the form is missing"
   granary feedback give handbook --query "parental leave" --doc leave.md-1f --says wrong
   granary feedback give handbook --query "what is for lunch?" --says missing`,
 		Args: exactArgs("KB"),
 	}
-	cmd.Flags().Int32Var(&f.Rating, "rating", 0, "from 1 (bad) to 5 (good)")
-	says := saysFlag(cmd, "right, wrong or missing: there is no answer, or it was not found")
-	cmd.Flags().StringVar(&f.Query, "query", "", "what was asked")
-	cmd.Flags().StringVar(&f.SearchId, "search", "", "id of the search: X-Request-Id of its answer")
-	doc := cmd.Flags().String("doc", "", "id or name of the document that it is about")
-	chunk := cmd.Flags().Int32("chunk", 0, "number of the chunk in that document")
-	cmd.Flags().StringVar(&f.Comment, "comment", "", "what else there is to say")
+	cmd.Flags().Int32Var(&f.Rating, "rating", 0, "rating from 1 (bad) to 5 (good)")
+	says := saysFlag(cmd, "verdict: right, wrong, or missing (no answer exists, or it was not found)")
+	cmd.Flags().StringVar(&f.Query, "query", "", "the search query")
+	cmd.Flags().StringVar(&f.SearchId, "search", "", "search id: the X-Request-Id header of its response")
+	doc := cmd.Flags().String("doc", "", "id or name of the document")
+	chunk := cmd.Flags().Int32("chunk", 0, "chunk number within the document")
+	cmd.Flags().StringVar(&f.Comment, "comment", "", "free-text comment")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		var err error
 		if f.Kind, err = says(); err != nil {
@@ -74,7 +74,7 @@ func (a *app) feedbackGive() *cobra.Command {
 		} else {
 			res, err = named(ctx, s, args[0], *doc, give)
 		}
-		return out.show(res, err, func() error { return out.printf("thank you: %s\n", feedbackText(res.GetFeedback())) })
+		return out.show(res, err, func() error { return out.printf("feedback recorded: %s\n", feedbackText(res.GetFeedback())) })
 	})
 	return cmd
 }
@@ -90,12 +90,12 @@ func feedbackText(f *granaryv1.Feedback) string {
 func (a *app) feedbackList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list KB",
-		Short: "List what was said of answers, the newest first",
+		Short: "List feedback, newest first",
 		Example: `  granary feedback list handbook
   granary feedback list handbook --says missing --json | jq -r '.feedback[].query'`,
 		Args: exactArgs("KB"),
 	}
-	says := saysFlag(cmd, "only what says so: right, wrong or missing")
+	says := saysFlag(cmd, "filter by verdict: right, wrong or missing")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		kind, err := says()
 		if err != nil {
@@ -115,7 +115,7 @@ func (a *app) feedbackList() *cobra.Command {
 				}
 				rows = append(rows, cells(stamp(f.GetCreateTime()), dash(f.GetPrincipal()), fmt.Sprint(f.GetRating()), says, dash(f.GetQuery()), dash(shortDoc(f.GetDocument())), dash(f.GetComment())))
 			}
-			return out.table([]string{"TIME", "WHO", "RATING", "SAYS", "QUERY", "DOCUMENT", "COMMENT"}, rows)
+			return out.table([]string{"TIME", "PRINCIPAL", "RATING", "VERDICT", "QUERY", "DOCUMENT", "COMMENT"}, rows)
 		})
 	})
 	return cmd

@@ -23,9 +23,9 @@ const filesPrefix = "files/"
 func (a *app) fileCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "file",
-		Short: "Keep files that any knowledge base can have",
-		Long: "Keeps files of your tenant, which are in no knowledge base by themselves. Documents are made of one in any number\n" +
-			"of knowledge bases, and its bytes are stored and counted once.",
+		Short: "Manage files shared between knowledge bases",
+		Long: `Files belong to your tenant, not to a knowledge base. Attach a file to any number of knowledge bases
+to make it searchable there. Its content is stored once and counts once toward the storage quota.`,
 		Example: `  granary file add terms.pdf
   granary file attach handbook file-0199c1f2a3b47c5d8e6f708192a3b4c5`,
 	}))
@@ -36,12 +36,12 @@ func (a *app) fileCommand() *cobra.Command {
 func (a *app) fileAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "add PATH...",
-		Short:   "Keep files until they are deleted",
+		Short:   "Upload files and print their ids",
 		Example: "  granary file add terms.pdf prices.xlsx --purpose assistants\n  granary file add draft.md --ttl 7d",
 		Args:    minArgs("PATH"),
 	}
-	purpose := cmd.Flags().String("purpose", "", "what the files are for, a word to list them by")
-	ttl := cmd.Flags().String("ttl", "", "delete the files after this time, e.g. 30d or 12h, with all documents made of them")
+	purpose := cmd.Flags().String("purpose", "", "label to filter the files by")
+	ttl := cmd.Flags().String("ttl", "", "delete the files and their documents after this duration, such as 30d or 12h")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		var age time.Duration
 		if *ttl != "" {
@@ -105,9 +105,10 @@ func (s *session) uploadFile(ctx context.Context, spec *granaryv1.FileSpec, path
 func (a *app) fileAttach() *cobra.Command {
 	return &cobra.Command{
 		Use:   "attach KB FILE...",
-		Short: "Make documents of files, in a knowledge base",
-		Long: "Makes a document of each file, or of none if one cannot be had. The document has the file's id, and goes when the\n" +
-			"file is deleted. A file that is attached again stays the same document.",
+		Short: "Attach files to a knowledge base as documents",
+		Long: `Creates one document for each file, atomically: if one file is unavailable, none is attached. The
+document has the file's id and is deleted with the file. Attaching a file again does not create a
+duplicate.`,
 		Example: "  granary file attach handbook file-0199c1f2a3b47c5d8e6f708192a3b4c5",
 		Args:    minArgs("KB", "FILE"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -128,11 +129,11 @@ func (a *app) fileAttach() *cobra.Command {
 func (a *app) fileList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List files, the oldest first",
+		Short:   "List files, oldest first",
 		Example: "  granary file list\n  granary file list --purpose assistants --json | jq -r '.files[].name'",
 		Args:    cobra.NoArgs,
 	}
-	purpose := cmd.Flags().String("purpose", "", "only files for this")
+	purpose := cmd.Flags().String("purpose", "", "filter by purpose")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 		all, err := listAll(ctx, s, s.files.ListFiles, &granaryv1.ListFilesRequest{PageSize: listPage, Purpose: *purpose})
 		return out.show(all, err, func() error {
@@ -153,7 +154,7 @@ func (a *app) fileList() *cobra.Command {
 func (a *app) fileGet() *cobra.Command {
 	return &cobra.Command{
 		Use:     "get FILE",
-		Short:   "Show what is known of a file",
+		Short:   "Show a file's metadata",
 		Example: "  granary file get file-0199c1f2a3b47c5d8e6f708192a3b4c5",
 		Args:    exactArgs("FILE"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -161,7 +162,7 @@ func (a *app) fileGet() *cobra.Command {
 			f := res.GetFile()
 			return out.show(res, err, func() error {
 				return out.pairs(nil, [][2]string{{"id", shortFile(f.GetName())}, {"name", f.GetDisplayName()}, {"purpose", f.GetPurpose()}, {"type", f.GetMediaType()},
-					{"bytes", out.bytesText(f.GetSizeBytes())}, {"sha256", f.GetSha256()}, {"created", stamp(f.GetCreateTime())}, {"by", f.GetCreator()},
+					{"bytes", out.bytesText(f.GetSizeBytes())}, {"sha256", f.GetSha256()}, {"created", stamp(f.GetCreateTime())}, {"created by", f.GetCreator()},
 					{"expires", stamp(f.GetExpireTime())}})
 			})
 		}),
@@ -171,7 +172,7 @@ func (a *app) fileGet() *cobra.Command {
 func (a *app) fileDownload() *cobra.Command {
 	return &cobra.Command{
 		Use:     "download FILE",
-		Short:   "Write the bytes of a file to standard output",
+		Short:   "Download a file to standard output",
 		Example: "  granary file download file-0199c1f2a3b47c5d8e6f708192a3b4c5 > terms.pdf",
 		Args:    exactArgs("FILE"),
 		RunE: a.run(func(ctx context.Context, s *session, _ *output, args []string) error {
@@ -188,7 +189,7 @@ func (a *app) fileDownload() *cobra.Command {
 				return msg.GetData(), err
 			})
 			if err == nil && got != size {
-				err = fmt.Errorf("%d of %d bytes came", got, size)
+				err = fmt.Errorf("the download is incomplete (%d of %d bytes); run the command again", got, size)
 			}
 			return err
 		}),
@@ -198,7 +199,7 @@ func (a *app) fileDownload() *cobra.Command {
 func (a *app) fileDelete() *cobra.Command {
 	return &cobra.Command{
 		Use:     "delete FILE...",
-		Short:   "Delete files, and the documents that were made of them in all knowledge bases",
+		Short:   "Delete files and their documents in all knowledge bases",
 		Example: "  granary file delete file-0199c1f2a3b47c5d8e6f708192a3b4c5",
 		Args:    minArgs("FILE"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {

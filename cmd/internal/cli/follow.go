@@ -41,7 +41,7 @@ func (p *planner) follow(ctx context.Context, to place) ([]*granaryv1.Document, 
 		here = append(here, d)
 	}
 	if left := len(all.GetDocuments()) - len(here); left > 0 {
-		p.notes = append(p.notes, fmt.Sprintf("%s of %s stay, though %s has no such files; if the folder was moved for good, delete them: granary sync %s %s --force",
+		p.notes = append(p.notes, fmt.Sprintf("kept %s from %s, although %s has no matching files; if the folder moved permanently, delete them with: granary sync %s %s --force",
 			plural(left, "document"), former, to.dir, shortKB(p.kb), shellWord(localPath(former))))
 	}
 	return here, nil

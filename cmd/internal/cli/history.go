@@ -16,15 +16,16 @@ import (
 func (a *app) kbRevisions() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revisions NAME",
-		Short: "List the revisions at which documents changed, the newest first",
-		Long:  "Lists when a document became ready, got another name or metadata, or was deleted. Revisions that are\nkept can be searched, compared and restored.",
+		Short: "List a knowledge base's revisions, newest first",
+		Long: `Lists the revisions at which a document became ready, was renamed, had its metadata changed, or was
+deleted. You can search, compare and restore the revisions marked as KEPT.`,
 		Example: `  granary kb revisions handbook --doc leave.md
   granary kb revisions handbook --until 2d --limit 1`,
 		Args: exactArgs("NAME"),
 	}
-	doc := cmd.Flags().String("doc", "", "only those of this `document`")
-	until := cmd.Flags().String("until", "", "only those up to a `time`: 2027-03-01T12:00:00Z, the end of 2027-03-01 in UTC, or 2d ago")
-	limit := cmd.Flags().Int("limit", 50, "most revisions to list")
+	doc := cmd.Flags().String("doc", "", "filter by `document`")
+	until := cmd.Flags().String("until", "", "list revisions up to this `time`: 2027-03-01T12:00:00Z, a date (through its end in UTC), or an age such as 2d")
+	limit := cmd.Flags().Int("limit", 50, "maximum number of revisions")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
 		if *limit < 1 {
 			return usagef("--limit must be at least 1")
@@ -119,15 +120,16 @@ func (o *output) historyText(k *granaryv1.KnowledgeBase) string {
 func (a *app) kbRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore NAME REVISION",
-		Short: "Take all documents back to a revision",
-		Long: "Gives documents the content, name and metadata that they had. What they have now is kept as a former\n" +
-			"version. Deleted documents are erased and do not come back; newer ones stay without --delete-newer.",
+		Short: "Restore all documents to an earlier revision",
+		Long: `Restores the content, name and metadata that each document had at the revision. The current content
+is kept as a previous version. Deleted documents have been erased and cannot be restored. Documents
+added later are kept, unless you pass --delete-newer.`,
 		Example: "  granary kb restore handbook 42 --dry-run\n  granary kb restore handbook 42 --delete-newer --wait",
 		Args:    exactArgs("NAME", "REVISION"),
 	}
 	r := addRestore(cmd)
-	cmd.Flags().BoolVar(&r.request.DeleteNewer, "delete-newer", false, "erase the documents that were added after the revision, for good")
-	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask before deleting")
+	cmd.Flags().BoolVar(&r.request.DeleteNewer, "delete-newer", false, "permanently erase documents added after the revision")
+	yes := cmd.Flags().BoolP("yes", "y", false, "skip the confirmation prompt")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		if err := r.to(args[0], args[1]); err != nil {
 			return err
@@ -145,9 +147,10 @@ func (a *app) kbRestore() *cobra.Command {
 
 func (a *app) docRestore() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "restore KB DOC REVISION",
-		Short:   "Take a document back to a revision of its knowledge base",
-		Long:    "Gives a document the content, name and metadata that it had. granary kb revisions --doc lists its revisions.",
+		Use:   "restore KB DOC REVISION",
+		Short: "Restore a document to an earlier revision",
+		Long: `Restores the content, name and metadata that the document had at a revision of its knowledge base.
+List its revisions with "granary kb revisions --doc".`,
 		Example: "  granary doc restore handbook leave.md 42 --wait",
 		Args:    exactArgs("KB", "DOC", "REVISION"),
 	}
@@ -179,15 +182,15 @@ type restore struct {
 
 func addRestore(cmd *cobra.Command) *restore {
 	r := &restore{request: &granaryv1.RestoreKnowledgeBaseRequest{}}
-	cmd.Flags().BoolVar(&r.request.ValidateOnly, "dry-run", false, "show what would be done, and change nothing")
-	cmd.Flags().BoolVar(&r.wait, "wait", false, "wait until the knowledge base has processed all its documents")
+	cmd.Flags().BoolVar(&r.request.ValidateOnly, "dry-run", false, "show the planned changes without applying them")
+	cmd.Flags().BoolVar(&r.wait, "wait", false, "wait until all documents in the knowledge base are processed")
 	return r
 }
 
 func (r *restore) to(base, revision string) error {
 	n, err := strconv.ParseInt(revision, 10, 64)
 	if err != nil || n < 1 {
-		return usagef("%q is not a revision; granary kb revisions lists them", revision)
+		return usagef("%q is not a revision number; list them with: granary kb revisions", revision)
 	}
 	r.request.Name, r.request.Revision, r.request.RequestId = kbName(base), n, requestID()
 	return nil
@@ -201,7 +204,7 @@ func (r *restore) report(ctx context.Context, s *session, out *output, res *gran
 		out.notef("dry run: nothing was changed")
 		return nil
 	case res.GetCounts()["RESTORED"] > 0:
-		out.notef("searches see each document once it is processed; before the restore was revision %d", res.GetPreviousRevision())
+		out.notef("restored documents become searchable once processed; the revision before the restore was %d", res.GetPreviousRevision())
 	}
 	if !r.wait {
 		return nil
@@ -232,7 +235,7 @@ func (s *session) awaitProcessed(ctx context.Context, out *output, name string) 
 
 func (o *output) restored(res *granaryv1.RestoreKnowledgeBaseResponse) error {
 	if len(res.GetDocuments()) == 0 {
-		o.notef("nothing to restore: all is as it was")
+		o.notef("nothing to restore: the documents already match this revision")
 		return nil
 	}
 	var rows [][]cell
@@ -254,13 +257,13 @@ func outcomeNote(d *granaryv1.RestoredDocument) string {
 		}
 		return fmt.Sprintf("version %d as version %d", d.GetFormerVersion(), d.GetVersion())
 	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_NEWER:
-		return "not searchable then; it stays"
+		return "not searchable at that revision; kept"
 	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_DELETED:
-		return "added since"
+		return "added after that revision"
 	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_ERASED:
-		return "deleted since; it cannot be brought back"
+		return "erased after that revision; cannot be restored"
 	case granaryv1.RestoreOutcome_RESTORE_OUTCOME_NOT_KEPT:
-		return fmt.Sprintf("the source of version %d is not kept; it stays", d.GetFormerVersion())
+		return fmt.Sprintf("the source of version %d is no longer stored; left unchanged", d.GetFormerVersion())
 	}
 	return "-"
 }

@@ -11,11 +11,11 @@ func (ad *adder) interrupted(sources int, waiting *waiter, cause error) error {
 		going = waiting.left()
 	}
 	if going > 0 {
-		f.notes = append(f.notes, fmt.Sprintf("the server goes on processing %s; to see how it goes: granary doc list %s",
+		f.notes = append(f.notes, fmt.Sprintf("the server continues to process %s; check progress with: granary doc list %s",
 			plural(going, "document"), shortKB(ad.kb)))
 	}
 	if left := sources - sent - ad.failed; left > 0 {
-		f.notes = append(f.notes, fmt.Sprintf("%s not added; the same command adds what is missing", plural(left, "source")))
+		f.notes = append(f.notes, fmt.Sprintf("%s not added; run the same command again to resume", plural(left, "source")))
 	}
 	return f
 }

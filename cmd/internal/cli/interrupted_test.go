@@ -23,9 +23,9 @@ func TestInterruptedAddSaysWhatGoesOn(t *testing.T) {
 	r := granary(t, server, world{stopAt: "added        b.md"}, "doc", "add", "handbook", dir, "--wait", "--concurrency", "1")
 	wantCode(t, r, ExitFailed)
 	wantContains(t, r.stderr, "granary: interrupted\n",
-		"the server goes on processing 1 document; to see how it goes: granary doc list handbook\n",
-		"2 sources not added; the same command adds what is missing\n")
+		"the server continues to process 1 document; check progress with: granary doc list handbook\n",
+		"2 sources not added; run the same command again to resume\n")
 	r = granary(t, server, world{stopAt: "added        d.md"}, "doc", "add", "handbook", dir, "--concurrency", "1")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "the server goes on processing 4 documents;")
+	wantContains(t, r.stderr, "the server continues to process 4 documents;")
 }

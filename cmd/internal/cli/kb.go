@@ -21,7 +21,7 @@ const listPage = 1000
 func (a *app) kbCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "kb",
-		Short: "Create, read, change and delete knowledge bases",
+		Short: "Manage knowledge bases",
 		Example: `  granary kb create handbook --display-name "Staff handbook"
   granary kb list --json | jq -r '.knowledgeBases[].name'`,
 	}))
@@ -34,14 +34,15 @@ func (a *app) kbCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a knowledge base",
-		Long:  "Creates a knowledge base. A setting that is not given follows the tenant's default, now and later.",
+		Long: `Creates a knowledge base. Settings that you omit inherit the tenant's defaults, including later
+changes to those defaults.`,
 		Example: `  granary kb create handbook
-  granary kb create papers --description "What we read" --target-words 150 --mode hybrid --top 20`,
+  granary kb create papers --description "Research papers" --target-words 150 --mode hybrid --top 20`,
 		Args: exactArgs("NAME"),
 	}
-	displayName := cmd.Flags().String("display-name", "", "name for people")
-	description := cmd.Flags().String("description", "", "what it is about")
-	workspace := cmd.Flags().String("workspace", "", "workspace to put it into (default \"default\")")
+	displayName := cmd.Flags().String("display-name", "", "human-readable name")
+	description := cmd.Flags().String("description", "", "description of the content")
+	workspace := cmd.Flags().String("workspace", "", "workspace of the knowledge base (default \"default\")")
 	set, keep, notes := addSettings(cmd, ""), addKeep(cmd, "creation"), addNotes(cmd)
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		retention, err := keep.retention()
@@ -75,7 +76,7 @@ func (a *app) kbCreate() *cobra.Command {
 func (a *app) kbGet() *cobra.Command {
 	return &cobra.Command{
 		Use:   "get NAME",
-		Short: "Show a knowledge base, what is in it and the settings in force",
+		Short: "Show a knowledge base's statistics and effective settings",
 		Example: `  granary kb get handbook
   granary kb get handbook --json | jq .knowledgeBase.documentCounts`,
 		Args: exactArgs("NAME"),
@@ -89,16 +90,16 @@ func (a *app) kbGet() *cobra.Command {
 func (a *app) kbList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List the knowledge bases you may view",
+		Short:   "List the knowledge bases you have access to",
 		Example: "  granary kb list\n  granary kb list --workspace legal",
 		Args:    cobra.NoArgs,
 	}
-	workspace := cmd.Flags().String("workspace", "", "only those in this workspace")
+	workspace := cmd.Flags().String("workspace", "", "filter by workspace")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 		all, err := listAll(ctx, s, s.kbs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{PageSize: listPage, Workspace: shortWorkspace(*workspace)})
 		return out.show(all, err, func() error {
 			if len(all.GetKnowledgeBases()) == 0 {
-				out.notef("no knowledge bases yet: granary kb create NAME")
+				out.notef("no knowledge bases; create one with: granary kb create NAME")
 				return nil
 			}
 			var rows [][]cell
@@ -114,17 +115,17 @@ func (a *app) kbList() *cobra.Command {
 func (a *app) kbUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update NAME",
-		Short: "Change a knowledge base's names and settings",
-		Long: "Changes exactly what is named by a flag. --unset takes a flag's name or a setting's path back to\n" +
-			"the tenant's default; config.chunking or config clears a group.",
+		Short: "Update a knowledge base's name and settings",
+		Long: `Changes only the fields that you pass. --unset resets a field to the tenant's default. It takes a
+flag name, a setting's path, or a group such as config.chunking or config.`,
 		Example: `  granary kb update handbook --display-name "Handbook 2027" --top 20
   granary kb update handbook --unset top --unset config.chunking`,
 		Args: exactArgs("NAME"),
 	}
-	displayName := cmd.Flags().String("display-name", "", "name for people")
-	description := cmd.Flags().String("description", "", "what it is about")
-	workspace := cmd.Flags().String("workspace", "", "workspace to move it to; you must be an admin of both")
-	unset := cmd.Flags().StringSlice("unset", nil, "clear this `field`; may be repeated")
+	displayName := cmd.Flags().String("display-name", "", "human-readable name")
+	description := cmd.Flags().String("description", "", "description of the content")
+	workspace := cmd.Flags().String("workspace", "", "move to this workspace (requires the admin role in both)")
+	unset := cmd.Flags().StringSlice("unset", nil, "reset this `field` (repeatable)")
 	set, keep, notes := addSettings(cmd, ""), addKeep(cmd, ""), addNotes(cmd)
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		target := &granaryv1.KnowledgeBase{Name: kbName(args[0])}
@@ -158,7 +159,7 @@ func (a *app) kbUpdate() *cobra.Command {
 			return err
 		}
 		if mask.Paths = append(mask.Paths, cleared...); len(mask.Paths) == 0 {
-			return usagef("nothing to change: name at least one field")
+			return usagef("nothing to change: pass at least one flag")
 		}
 		res, err := call(ctx, s, s.kbs.UpdateKnowledgeBase, &granaryv1.UpdateKnowledgeBaseRequest{
 			KnowledgeBase: target, UpdateMask: mask, RequestId: requestID(),
@@ -187,7 +188,7 @@ func unsetPaths(names, set []string) ([]string, error) {
 		}
 		for _, p := range set {
 			if p == path || strings.HasPrefix(p, path+".") {
-				return nil, usagef("--unset %s: the same command sets it", name)
+				return nil, usagef("--unset %s: cannot set and unset the same field", name)
 			}
 		}
 		paths = append(paths, path)
@@ -198,13 +199,13 @@ func unsetPaths(names, set []string) ([]string, error) {
 func (a *app) kbDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a knowledge base with everything in it",
-		Long: "Deletes a knowledge base. Searches find nothing of it from then on, and there is no way back.\n" +
-			"A terminal is asked for confirmation; in a pipe --yes is needed.",
+		Short: "Delete a knowledge base and all its documents",
+		Long: `Permanently deletes a knowledge base. This cannot be undone. The command asks for confirmation on a
+terminal; scripts must pass --yes.`,
 		Example: "  granary kb delete handbook --yes",
 		Args:    exactArgs("NAME"),
 	}
-	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask")
+	yes := cmd.Flags().BoolP("yes", "y", false, "skip the confirmation prompt")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		if !*yes {
 			if err := a.confirm(ctx, fmt.Sprintf("Delete knowledge base %q with all its documents?", shortKB(args[0]))); err != nil {
@@ -222,7 +223,7 @@ func (a *app) kbDelete() *cobra.Command {
 // confirm asks on the terminal; anything but yes is an error.
 func (a *app) confirm(ctx context.Context, question string) error {
 	if !a.env.IsTerminal(a.env.Stdin) {
-		return usagef("nobody to ask for confirmation: say --yes")
+		return usagef("cannot ask for confirmation without a terminal: pass --yes")
 	}
 	_, _ = fmt.Fprintf(a.env.Stderr, "%s [y/N] ", question)
 	answer, err := interruptible(ctx, func() (string, error) {
@@ -258,14 +259,14 @@ func (o *output) knowledgeBase(k *granaryv1.KnowledgeBase) error {
 		{"source bytes", o.bytesText(k.GetSourceBytes())},
 		{"created", stamp(k.GetCreateTime())},
 		{"updated", stamp(k.GetUpdateTime())},
-		{"being built", beside(k, granaryv1.GenerationState_GENERATION_STATE_BUILDING)},
-		{"paused rebuild", beside(k, granaryv1.GenerationState_GENERATION_STATE_PAUSED)},
-		{"waits for promote", beside(k, granaryv1.GenerationState_GENERATION_STATE_READY)},
-		{"way back", beside(k, granaryv1.GenerationState_GENERATION_STATE_FORMER)},
-		{"keeps documents", retentionText(k.GetRetention())},
-		{"keeps versions", o.historyText(k)},
+		{"reindexing", beside(k, granaryv1.GenerationState_GENERATION_STATE_BUILDING)},
+		{"reindex paused", beside(k, granaryv1.GenerationState_GENERATION_STATE_PAUSED)},
+		{"ready to promote", beside(k, granaryv1.GenerationState_GENERATION_STATE_READY)},
+		{"rollback window", beside(k, granaryv1.GenerationState_GENERATION_STATE_FORMER)},
+		{"retention", retentionText(k.GetRetention())},
+		{"version history", o.historyText(k)},
 		{"labels", labelsText(k.GetLabels())},
-		{"deleted if not used", stamp(k.GetExpireTime())},
+		{"expires if unused", stamp(k.GetExpireTime())},
 		{"revision", fmt.Sprint(k.GetRevision())},
 		{"etag", k.GetEtag()},
 		{"uid", k.GetUid()},

@@ -17,18 +17,20 @@ import (
 func (a *app) loginCommand() *cobra.Command {
 	cmd := a.client(&cobra.Command{
 		Use:   "login [SERVER]",
-		Short: "Remember a server and your token, for commands in any folder",
-		Long: `Asks for a token, or reads it from standard input or --token-file, checks it with the server and keeps it
-in your folder for configuration, in a file that only you can read.
+		Short: "Log in to a server and save the token",
+		Long: `Prompts for a token or API key, or reads it from standard input or --token-file. If the server
+accepts it, the token is saved in granary/logins.json in your user configuration directory
+(~/.config on Linux). Only you can read that file.
 
-Commands use, in this order: flags, environment variables, the login, and the token of a development server
-in ./data. A token is only sent to the server it was given for.`,
+Commands look for the server and token in this order: flags, environment variables, the saved login,
+and a development server's token in ./data. A saved token is sent only to the server it was saved
+for.`,
 		Example: `  granary login https://kb.example.com
   granary login http://127.0.0.1:8080 --token-file data/dev-token
   pass show granary | granary login https://kb.example.com`,
 		Args: cobra.MaximumNArgs(1),
 	})
-	operator := cmd.Flags().Bool("operator", false, "an operator's token, for granary cluster and granary tenant; it is kept beside yours")
+	operator := cmd.Flags().Bool("operator", false, "save an operator token, for \"granary cluster\" and \"granary tenant\"; your tenant token is kept")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		out, err := a.output()
 		if err != nil {
@@ -53,7 +55,7 @@ func (a *app) serverArg(args []string) (*url.URL, error) {
 	case len(args) == 0:
 		return a.server()
 	case a.flags.server != "":
-		return nil, usagef("name the server once: as an argument or by --server")
+		return nil, usagef("specify the server either as an argument or with --server, not both")
 	}
 	return parseServer(args[0])
 }
@@ -78,7 +80,7 @@ func (a *app) askToken(ctx context.Context, out *output, server *url.URL) (found
 	}
 	if a.env.IsTerminal(a.env.Stdin) {
 		from, read = "the input", func() (string, error) {
-			_, _ = io.WriteString(out.err, "Token for "+server.Redacted()+" (it is not shown): ")
+			_, _ = io.WriteString(out.err, "Token for "+server.Redacted()+" (input is hidden): ")
 			defer out.notef("")
 			return a.env.ReadHidden(ctx)
 		}
@@ -100,7 +102,7 @@ func (a *app) askToken(ctx context.Context, out *output, server *url.URL) (found
 // login keeps a token that the server takes.
 func (a *app) login(ctx context.Context, out *output, server *url.URL, token foundToken, operator bool) error {
 	if server.User != nil {
-		return usagef("the server's URL must have no password: the token is what you log in with")
+		return usagef("the server URL must not contain a user name or password; log in with a token")
 	}
 	kind := tenantCredential()
 	if operator {
@@ -108,7 +110,7 @@ func (a *app) login(ctx context.Context, out *output, server *url.URL, token fou
 	}
 	path := a.loginsFile()
 	if path == "" {
-		return &failure{message: "the login cannot be kept: " + errNoConfig.Error(), cause: errNoConfig}
+		return &failure{message: "cannot save the login: " + errNoConfig.Error(), cause: errNoConfig}
 	}
 	s, err := a.session(server, token)
 	if err != nil {
@@ -119,7 +121,7 @@ func (a *app) login(ctx context.Context, out *output, server *url.URL, token fou
 	if err != nil {
 		err = s.explain(ctx, err)
 		if f, ok := errors.AsType[*failure](err); ok && connect.CodeOf(err) == connect.CodeUnauthenticated && !operator {
-			f.notes = append(f.notes, "is it an operator's token? granary login --operator")
+			f.notes = append(f.notes, "for an operator token, use: granary login --operator")
 		}
 		return err
 	}
@@ -135,7 +137,7 @@ func (a *app) login(ctx context.Context, out *output, server *url.URL, token fou
 	}
 	for _, name := range []string{"GRANARY_SERVER", kind.env} {
 		if v := a.env.Getenv(name); v != "" && v != address {
-			out.notef("note: %s is set and comes before the login", name)
+			out.notef("note: %s is set and overrides the saved login", name)
 		}
 	}
 	return out.show(answer, nil, func() error { return out.printf("logged in to %s as %s\n", s.server, who) })
@@ -150,7 +152,7 @@ func (s *session) check(ctx context.Context, operator bool) (answer proto.Messag
 	res, err := call(ctx, s, s.access.WhoAmI, &granaryv1.WhoAmIRequest{})
 	who = oneLine(res.GetSubject()) + " of tenant " + shortTenant(res.GetTenant())
 	if end := res.GetExpireTime(); end != nil {
-		who += ", until " + stamp(end)
+		who += ", expires " + stamp(end)
 	}
 	return res, who, err
 }
@@ -163,7 +165,7 @@ func change(path string, f func(*login.Logins)) error {
 		err = known.Write(path)
 	}
 	if err != nil {
-		return &failure{message: "the logins cannot be changed: " + err.Error(), cause: err}
+		return &failure{message: "cannot update the saved logins: " + err.Error(), cause: err}
 	}
 	return nil
 }
@@ -171,16 +173,16 @@ func change(path string, f func(*login.Logins)) error {
 func (a *app) logoutCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "logout [SERVER]",
-		Short: "Forget a login",
-		Long: "Forgets the tokens of a server, without asking it: that of the last login unless you name one. The tokens\n" +
-			"stay good until they end or are revoked.",
+		Short: "Remove a saved login",
+		Long: `Removes the saved tokens for SERVER, or for the most recent login. It does not contact the server:
+the tokens stay valid until they expire or are revoked.`,
 		Example: "  granary logout\n  granary logout https://kb.example.com",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	all := cmd.Flags().Bool("all", false, "forget all logins")
+	all := cmd.Flags().Bool("all", false, "remove all saved logins")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		if *all && len(args) > 0 {
-			return usagef("name a server or give --all, not both")
+			return usagef("specify a server or --all, not both")
 		}
 		path := a.loginsFile()
 		if path == "" {
@@ -215,7 +217,7 @@ func (a *app) logoutCommand() *cobra.Command {
 	return cmd
 }
 
-var errNotLoggedIn = errors.New("there is no such login")
+var errNotLoggedIn = errors.New("no saved login for this server")
 
 // forget changes the logins by f, which says what it took away.
 func (a *app) forget(path string, f func(*login.Logins) string) error {
@@ -226,6 +228,6 @@ func (a *app) forget(path string, f func(*login.Logins) string) error {
 	if what == "" {
 		return &failure{message: errNotLoggedIn.Error(), cause: errNotLoggedIn}
 	}
-	_, err := io.WriteString(a.env.Stdout, "forgot "+what+"\n")
+	_, err := io.WriteString(a.env.Stdout, "removed "+what+"\n")
 	return err
 }

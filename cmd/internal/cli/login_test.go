@@ -32,7 +32,7 @@ func TestALoginIsRememberedInAnyFolder(t *testing.T) {
 	w := world{env: unset(), config: config, stdin: "s3cret-login\n"}
 	r := granary(t, "", w, "login", url)
 	wantCode(t, r, ExitOK)
-	wantContains(t, r.stdout, "logged in to "+url+" as jane of tenant acme, until 2027-01-15T08:00:05Z\n")
+	wantContains(t, r.stdout, "logged in to "+url+" as jane of tenant acme, expires 2027-01-15T08:00:05Z\n")
 	info, err := os.Stat(login.Path(config))
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("%v, %v", info, err)
@@ -48,16 +48,16 @@ func TestALoginIsRememberedInAnyFolder(t *testing.T) {
 		return nil, rpcError(t, connect.CodeUnauthenticated, "UNAUTHENTICATED", "who are you", 0)
 	}
 	r = granary(t, "", w, "whoami")
-	wantContains(t, r.stderr, "the token came from granary login "+url+"; log in again, or forget it: granary logout\n")
+	wantContains(t, r.stderr, "the token came from granary login "+url+"; log in again, or remove it with: granary logout\n")
 	r = granary(t, "", w, "logout")
 	wantCode(t, r, ExitOK)
-	wantContains(t, r.stdout, "forgot the login to "+url+"\n")
+	wantContains(t, r.stdout, "removed the login to "+url+"\n")
 	if _, err := os.Stat(login.Path(config)); !os.IsNotExist(err) {
 		t.Errorf("the file is still there: %v", err)
 	}
 	r = granary(t, "", w, "logout")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "there is no such login")
+	wantContains(t, r.stderr, "no saved login for this server")
 	wantCode(t, granary(t, "", w, "logout", "--all", url), ExitUsage)
 }
 
@@ -68,7 +68,7 @@ func TestATokenThatIsTypedIsNotShown(t *testing.T) {
 	w := world{env: unset(), config: config, terminal: true, width: 100, hidden: "s3cret-typed"}
 	r := granary(t, "", w, "login", url)
 	wantCode(t, r, ExitOK)
-	wantContains(t, r.stderr, "Token for "+url+" (it is not shown): \n")
+	wantContains(t, r.stderr, "Token for "+url+" (input is hidden): \n")
 	if f.asked() != "s3cret-typed" {
 		t.Errorf("sent %q", f.asked())
 	}
@@ -84,9 +84,9 @@ func TestALoginThatIsRefusedIsNotKept(t *testing.T) {
 		stdin, want string
 		code        int
 	}{
-		{"s3cret", "UNAUTHENTICATED: who are you\n  the token came from standard input\n  is it an operator's token? granary login --operator", ExitFailed},
-		{"", "standard input must hold one token", ExitFailed},
-		{"s3cret\ns3cret", "standard input must hold one token", ExitFailed},
+		{"s3cret", "UNAUTHENTICATED: who are you\n  the token came from standard input\n  for an operator token, use: granary login --operator", ExitFailed},
+		{"", "standard input must contain exactly one token", ExitFailed},
+		{"s3cret\ns3cret", "standard input must contain exactly one token", ExitFailed},
 	} {
 		r := granary(t, "", world{env: unset(), config: config, stdin: c.stdin}, "login", url)
 		wantCode(t, r, c.code)
@@ -96,7 +96,7 @@ func TestALoginThatIsRefusedIsNotKept(t *testing.T) {
 	wantCode(t, r, ExitUsage)
 	r = granary(t, "", world{env: unset(), stdin: "x"}, "login", url)
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "no folder for configuration")
+	wantContains(t, r.stderr, "cannot find the user configuration directory")
 	if _, err := os.Stat(login.Path(config)); !os.IsNotExist(err) {
 		t.Errorf("something is kept: %v", err)
 	}
@@ -133,7 +133,7 @@ func TestCredentialsHaveAnOrder(t *testing.T) {
 	ask(g, "s3cret-env")
 	ask(f, "s3cret-env", "--server", first)
 	r := granary(t, "", w, "login", first)
-	wantContains(t, r.stderr, "note: GRANARY_SERVER is set and comes before the login\n", "note: GRANARY_TOKEN is set and comes before the login\n")
+	wantContains(t, r.stderr, "note: GRANARY_SERVER is set and overrides the saved login\n", "note: GRANARY_TOKEN is set and overrides the saved login\n")
 }
 
 // The token of a data folder is not sent to a server elsewhere because of a login there.
@@ -151,7 +151,7 @@ func TestALoginElsewhereGetsNoDevelopmentToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := a.token(operatorCredential(), server)
-	if err != nil || got.text != "" || got.note() != "no token was sent: GRANARY_OPERATOR_TOKEN is not set and there is no login to https://kb.example.com; log in: granary login --operator" {
+	if err != nil || got.text != "" || got.note() != "no token was sent: GRANARY_OPERATOR_TOKEN is not set and you are not logged in to https://kb.example.com; log in: granary login --operator" {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
@@ -189,5 +189,5 @@ func TestDamagedLoginsAreToldAndEnvironmentVariablesDoWithoutThem(t *testing.T) 
 	wantCode(t, granary(t, url, world{config: config}, "whoami"), ExitOK)
 	r := granary(t, "", world{config: config, env: unset()}, "whoami")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "logins.json holds no logins", "remove it and log in again")
+	wantContains(t, r.stderr, "logins.json is not a valid logins file", "remove it and log in again")
 }

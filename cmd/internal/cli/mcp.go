@@ -16,9 +16,10 @@ import (
 func (a *app) mcpCommand() *cobra.Command {
 	cmd := a.client(&cobra.Command{
 		Use:   "mcp [KB]",
-		Short: "Let an assistant on this machine read knowledge bases",
-		Long: "Speaks the Model Context Protocol over standard input and output, with the tools that a server has at /mcp.\n" +
-			"Assistants such as Claude Desktop and Cursor start it by themselves. With KB they see that one only.",
+		Short: "Run an MCP server for AI assistants over stdio",
+		Long: `Serves the Model Context Protocol (MCP) over standard input and output, with the same tools as the
+server's /mcp endpoint. MCP clients such as Claude Desktop and Cursor launch this command
+themselves. With KB, access is limited to that knowledge base.`,
 		Example: `  claude mcp add granary -- granary mcp --server https://kb.example.com --token-file ~/kb.token
   claude mcp add handbook -- granary mcp handbook`,
 		Args: cobra.MaximumNArgs(1),

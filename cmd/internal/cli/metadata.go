@@ -16,7 +16,7 @@ func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 	for _, text := range texts {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok || key == "" || key == ":" {
-			return usagef("--meta %s: want key=value", text)
+			return usagef("--meta %s: expected key=value", text)
 		}
 		key, typed := strings.CutSuffix(key, ":")
 		if !typed {
@@ -25,7 +25,7 @@ func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 		}
 		v := typedValue(value)
 		if v == nil {
-			return usagef("--meta %s: %q is no number, no time such as 2027-03-01 or 2027-03-01T09:00:00Z, and neither true nor false; for text write %s=%s",
+			return usagef("--meta %s: %q is not a number, a boolean or a time (2027-03-01, 2027-03-01T09:00:00Z); for a string, use %s=%s",
 				text, value, key, value)
 		}
 		if spec.TypedMetadata == nil {

@@ -40,5 +40,5 @@ func named[Res any](ctx context.Context, s *session, base, arg string, do func(n
 		return do(docName(base, ids[0]))
 	}
 	return res, &failure{reason: reasonAmbiguous, cause: err,
-		message: fmt.Sprintf("several documents are called %s; name one by its id: %s", oneLine(arg), strings.Join(ids, ", "))}
+		message: fmt.Sprintf("several documents are named %s; specify one by id: %s", oneLine(arg), strings.Join(ids, ", "))}
 }

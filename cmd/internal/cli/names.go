@@ -82,7 +82,7 @@ func errorText(e *granaryv1.DocumentError) string {
 		text += " (" + e.GetStage() + ")"
 	}
 	if e.GetRetryTime() != nil {
-		text += ", next try " + stamp(e.GetRetryTime())
+		text += ", next retry " + stamp(e.GetRetryTime())
 	}
 	return text
 }

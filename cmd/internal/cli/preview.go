@@ -19,19 +19,19 @@ import (
 func (a *app) docPreview() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "preview KB SOURCE...",
-		Short: "Show how files would be cut into chunks, and add nothing",
-		Long: `Shows the chunks that a file, a web page or standard input would be cut into, with the settings of
-the knowledge base or those given here. Of several files or a folder it shows what they would come to:
-chunks of each, storage, and the time to process them. Nothing is added.`,
+		Short: "Preview chunking without adding documents",
+		Long: `Shows the chunks of a file, a web page or standard input, using the knowledge base's chunking
+settings or the flags. For several files or a folder, it estimates chunks, storage and processing
+time, and whether they fit your quotas. Nothing is added.`,
 		Example: `  granary doc preview handbook travel.pdf
   granary doc preview handbook travel.pdf --target-words 200 --max-words 250
   granary doc preview handbook ./docs`,
 		Args: minArgs("KB", "SOURCE"),
 	}
 	o := addOptions{concurrency: 1, onDuplicate: "return"}
-	cmd.Flags().StringVar(&o.mediaType, "type", "", "media type (default: told from name and content)")
-	cmd.Flags().StringVar(&o.name, "name", "", "display name, for a single source")
-	cmd.Flags().BoolVar(&o.noRecursive, "no-recursive", false, "leave out folders inside folders")
+	cmd.Flags().StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
+	cmd.Flags().StringVar(&o.name, "name", "", "display name (single source only)")
+	cmd.Flags().BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")
 	set := addSettings(cmd, "chunking.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
 		template, err := o.spec(args[0])
@@ -154,7 +154,7 @@ func (src source) read() ([]byte, error) {
 	defer func() { _ = body.Close() }() // of a reader: nothing is lost
 	data, err := io.ReadAll(io.LimitReader(body, inlineMost+1))
 	if err == nil && len(data) > inlineMost {
-		err = errors.New("the file grew while it was read")
+		err = errors.New("the file grew while it was being read; run the command again")
 	}
 	return data, err
 }
@@ -180,11 +180,11 @@ func (s *session) preview(ctx context.Context, out *output, name string, c *gran
 			continue
 		}
 		src, used := page.GetSource(), page.GetChunking()
-		text := fmt.Sprintf("chunks: %d, of about %d words, %d at most", page.GetChunkCount(), used.GetTargetWords(), used.GetMaxWords())
+		text := fmt.Sprintf("chunks: %d (target %d words, maximum %d)", page.GetChunkCount(), used.GetTargetWords(), used.GetMaxWords())
 		if src.GetPages() > 0 {
 			text += fmt.Sprintf("; pages: %d", src.GetPages())
 		}
-		out.notef("%s. Nothing is added yet.", text)
+		out.notef("%s. Preview only: nothing was added.", text)
 		for _, w := range src.GetWarnings() {
 			out.notef("warning: %s", oneLine(w))
 		}
@@ -235,7 +235,7 @@ func (s *session) estimate(ctx context.Context, out *output, draft string, c *gr
 			return err
 		}
 		if n := e.GetPendingCount(); n > 0 {
-			out.notef("%d of %d sources are still being read", n, len(e.GetSources()))
+			out.notef("%d of %d sources are still being parsed", n, len(e.GetSources()))
 			if err := s.sleep(ctx, time.Second); err != nil {
 				return err
 			}
@@ -255,7 +255,7 @@ func (o *output) estimate(e *granaryv1.EstimateDraftResponse) error {
 	if e.GetProcessingTime() != nil {
 		d := e.GetProcessingTime().AsDuration()
 		if took = "about " + d.Round(max(time.Millisecond, d.Round(time.Second)/100)).String(); e.GetProcessingTimeGuessed() {
-			took += ", by a few chunks only"
+			took += " (estimated from a small sample)"
 		}
 	}
 	fits := "yes"
@@ -264,7 +264,7 @@ func (o *output) estimate(e *granaryv1.EstimateDraftResponse) error {
 	}
 	documents := fmt.Sprintf("%d new, %d new versions, %d unchanged", e.GetNewCount(), e.GetChangedCount(), e.GetUnchangedCount())
 	if e.GetFailedCount() > 0 {
-		documents += fmt.Sprintf(", %d cannot be read", e.GetFailedCount())
+		documents += fmt.Sprintf(", %d unreadable", e.GetFailedCount())
 	}
 	return o.pairs(map[string]style{"can be added": stateStyle(map[bool]granaryv1.DocumentState{
 		true: granaryv1.DocumentState_DOCUMENT_STATE_FAILED, false: granaryv1.DocumentState_DOCUMENT_STATE_READY}[e.GetRefused()])}, [][2]string{
@@ -273,7 +273,7 @@ func (o *output) estimate(e *granaryv1.EstimateDraftResponse) error {
 		{"words to embed", fmt.Sprint(e.GetWordCount())},
 		{"storage", o.bytesText(e.GetStorageBytes())},
 		{"vector operations", fmt.Sprint(e.GetVectorOperations())},
-		{"time", took},
+		{"processing time", took},
 		{"can be added", fits},
 	})
 }

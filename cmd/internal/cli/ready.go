@@ -22,14 +22,14 @@ const (
 func (a *app) readyCommand() *cobra.Command {
 	cmd := a.client(&cobra.Command{
 		Use:   "ready",
-		Short: "Tell whether a server takes requests",
-		Long: `Asks a server whether it takes requests; no token is needed. The exit code is 1 if it does not.
-With --wait it asks until the server does, and gives up after --timeout.`,
+		Short: "Check whether a server is ready for requests",
+		Long: `Queries the server's readiness endpoint; no token is needed. The exit code is 1 if the server is not
+ready. With --wait, it polls until the server is ready or --timeout expires.`,
 		Example: `  granary ready
   granary ready --wait --timeout 2m && granary kb list`,
 		Args: cobra.NoArgs,
 	})
-	wait := cmd.Flags().Bool("wait", false, "wait until it does")
+	wait := cmd.Flags().Bool("wait", false, "wait until the server is ready")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		out, err := a.output()
 		if err != nil {
@@ -71,22 +71,24 @@ func (s *session) ready(ctx context.Context, address string) ([]byte, error) {
 		return nil, err
 	}
 	res, err := s.transport.RoundTrip(req)
-	switch {
+	switch mismatch, ok := errors.AsType[*tlsError](err); {
+	case ok:
+		return nil, &mismatch.failure
 	case isDialError(err):
 		return nil, &failure{message: "cannot reach " + s.server, notes: []string{dialCause(err)}, cause: err}
 	case err != nil:
-		return nil, &failure{message: s.server + " does not answer", notes: []string{err.Error()}, cause: err}
+		return nil, &failure{message: s.server + " is not responding", notes: []string{err.Error()}, cause: err}
 	}
 	raw, err := io.ReadAll(io.LimitReader(res.Body, maxReadyAnswer))
 	if err = errors.Join(err, res.Body.Close()); err != nil {
-		return nil, &failure{message: s.server + " does not answer", notes: []string{err.Error()}, cause: err}
+		return nil, &failure{message: s.server + " is not responding", notes: []string{err.Error()}, cause: err}
 	}
 	var answer struct {
 		Status string `json:"status"`
 		Reason string `json:"reason"`
 	}
 	if err := json.Unmarshal(raw, &answer); err != nil || answer.Status == "" {
-		return nil, &failure{message: fmt.Sprintf("%s is no Granary server: it answers with status %d", s.server, res.StatusCode), cause: err}
+		return nil, &failure{message: fmt.Sprintf("%s is not a Granary server: it responded with HTTP status %d", s.server, res.StatusCode), cause: err}
 	}
 	if res.StatusCode != http.StatusOK {
 		return nil, &failure{message: s.server + " is " + answer.Status, notes: []string{answer.Reason}}

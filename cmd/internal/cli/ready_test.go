@@ -50,7 +50,7 @@ func TestReadySaysWhetherAServerTakesRequests(t *testing.T) {
 	defer other.Close()
 	r = granary(t, other.URL, world{}, "ready")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "is no Granary server")
+	wantContains(t, r.stderr, "is not a Granary server")
 	other.Close()
 	r = granary(t, other.URL, world{}, "ready")
 	wantCode(t, r, ExitFailed)

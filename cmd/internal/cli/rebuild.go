@@ -13,10 +13,11 @@ import (
 func (a *app) kbRebuild() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebuild NAME",
-		Short: "Build anew what searches see, beside what they see now",
-		Long: "Reads all stored documents again, cuts them by the settings in force and embeds what is new. With --model\n" +
-			"documents are embedded by another model, and keep their chunks unless --rechunk is given. Searches see\n" +
-			"what is there until all is built, and then all of it at once.",
+		Short: "Reindex a knowledge base without downtime",
+		Long: `Builds a new index version (a generation) in the background: it parses all stored documents again,
+chunks them with the current settings, and embeds the chunks that changed. With --model, it embeds
+the existing chunks with another model; add --rechunk to chunk them again too. Searches use the
+current index until the new one is complete, then switch atomically.`,
 		Example: `  granary kb rebuild handbook --wait
   granary kb rebuild handbook --model use-multilingual-3/1 --hold
   granary kb rebuild handbook --vectors qdrant
@@ -24,16 +25,16 @@ func (a *app) kbRebuild() *cobra.Command {
 		Args: exactArgs("NAME"),
 	}
 	req := &granaryv1.RebuildKnowledgeBaseRequest{}
-	cmd.Flags().StringVar(&req.Model, "model", "", "embedding model")
-	cmd.Flags().StringVar(&req.Vectors, "vectors", "", "move the vectors: `embedded` or qdrant")
-	cmd.Flags().BoolVar(&req.Rechunk, "rechunk", false, "cut all documents anew, also with --model")
-	cmd.Flags().BoolVar(&req.Hold, "hold", false, "wait for granary kb promote when all is built")
-	wait := cmd.Flags().Bool("wait", false, "wait until all is built")
+	cmd.Flags().StringVar(&req.Model, "model", "", "switch to this embedding model")
+	cmd.Flags().StringVar(&req.Vectors, "vectors", "", "move the vectors to this `store`: embedded or qdrant")
+	cmd.Flags().BoolVar(&req.Rechunk, "rechunk", false, "chunk all documents again, even with --model")
+	cmd.Flags().BoolVar(&req.Hold, "hold", false, "do not switch to the new index until \"granary kb promote\"")
+	wait := cmd.Flags().Bool("wait", false, "wait until the reindex is complete")
 	actions := map[string]granaryv1.RebuildAction{"pause": granaryv1.RebuildAction_REBUILD_ACTION_PAUSE,
 		"resume": granaryv1.RebuildAction_REBUILD_ACTION_RESUME, "cancel": granaryv1.RebuildAction_REBUILD_ACTION_CANCEL}
-	cmd.Flags().Bool("pause", false, "pause what is being built")
-	cmd.Flags().Bool("resume", false, "go on with what was paused")
-	cmd.Flags().Bool("cancel", false, "give up what is being built")
+	cmd.Flags().Bool("pause", false, "pause the running reindex")
+	cmd.Flags().Bool("resume", false, "resume a paused reindex")
+	cmd.Flags().Bool("cancel", false, "cancel the reindex and discard the new index")
 	for _, begins := range []string{"model", "vectors", "rechunk", "hold"} {
 		for name := range actions {
 			cmd.MarkFlagsMutuallyExclusive(begins, name)
@@ -63,8 +64,10 @@ func (a *app) kbRebuild() *cobra.Command {
 
 func (a *app) kbPromote() *cobra.Command {
 	return &cobra.Command{
-		Use:     "promote NAME",
-		Short:   "Have searches see what was built with --hold, or what was rolled back",
+		Use:   "promote NAME",
+		Short: "Switch searches to a held or rolled-back index version",
+		Long: `Activates the index version (generation) that was built with "granary kb rebuild --hold", or the one
+that "granary kb rollback" replaced.`,
 		Example: "  granary kb promote handbook",
 		Args:    exactArgs("NAME"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -77,9 +80,10 @@ func (a *app) kbPromote() *cobra.Command {
 func (a *app) kbRollback() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rollback NAME",
-		Short: "Have searches see again what they saw before the last rebuild",
-		Long: "Has searches see again what they saw before the last rebuild, for a day after it. What they saw until now is\n" +
-			"kept up to date: granary kb promote goes back to it, and granary kb rebuild --cancel gives it up.",
+		Short: "Switch searches back to the index before the last reindex",
+		Long: `Reactivates the previous index version. This is possible for one day after a reindex. The newer
+index is kept up to date: "granary kb promote" switches to it again, and "granary kb rebuild
+--cancel" discards it.`,
 		Example: "  granary kb rollback handbook",
 		Args:    exactArgs("NAME"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -131,7 +135,7 @@ func inState(k *granaryv1.KnowledgeBase, state granaryv1.GenerationState) *grana
 func howFar(g *granaryv1.Generation) string {
 	text := fmt.Sprintf("%d of %s", g.GetBuiltCount(), plural(int(g.GetDocumentCount()), "document"))
 	if g.GetWaitReason() != "" {
-		text += ", waits: " + g.GetWaitReason()
+		text += ", waiting: " + waitText(g.GetWaitReason(), nil)
 	}
 	return text
 }
@@ -151,12 +155,12 @@ func (o *output) generations(k *granaryv1.KnowledgeBase) error {
 		}
 		rows = append(rows, cells(fmt.Sprint(g.GetNumber()), state, model, documents, until))
 	}
-	if err := o.table([]string{"GENERATION", "STATE", "MODEL", "DOCUMENTS", "KEPT UNTIL"}, rows); err != nil {
+	if err := o.table([]string{"GENERATION", "STATE", "MODEL", "DOCUMENTS", "EXPIRES"}, rows); err != nil {
 		return err
 	}
 	for _, g := range k.GetGenerations() {
 		for _, kept := range g.GetKept() {
-			o.notef("not cut anew  %s  %s: %s", oneLine(kept.GetDocument()), kept.GetReason(), kept.GetMessage())
+			o.notef("not rechunked  %s  %s: %s", oneLine(kept.GetDocument()), kept.GetReason(), kept.GetMessage())
 		}
 		if more := int(g.GetKeptCount()) - len(g.GetKept()); more > 0 {
 			o.notef("and %s more", plural(more, "document"))
@@ -172,7 +176,7 @@ func beside(k *granaryv1.KnowledgeBase, state granaryv1.GenerationState) string 
 	case g == nil:
 		return ""
 	case state == granaryv1.GenerationState_GENERATION_STATE_FORMER:
-		return fmt.Sprintf("by %s, until %s (generation %d)", g.GetModel(), stamp(g.GetExpireTime()), g.GetNumber())
+		return fmt.Sprintf("model %s, until %s (generation %d)", g.GetModel(), stamp(g.GetExpireTime()), g.GetNumber())
 	}
-	return fmt.Sprintf("by %s, %s (generation %d)", g.GetModel(), howFar(g), g.GetNumber())
+	return fmt.Sprintf("model %s, %s (generation %d)", g.GetModel(), howFar(g), g.GetNumber())
 }

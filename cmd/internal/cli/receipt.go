@@ -19,9 +19,9 @@ import (
 func (a *app) receiptCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "receipt",
-		Short: "Proofs of what was erased",
-		Long: "Each erasure of a document or a knowledge base leaves a receipt: who asked, when, how much was removed.\n" +
-			"It is signed by the server and can be checked without it.",
+		Short: "List and verify erasure receipts",
+		Long: `Erasing a document or a knowledge base produces a receipt that records who requested it, when, and
+how much data was removed. Receipts are signed by the server and can be verified offline.`,
 		Example: `  granary receipt list handbook
   granary receipt get 0123456789abcdef0123456789abcdef > receipt.json
   granary receipt key > receipts.pem
@@ -34,7 +34,7 @@ func (a *app) receiptCommand() *cobra.Command {
 func (a *app) receiptList() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list [KB]",
-		Short:   "List receipts, the oldest first",
+		Short:   "List erasure receipts, oldest first",
 		Example: "  granary receipt list\n  granary receipt list handbook --json | jq -r '.receipts[].name'",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -45,7 +45,7 @@ func (a *app) receiptList() *cobra.Command {
 			all, err := listAll(ctx, s, s.erasure.ListErasureReceipts, req)
 			return out.show(all, err, func() error {
 				if len(all.GetReceipts()) == 0 {
-					out.notef("nothing was erased")
+					out.notef("no erasure receipts")
 					return nil
 				}
 				var rows [][]cell
@@ -63,8 +63,8 @@ func (a *app) receiptList() *cobra.Command {
 func (a *app) receiptGet() *cobra.Command {
 	return &cobra.Command{
 		Use:     "get RECEIPT",
-		Short:   "Print a signed receipt",
-		Long:    "Prints the receipt as it was signed: a DSSE envelope, for granary receipt verify and for the files.",
+		Short:   "Print a signed erasure receipt",
+		Long:    `Prints the receipt as a signed DSSE envelope, to archive or to pass to "granary receipt verify".`,
 		Example: "  granary receipt get 0123456789abcdef0123456789abcdef > receipt.json",
 		Args:    exactArgs("RECEIPT"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -77,9 +77,10 @@ func (a *app) receiptGet() *cobra.Command {
 
 func (a *app) receiptKey() *cobra.Command {
 	return &cobra.Command{
-		Use:     "key",
-		Short:   "Print the public key that receipts are checked with",
-		Long:    "Prints the public key. Keep it beside the receipts: it is what they are worth without the server.",
+		Use:   "key",
+		Short: "Print the public key that verifies receipts",
+		Long: `Prints the public key in PEM format. Archive it with your receipts: you need it to verify them
+offline.`,
 		Example: "  granary receipt key > receipts.pem",
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
@@ -92,19 +93,19 @@ func (a *app) receiptKey() *cobra.Command {
 func (a *app) receiptVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "verify FILE",
-		Short:   "Check a receipt, without a server",
-		Long:    "Checks the signature of a receipt (FILE, or - for standard input) and prints what it says.",
+		Short:   "Verify an erasure receipt offline",
+		Long:    `Verifies the signature of a receipt and prints its content. Use - as FILE for standard input.`,
 		Example: "  granary receipt verify receipt.json --public-key receipts.pem",
 		Args:    exactArgs("FILE"),
 	}
-	keyFile := cmd.Flags().String("public-key", "", "file with the server's public key (PEM)")
+	keyFile := cmd.Flags().String("public-key", "", "PEM file with the server's public key (required)")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		out, err := a.output()
 		if err != nil {
 			return err
 		}
 		if *keyFile == "" {
-			return usagef("--public-key is needed")
+			return usagef("--public-key is required; get the key with: granary receipt key")
 		}
 		key, err := readPublicKey(*keyFile)
 		if err != nil {
@@ -145,7 +146,7 @@ func readPublicKey(path string) (ed25519.PublicKey, error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, fmt.Errorf("%s holds no PEM block", path)
+		return nil, fmt.Errorf("%s is not a PEM file", path)
 	}
 	parsed, err := x509.ParsePKIXPublicKey(block.Bytes)
 	if err != nil {
@@ -165,7 +166,7 @@ func (o *output) receipt(r kb.Receipt) error {
 		key = "yes"
 	}
 	return o.pairs(nil, [][2]string{
-		{"signature", "good"},
+		{"signature", "valid"},
 		{"receipt", r.Name},
 		{"erased", r.Target},
 		{"uid", r.UID},
@@ -179,7 +180,7 @@ func (o *output) receipt(r kb.Receipt) error {
 		{"vectors", fmt.Sprint(r.Counts.Vectors)},
 		{"sources", fmt.Sprint(r.Counts.Blobs)},
 		{"journal entries", fmt.Sprint(r.Counts.Events)},
-		{"chunks in memory", fmt.Sprint(r.Counts.CachedChunks)},
+		{"cached chunks", fmt.Sprint(r.Counts.CachedChunks)},
 		{"key destroyed", key},
 		{"node", r.Node},
 	})

@@ -26,7 +26,7 @@ func parseAge(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("%q is not a time span such as 30d or 12h", text)
+		return 0, fmt.Errorf("%q is not a duration such as 30d or 12h", text)
 	}
 	return d, nil
 }
@@ -45,8 +45,8 @@ type keepFlags struct{ age, from string }
 // addKeep adds them; from is what is counted from when nobody says it.
 func addKeep(cmd *cobra.Command, from string) *keepFlags {
 	k := &keepFlags{}
-	cmd.Flags().StringVar(&k.age, "keep", "", "erase documents this long after --keep-from, e.g. 365d; holds for documents that are there already, too")
-	cmd.Flags().StringVar(&k.from, "keep-from", from, "creation or last-version")
+	cmd.Flags().StringVar(&k.age, "keep", "", "retention period, such as 365d: erase documents this long after --keep-from, including existing ones")
+	cmd.Flags().StringVar(&k.from, "keep-from", from, "start of the retention period: creation or last-version")
 	return k
 }
 
@@ -119,7 +119,7 @@ func retentionText(r *granaryv1.Retention) string {
 func (o *addOptions) expire(spec *granaryv1.DocumentSpec) error {
 	switch {
 	case o.ttl != "" && o.expires != "":
-		return usagef("--ttl and --expires exclude each other")
+		return usagef("--ttl and --expires are mutually exclusive")
 	case o.ttl != "":
 		ttl, err := parseAge(o.ttl)
 		if err != nil {

@@ -12,9 +12,10 @@ import (
 func (a *app) roleCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "role",
-		Short: "Give and take roles in your tenant",
-		Long: "A role holds in the whole tenant, in a workspace or in a knowledge base, in addition to what a subject's\n" +
-			"token says. viewer reads, editor writes, admin deletes knowledge bases and gives roles.",
+		Short: "Grant, revoke and list roles",
+		Long: `A role applies to the whole tenant, a workspace or a knowledge base. It adds to the roles in the
+subject's token. A viewer can read and search, an editor can also write, and an admin can also
+delete knowledge bases and grant roles.`,
 		Example: `  granary role grant jane@example.com editor --workspace legal
   granary role list`,
 	}))
@@ -25,7 +26,8 @@ func (a *app) roleCommand() *cobra.Command {
 func (a *app) roleGrant() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "grant SUBJECT ROLE",
-		Short: "Give a subject a role; it replaces the one that the subject has there",
+		Short: "Grant a role to a user or service",
+		Long:  `Grants ROLE to SUBJECT in one scope, replacing the role that the subject had in that scope.`,
 		Example: `  granary role grant jane@example.com editor --kb handbook
   granary role grant ops@example.com admin`,
 		Args: exactArgs("SUBJECT", "ROLE"),
@@ -49,7 +51,8 @@ func (a *app) roleGrant() *cobra.Command {
 func (a *app) roleRevoke() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "revoke SUBJECT",
-		Short:   "Take a subject's role away, on all nodes within a second",
+		Short:   "Revoke a role",
+		Long:    `Removes the subject's role binding in one scope. All nodes apply the change within a second.`,
 		Example: `  granary role revoke jane@example.com --kb handbook`,
 		Args:    exactArgs("SUBJECT"),
 	}
@@ -62,7 +65,7 @@ func (a *app) roleRevoke() *cobra.Command {
 		res, err := call(ctx, s, s.access.RemoveRoleBinding, &granaryv1.RemoveRoleBindingRequest{
 			Subject: args[0], Workspace: place.GetWorkspace(), KnowledgeBase: place.GetKnowledgeBase(),
 		})
-		return out.show(res, err, func() error { return out.printf("%s has no role bound in %s\n", oneLine(args[0]), placeText(place)) })
+		return out.show(res, err, func() error { return out.printf("%s has no role binding in %s\n", oneLine(args[0]), placeText(place)) })
 	})
 	return cmd
 }
@@ -70,14 +73,14 @@ func (a *app) roleRevoke() *cobra.Command {
 func (a *app) roleList() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list [SUBJECT]",
-		Short:   "List who was given which role where",
+		Short:   "List role bindings",
 		Example: "  granary role list\n  granary role list jane@example.com",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			all, err := listAll(ctx, s, s.access.ListRoleBindings, &granaryv1.ListRoleBindingsRequest{Subject: strings.Join(args, ""), PageSize: listPage})
 			return out.show(all, err, func() error {
 				if len(all.GetBindings()) == 0 {
-					out.notef("no roles were given; tokens have roles of their own")
+					out.notef("no role bindings; roles in tokens still apply")
 					return nil
 				}
 				var rows [][]cell

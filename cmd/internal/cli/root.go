@@ -111,7 +111,7 @@ func (e Env) complete() Env {
 		e.ConfigDir = func() (string, error) { return "", errNoConfig }
 	}
 	if e.ReadHidden == nil {
-		e.ReadHidden = func(context.Context) (string, error) { return "", errors.New("there is no terminal") }
+		e.ReadHidden = func(context.Context) (string, error) { return "", errors.New("no terminal is available") }
 	}
 	if e.Sleep == nil {
 		e.Sleep = sleep
@@ -119,7 +119,7 @@ func (e Env) complete() Env {
 	return e
 }
 
-var errNoConfig = errors.New("this user has no folder for configuration: $HOME is not set")
+var errNoConfig = errors.New("cannot find the user configuration directory: $HOME is not set")
 
 // app is one run of the command line: its surroundings and its flags.
 type app struct {
@@ -132,12 +132,13 @@ func Root(env Env) *cobra.Command {
 	a := &app{env: env.complete()}
 	root := a.group(&cobra.Command{
 		Use:   "granary",
-		Short: "A multi-tenant knowledge-base server and its client",
-		Long: "Granary keeps documents in knowledge bases, parses, chunks, embeds and indexes them,\n" +
-			"and answers searches with citations.",
-		Example: `  granary serve --dev                    # a server on this machine
-  granary kb create handbook             # a knowledge base
-  granary doc add handbook ./docs --wait # documents
+		Short: "Self-hosted, multi-tenant retrieval server for RAG and search",
+		Long: `Granary is a self-hosted, multi-tenant retrieval server for RAG and search. It parses, chunks,
+embeds and indexes documents, and serves keyword, semantic and hybrid search with citations. This
+binary is both the server and its command-line client.`,
+		Example: `  granary serve --dev                    # start a development server
+  granary kb create handbook             # create a knowledge base
+  granary doc add handbook ./docs --wait # index a folder
   granary search handbook "how do I take parental leave"`,
 	})
 	root.AddCommand(a.kbCommand(), a.docCommand(), a.fileCommand(), a.draftCommand(), a.syncCommand(), a.siteCommand(), a.watchCommand(), a.searchCommand(), a.askCommand(), a.feedbackCommand(), a.mcpCommand(),
@@ -151,20 +152,37 @@ func Root(env Env) *cobra.Command {
 	root.SetErr(a.env.Stderr)
 	root.SilenceErrors = true
 	root.SilenceUsage = true
-	root.InitDefaultCompletionCmd()
+	addCompletion(root)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{msg: err.Error()} })
 	typeArgErrors(root)
 	a.complete(root)
 	return root
 }
 
+// addCompletion adds cobra's completion command, with a help text that says what is completed.
+func addCompletion(root *cobra.Command) {
+	root.InitDefaultCompletionCmd()
+	for _, cmd := range root.Commands() {
+		if cmd.Name() == "completion" {
+			cmd.Short = "Generate a shell completion script"
+			cmd.Long = `Prints a completion script for bash, fish, powershell or zsh. It completes commands, flags and flag
+values. It also asks the server for names, such as those of knowledge bases, documents, workspaces
+and API keys, and with an operator token those of tenants and nodes.`
+			cmd.Example = "  source <(granary completion bash)"
+		}
+	}
+}
+
+// nameList formats names for a help text: one on each line, indented.
+func nameList(names []string) string { return "\n\n  " + strings.Join(names, "\n  ") }
+
 // arrange groups the commands on the first help page by what people want to do.
 func arrange(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
-		{"Documents:", "kb doc file draft sync search ask watch mcp"},
-		{"Your access:", "login logout whoami"},
-		{"Your tenant:", "tenant usage workspace role key webhook audit receipt"},
-		{"Servers:", "serve ready cluster token cert master-key"},
+		{"Knowledge bases and documents:", "kb doc file draft sync site watch"}, {"Search:", "search ask feedback mcp"},
+		{"Authentication:", "login logout whoami"},
+		{"Tenant administration:", "tenant usage workspace role key webhook audit receipt"},
+		{"Server and cluster:", "serve ready cluster token cert master-key"},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, cmd := range root.Commands() {

@@ -14,9 +14,13 @@ import (
 func (a *app) searchCommand() *cobra.Command {
 	cmd := a.client(&cobra.Command{
 		Use:   "search KB QUERY...",
-		Short: "Search a knowledge base by meaning and by words",
-		Long: "Finds the passages that answer a query. Settings that are not given are the knowledge base's.\n" +
-			"--min-revision waits until the knowledge base has reached a revision, so that you find what you just wrote.",
+		Short: "Run a hybrid, semantic or keyword search",
+		Long: `Returns the passages that best match a query. Hybrid search combines keyword search (BM25) with
+semantic (vector) search. Options that you omit come from the knowledge base's settings. Put a
+phrase in double quotes to require an exact match.
+
+Notes about the results, such as low confidence or documents that are still being processed, go to
+standard error.`,
 		Example: `  granary search handbook "how do I take parental leave"
   granary search papers attention --mode keyword --top 3 --filter 'metadata.year = "2017" AND page >= 3'
   granary search handbook leave --explain
@@ -24,14 +28,14 @@ func (a *app) searchCommand() *cobra.Command {
 		Args: minArgs("KB", "QUERY"),
 	})
 	req := &granaryv1.SearchRequest{}
-	cmd.Flags().StringVar(&req.Filter, "filter", "", "only chunks for which this `expression` holds")
-	cmd.Flags().BoolVar(&req.Explain, "explain", false, "also show how the answer was made")
-	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "answer from at least this revision")
-	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "answer from the documents as they were at this revision")
-	cmd.Flags().Int64Var(&req.Generation, "generation", 0, "search the generation with this number instead of the one that serves")
-	cmd.Flags().BoolVar(&req.AllowStale, "allow-stale", false, "while the store is down, take an answer that may be out of date")
-	cmd.Flags().StringVar(&req.Language, "language", "", "language of the query, ISO 639-1 (default: told from the texts that have its words)")
-	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0, "also show so many passages before and after each hit")
+	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
+	cmd.Flags().BoolVar(&req.Explain, "explain", false, "show the query plan, timings and score components")
+	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "wait for this revision before searching (read-your-writes)")
+	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
+	cmd.Flags().Int64Var(&req.Generation, "generation", 0, "search this index version (generation) instead of the active one")
+	cmd.Flags().BoolVar(&req.AllowStale, "allow-stale", false, "accept possibly stale results while the database is unavailable")
+	cmd.Flags().StringVar(&req.Language, "language", "", "query language as an ISO 639-1 code (default: detected from matching documents)")
+	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0, "number of adjacent chunks to show before and after each hit")
 	set := addSettings(cmd, "retrieval.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req.KnowledgeBase = kbName(args[0])
@@ -46,18 +50,18 @@ func (a *app) searchCommand() *cobra.Command {
 // answer prints the hits, as blocks on a terminal and as rows in a pipe.
 func (o *output) answer(res *granaryv1.SearchResponse) error {
 	if res.GetFallbackUsed() != "" {
-		o.notef("note: answered by %s: %s", oneLine(res.GetFallbackUsed()), oneLine(res.GetMessage()))
+		o.notef("note: used the fallback %s: %s", oneLine(res.GetFallbackUsed()), oneLine(res.GetMessage()))
 	} else if res.GetMessage() != "" {
 		o.notef("note: %s", oneLine(res.GetMessage()))
 	}
 	if res.GetStale() {
-		o.notef("note: stale: as of revision %d, newer changes may be missing", res.GetRevision())
+		o.notef("note: stale results as of revision %d; newer changes may be missing", res.GetRevision())
 	}
 	if w := res.GetOnTheWay(); w != nil {
-		o.notef("note: documents still being processed: %d not found yet, %d found by words only", w.GetNotFound(), w.GetFoundByWords())
+		o.notef("note: documents are still being processed: %d not searchable yet, %d by keyword search only", w.GetNotFound(), w.GetFoundByWords())
 	}
 	if res.GetDoubtful() {
-		o.notef("note: nothing seems to answer this; the hits are what comes nearest")
+		o.notef("note: low confidence: these are the closest matches, but none appears to answer the query")
 	}
 	explain := res.GetExplain() != nil
 	var err error
@@ -192,8 +196,8 @@ func (o *output) explanation(res *granaryv1.SearchResponse) error {
 	}
 	if err := o.pairs(nil, [][2]string{
 		{"plan", e.GetPlan()},
-		{"way", orHyphen(e.GetWay())},
-		{"why", e.GetReason()},
+		{"method", orHyphen(e.GetWay())},
+		{"reason", e.GetReason()},
 		{"terms", strings.Join(e.GetTerms(), " ")},
 		{"language", orHyphen(e.GetLanguage())},
 		{"searched", fmt.Sprintf("%d of %d chunks in %d documents", e.GetEligibleChunks(), e.GetChunks(), e.GetDocuments())},

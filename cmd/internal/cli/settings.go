@@ -18,17 +18,17 @@ type setting struct{ flag, path, usage string }
 // settingFlags are the settings by flag. Bounds are the server's to check.
 func settingFlags() []setting {
 	return []setting{
-		{"target-words", "chunking.target_words", "words a chunk aims at"},
-		{"max-words", "chunking.max_words", "words a chunk never exceeds"},
-		{"overlap-sentences", "chunking.overlap_sentences", "sentences repeated at the start of the next chunk"},
+		{"target-words", "chunking.target_words", "target chunk size in words"},
+		{"max-words", "chunking.max_words", "maximum chunk size in words"},
+		{"overlap-sentences", "chunking.overlap_sentences", "number of sentences that consecutive chunks overlap"},
 		{"model", "embedding.model", "embedding model"},
-		{"mode", "retrieval.mode", "how searches rank: hybrid, vector or keyword"},
-		{"top", "retrieval.top_n", "most hits of an answer"},
-		{"keyword-weight", "retrieval.keyword_weight", "weight of the keyword score, 0..1"},
-		{"fusion", "retrieval.fusion", "how rankings are merged: convex or reciprocal-rank"},
-		{"min-score", "retrieval.min_score", "leave out hits below this score, 0..1"},
-		{"rerank", "retrieval.rerank", "let the server's reranking service decide the order; --rerank=false: not"},
-		{"diversity", "retrieval.diversity", "by how much passages like better ones of their document count less, 0..1"},
+		{"mode", "retrieval.mode", "search mode: hybrid, vector (semantic) or keyword"},
+		{"top", "retrieval.top_n", "maximum number of hits"},
+		{"keyword-weight", "retrieval.keyword_weight", "weight of the keyword score in hybrid search, 0 to 1"},
+		{"fusion", "retrieval.fusion", "fusion method of hybrid search: convex or reciprocal-rank"},
+		{"min-score", "retrieval.min_score", "minimum score of a hit, 0 to 1"},
+		{"rerank", "retrieval.rerank", "reorder hits with the server's reranker; --rerank=false disables it"},
+		{"diversity", "retrieval.diversity", "penalty for passages similar to a better hit from the same document, 0 to 1"},
 	}
 }
 
@@ -100,13 +100,13 @@ func locate(m protoreflect.Message, path string, create bool) (protoreflect.Mess
 	for i, name := range names {
 		field := m.Descriptor().Fields().ByName(protoreflect.Name(name))
 		if field == nil {
-			return nil, nil, fmt.Errorf("unknown setting %q; there are %s", path, strings.Join(settingPaths(), ", "))
+			return nil, nil, fmt.Errorf("unknown setting %q; valid settings are %s", path, strings.Join(settingPaths(), ", "))
 		}
 		if i == len(names)-1 {
 			return m, field, nil
 		}
 		if field.Kind() != protoreflect.MessageKind {
-			return nil, nil, fmt.Errorf("setting %q has no part %q", path, names[i+1])
+			return nil, nil, fmt.Errorf("setting %q has no field %q", path, names[i+1])
 		}
 		if create {
 			m = m.Mutable(field).Message()
@@ -114,7 +114,7 @@ func locate(m protoreflect.Message, path string, create bool) (protoreflect.Mess
 			m = m.Get(field).Message()
 		}
 	}
-	return nil, nil, fmt.Errorf("the setting has no name")
+	return nil, nil, fmt.Errorf("the setting name is empty")
 }
 
 // setPath sets the setting at path from its text.
@@ -141,7 +141,7 @@ func parseValue(field protoreflect.FieldDescriptor, text string) (protoreflect.V
 	case protoreflect.Int32Kind:
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
-			return protoreflect.Value{}, fmt.Errorf("%q is not a whole number", text)
+			return protoreflect.Value{}, fmt.Errorf("%q is not an integer", text)
 		}
 		return protoreflect.ValueOfInt32(int32(n)), nil
 	case protoreflect.DoubleKind:
@@ -162,7 +162,7 @@ func parseValue(field protoreflect.FieldDescriptor, text string) (protoreflect.V
 	case protoreflect.StringKind:
 		return protoreflect.ValueOfString(text), nil
 	default:
-		return protoreflect.Value{}, fmt.Errorf("settings of type %s are not known to this command", field.Kind())
+		return protoreflect.Value{}, fmt.Errorf("this version of the CLI does not support settings of type %s", field.Kind())
 	}
 }
 

@@ -16,9 +16,9 @@ import (
 func (a *app) siteCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "site",
-		Short: "Web sites that knowledge bases follow, and their runs",
-		Long: "A knowledge base follows a web site once granary sync has named it. SITE is the name that list shows, or the\n" +
-			"address.",
+		Short: "Manage synced websites and their crawl runs",
+		Long: `Add a website to a knowledge base with "granary sync". SITE is the website's URL, or the name that
+"granary site list" shows.`,
 		Example: `  granary sync handbook https://docs.example.com/ --every 24h
   granary site list handbook
   granary site runs handbook docs-example-com`,
@@ -44,20 +44,20 @@ func (s *session) siteName(ctx context.Context, kb, site string) (string, error)
 			return there.GetName(), nil
 		}
 	}
-	return "", &failure{message: fmt.Sprintf("%s does not follow %s", shortKB(kb), site), notes: []string{"granary sync " + shortKB(kb) + " " + site}}
+	return "", &failure{message: fmt.Sprintf("%s does not sync %s", shortKB(kb), site), notes: []string{"add it with: granary sync " + shortKB(kb) + " " + site}}
 }
 
 func (a *app) siteList() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list KB",
-		Short:   "List the sites that a knowledge base follows",
+		Short:   "List the websites synced into a knowledge base",
 		Example: "  granary site list handbook",
 		Args:    exactArgs("KB"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			all, err := call(ctx, s, s.sites.ListSites, &granaryv1.ListSitesRequest{Parent: kbName(args[0])})
 			return out.show(all, err, func() error {
 				if len(all.GetSites()) == 0 {
-					out.notef("no sites yet: granary sync %s https://…", shortKB(args[0]))
+					out.notef("no websites; add one with: granary sync %s https://…", shortKB(args[0]))
 					return nil
 				}
 				var rows [][]cell
@@ -65,7 +65,7 @@ func (a *app) siteList() *cobra.Command {
 					rows = append(rows, cells(shortSite(site.GetName()), strconv.FormatInt(documents(site), 10), schedule(site),
 						dash(stamp(site.GetLastRun().GetBeginTime())), outcome(site.GetLastRun()), site.GetAddress()))
 				}
-				return out.table([]string{"SITE", "DOCUMENTS", "EVERY", "LAST RUN", "OUTCOME", "ADDRESS"}, rows)
+				return out.table([]string{"SITE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "URL"}, rows)
 			})
 		}),
 	}
@@ -108,7 +108,7 @@ func outcome(run *granaryv1.SiteRun) string {
 func (a *app) siteShow() *cobra.Command {
 	return &cobra.Command{
 		Use:     "show KB SITE",
-		Short:   "Show how a site is followed, and how its last run went",
+		Short:   "Show a website's sync settings and last run",
 		Example: "  granary site show handbook docs-example-com",
 		Args:    exactArgs("KB", "SITE"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -128,9 +128,9 @@ func (o *output) site(site *granaryv1.Site) error {
 		most = strconv.Itoa(int(site.GetMaxPages()))
 	}
 	rows := [][]cell{
-		cells("site", shortSite(site.GetName())), cells("address", site.GetAddress()),
-		cells("documents", strconv.FormatInt(documents(site), 10)), cells("most pages", most),
-		cells("every", schedule(site)), cells("next run", dash(stamp(site.GetNextRunTime()))),
+		cells("site", shortSite(site.GetName())), cells("URL", site.GetAddress()),
+		cells("documents", strconv.FormatInt(documents(site), 10)), cells("max pages", most),
+		cells("interval", schedule(site)), cells("next run", dash(stamp(site.GetNextRunTime()))),
 	}
 	if err := o.table(nil, rows); err != nil || site.GetLastRun() == nil {
 		return err
@@ -166,13 +166,13 @@ func (o *output) siteRuns(runs ...*granaryv1.SiteRun) error {
 			count(r.GetNewCount()), count(r.GetChangedCount()), count(r.GetUnchangedCount()), count(r.GetMovedCount()), count(r.GetGoneCount()), count(r.GetFailedCount()),
 			count(r.GetForbiddenCount()), outcome(r)))
 	}
-	return o.table([]string{"RUN", "BEGUN", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "GONE", "FAILED", "FORBIDDEN", "OUTCOME"}, rows)
+	return o.table([]string{"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "GONE", "FAILED", "FORBIDDEN", "OUTCOME"}, rows)
 }
 
 func (a *app) siteRuns() *cobra.Command {
 	return &cobra.Command{
 		Use:     "runs KB SITE",
-		Short:   "List the last runs of a site, the newest first",
+		Short:   "List a website's recent crawl runs, newest first",
 		Example: "  granary site runs handbook https://docs.example.com/",
 		Args:    exactArgs("KB", "SITE"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -193,8 +193,8 @@ type siteFlags struct {
 }
 
 func (f *siteFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.every, "every", "", "compare the site by itself this often, e.g. 24h or 7d; 0: only when asked to")
-	cmd.Flags().Int32Var(&f.pages, "max-pages", 0, "take so many pages of the site at most (default 10000)")
+	cmd.Flags().StringVar(&f.every, "every", "", "recrawl the website at this interval, such as 24h or 7d; 0 disables the schedule")
+	cmd.Flags().Int32Var(&f.pages, "max-pages", 0, "maximum number of pages to crawl (default 10000)")
 }
 
 // site is what the flags say, and the paths of a mask for it.
@@ -220,14 +220,14 @@ func (f *siteFlags) site(cmd *cobra.Command) (*granaryv1.Site, []string, error) 
 func (a *app) siteUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update KB SITE",
-		Short: "Change how a site is followed",
+		Short: "Update a website's schedule or page limit",
 		Example: `  granary site update handbook docs-example-com --every 7d
   granary site update handbook docs-example-com --paused`,
 		Args: exactArgs("KB", "SITE"),
 	}
 	var f siteFlags
 	f.add(cmd)
-	paused := cmd.Flags().Bool("paused", false, "begin no runs by schedule; --paused=false begins them again")
+	paused := cmd.Flags().Bool("paused", false, "pause scheduled crawls; --paused=false resumes them")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		site, paths, err := f.site(cmd)
 		if err != nil {
@@ -238,7 +238,7 @@ func (a *app) siteUpdate() *cobra.Command {
 			paths = append(paths, "paused")
 		}
 		if len(paths) == 0 {
-			return usagef("nothing to change: --every, --max-pages or --paused")
+			return usagef("nothing to change: pass --every, --max-pages or --paused")
 		}
 		if site.Name, err = s.siteName(ctx, args[0], args[1]); err != nil {
 			return err
@@ -252,12 +252,12 @@ func (a *app) siteUpdate() *cobra.Command {
 func (a *app) siteDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete KB SITE",
-		Short:   "Follow a site no more",
-		Long:    "Follows a site no more. Its documents stay, unless --documents is given.",
+		Short:   "Stop syncing a website",
+		Long:    `Removes the website from the knowledge base. Its documents are kept, unless you pass --documents.`,
 		Example: "  granary site delete handbook docs-example-com --documents",
 		Args:    exactArgs("KB", "SITE"),
 	}
-	documents := cmd.Flags().Bool("documents", false, "also delete the documents that the site brought")
+	documents := cmd.Flags().Bool("documents", false, "also delete the website's documents")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		name, err := s.siteName(ctx, args[0], args[1])
 		if err != nil {

@@ -31,7 +31,7 @@ func (a *app) syncing(o *addOptions, f *siteFlags) func(*cobra.Command, []string
 		case err != nil:
 			return err
 		case len(addresses) == 0 && len(paths) > 0:
-			return usagef("--every and --max-pages are for sites: the server does not see your folders")
+			return usagef("--every and --max-pages apply only to websites: the server cannot read your folders")
 		}
 		if len(dirs) > 1 {
 			if err := folders(cmd, dirs); err != nil || len(addresses) == 0 {
@@ -40,7 +40,7 @@ func (a *app) syncing(o *addOptions, f *siteFlags) func(*cobra.Command, []string
 		}
 		for _, name := range []string{"type", "meta", "on-duplicate", "ttl", "expires", "origin", "no-recursive"} {
 			if len(dirs) == 1 && cmd.Flags().Changed(name) {
-				return usagef("--%s is for folders", name)
+				return usagef("--%s applies only to folders", name)
 			}
 		}
 		return a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
@@ -82,7 +82,7 @@ func (y *siteSync) run(ctx context.Context, site *granaryv1.Site, paths []string
 	}
 	if !y.options.wait {
 		return y.out.show(begun, nil, func() error {
-			return y.out.printf("run %d of site %s is under way: granary site show %s %s\n", begun.GetRun().GetNumber(), shortSite(name), shortKB(y.kb), shortSite(name))
+			return y.out.printf("started run %d of site %s; check progress with: granary site show %s %s\n", begun.GetRun().GetNumber(), shortSite(name), shortKB(y.kb), shortSite(name))
 		})
 	}
 	return y.wait(ctx, name, begun.GetRun().GetNumber())
@@ -124,10 +124,10 @@ func (y *siteSync) preview(ctx context.Context, site *granaryv1.Site) error {
 		for _, note := range res.GetNotes() {
 			y.out.notef("%s", note)
 		}
-		y.out.notef("nothing was done: %d new, %d to look at again, %d gone, %d forbidden by robots.txt",
+		y.out.notef("dry run: %d new, %d to recheck, %d gone, %d disallowed by robots.txt",
 			res.GetNewCount(), res.GetKnownCount(), res.GetGoneCount(), res.GetForbiddenCount())
 		if res.GetNeedsForce() {
-			y.out.notef("none of the site's documents would stay: that needs --force")
+			y.out.notef("this sync would delete all documents of the website, which requires --force")
 		}
 		return nil
 	})
@@ -150,12 +150,12 @@ func (y *siteSync) wait(ctx context.Context, name string, number int64) error {
 	case err != nil:
 		return err
 	case run.GetError() != nil:
-		return &failure{message: fmt.Sprintf("run %d of site %s did not do all", number, shortSite(name))}
+		return &failure{message: fmt.Sprintf("run %d of site %s did not complete", number, shortSite(name))}
 	case run.GetFailedCount() > 0:
 		return &failure{message: plural(int(run.GetFailedCount()), "page") + " failed"}
 	case failed > 0:
 		return &failure{message: plural(int(failed), "document") + " of the site could not be processed",
-			notes: []string{"granary doc list " + shortKB(y.kb) + " --state failed"}}
+			notes: []string{"list them with: granary doc list " + shortKB(y.kb) + " --state failed"}}
 	}
 	return nil
 }

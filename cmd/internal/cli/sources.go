@@ -86,7 +86,7 @@ func firstOf(texts ...string) string {
 func (set *sourceSet) addURL(raw string) {
 	u, err := url.Parse(raw)
 	if err != nil || u.Host == "" {
-		set.list = append(set.list, source{name: raw, err: fmt.Errorf("this is no URL")})
+		set.list = append(set.list, source{name: raw, err: fmt.Errorf("not a valid URL")})
 		return
 	}
 	name := u.Redacted() // a password stays out of names and ids
@@ -131,7 +131,7 @@ func (set *sourceSet) place(dir string, whole bool) place {
 func (set *sourceSet) addGlob(pattern string, recursive bool) {
 	matches, err := filepath.Glob(pattern)
 	if err == nil && len(matches) == 0 {
-		err = fmt.Errorf("nothing matches")
+		err = fmt.Errorf("no files match the pattern")
 	}
 	if err != nil {
 		set.list = append(set.list, source{name: filepath.ToSlash(pattern), err: err})

@@ -20,7 +20,7 @@ const (
 )
 
 // errSilent ends a stream that sends not even heartbeats.
-var errSilent = errors.New("the server fell silent")
+var errSilent = errors.New("the server stopped sending heartbeats")
 
 // follower reads the events of a knowledge base across lost connections.
 type follower struct {

@@ -14,21 +14,20 @@ import (
 func (a *app) syncCommand() *cobra.Command {
 	cmd := a.client(&cobra.Command{
 		Use:   "sync KB SOURCE...",
-		Short: "Make a knowledge base have what folders and web sites have",
-		Long: `Makes a knowledge base have what folders and web sites have.
+		Short: "Sync folders and websites into a knowledge base",
+		Long: `For a folder, sync adds new files, creates a new version for each edited file, tracks moved files,
+and deletes the documents of removed files. It uploads only new and edited files. If it is
+interrupted, run it again to resume.
 
-Of a folder, new files are added, edited ones become the next version of their document, moved ones
-keep theirs, and the documents of files that are gone are deleted. Only what is new or edited is sent.
-If it is ended on the way, the same command goes on.
+For a website, the server reads the sitemap or follows links, then adds, updates and deletes
+documents to match the pages. The URL can point to a section of the site or to a sitemap. Use
+--every to recrawl on a schedule.
 
-Of a web site the server reads the sitemap or follows the links, and adds and deletes documents as
-pages come, change and go: now, and with --every by itself. The address may be that of a folder of the site, or of a sitemap.
-
-When no document of a folder or site would stay, because a disk is not mounted for instance, none is
-deleted without --force.`,
+If a sync would delete all documents of a folder or website, for example because a disk is not
+mounted, it deletes nothing unless you pass --force.`,
 		Example: `  granary sync handbook ./docs --dry-run
   granary sync handbook ./docs --wait
-  granary sync handbook . --origin https://git.example.com/handbook   # wherever it is checked out
+  granary sync handbook . --origin https://git.example.com/handbook   # same documents from any checkout
   granary sync handbook https://docs.example.com/ --every 24h`,
 		Args: minArgs("KB", "SOURCE"),
 	})
@@ -40,7 +39,7 @@ deleted without --force.`,
 	return cmd
 }
 
-// plan says what is to do about the sources. With --dry-run it prints that.
+// plan decides what to do with each source.
 func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
 	p := &planner{session: ad.session, kb: ad.kb, set: set,
 		again: ad.options.mediaType != "" || ad.template.GetOnDuplicate() != granaryv1.OnDuplicate_ON_DUPLICATE_RETURN}
@@ -52,26 +51,29 @@ func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
 		todo.gone = nil
 	}
 	if len(todo.gone) > 1 && todo.stay == 0 && !ad.options.force {
-		return nil, &failure{message: fmt.Sprintf("none of the %d documents would stay, so nothing was done", len(todo.gone)),
-			notes: []string{"is the folder the right one, and its disk there? If all of its files are gone for good, add --force"}}
+		return nil, &failure{message: fmt.Sprintf("nothing was changed: this would delete all %d documents of the folder", len(todo.gone)),
+			notes: []string{"check the path and that the disk is mounted; to delete the documents anyway, pass --force"}}
 	}
 	for _, note := range todo.notes {
 		ad.show.note(note)
 	}
-	if ad.options.dryRun {
-		ad.describe(todo)
-	}
 	return todo, nil
 }
 
-// describe says what would be done.
-func (ad *adder) describe(todo *plan) {
+// dryRun prints the plan. It fails if the real run would fail before sending a source.
+func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
+	if len(set.places) == 0 { // planning made no call, so the knowledge base may not exist
+		if _, err := call(ctx, ad.session, ad.session.docs.ListDocuments, &granaryv1.ListDocumentsRequest{Parent: ad.kb, PageSize: 1}); err != nil {
+			return err
+		}
+	}
 	var sent, moved, kept int
 	for _, s := range todo.steps {
 		verb := ""
-		switch {
-		case s.err != nil:
-			ad.show.failed(s.name, s.err)
+		switch err := s.check(); {
+		case err != nil:
+			ad.failed++
+			ad.show.failed(s.name, err)
 			continue
 		case s.was != "":
 			moved++
@@ -88,7 +90,11 @@ func (ad *adder) describe(todo *plan) {
 	for _, d := range todo.gone {
 		ad.show.would("removed", d.GetDisplayName(), d)
 	}
-	ad.show.note(fmt.Sprintf("nothing was done: %d to send, %d moved, %d to remove, %d unchanged", sent, moved, len(todo.gone), kept))
+	ad.show.note(fmt.Sprintf("dry run: %d to upload, %d moved, %d to delete, %d unchanged", sent, moved, len(todo.gone), kept))
+	if ad.failed > 0 {
+		return &failure{message: fmt.Sprintf("%d of %d sources cannot be added", ad.failed, len(todo.steps))}
+	}
+	return nil
 }
 
 // remove deletes the documents of files that are gone.

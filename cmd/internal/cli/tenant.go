@@ -14,14 +14,14 @@ import (
 func (a *app) tenantCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "tenant",
-		Short: "Show your tenant and change its defaults; as an operator, manage all tenants",
-		Long: "get and config are about your own tenant. The others manage any tenant and take an operator's token:\n" +
-			"granary token issue --operator.",
+		Short: "Configure your tenant, or manage all tenants as an operator",
+		Long: `The commands get, config, export and import apply to your own tenant. The others manage any tenant
+and require an operator token ("granary token issue --operator").`,
 		Example: "  granary tenant get\n  granary tenant config --set retrieval.top_n=20\n  granary tenant create acme --tier professional",
 	}))
 	cmd.AddCommand(&cobra.Command{
 		Use:     "get",
-		Short:   "Show your tenant's tier, limits and defaults",
+		Short:   "Show your tenant's tier, quotas and default settings",
 		Example: "  granary tenant get\n  granary tenant get --json | jq .tenant.limits",
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
@@ -36,16 +36,17 @@ func (a *app) tenantCommand() *cobra.Command {
 func (a *app) tenantConfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Show or change the defaults of all your knowledge bases",
-		Long: "Without flags, shows the tenant's default settings. --set and --unset change them; a change made\n" +
-			"by somebody else in between is not overwritten (ETAG_MISMATCH).\n\nSettings: " +
-			strings.Join(settingPaths(), ", "),
+		Short: "Show or change the default settings of your knowledge bases",
+		Long: `Without flags, shows the tenant's default settings. --set and --unset change them. If someone else
+changes them at the same time, the command fails with ETAG_MISMATCH.
+
+Settings:` + nameList(settingPaths()),
 		Example: `  granary tenant config
   granary tenant config --set retrieval.mode=hybrid --set retrieval.top_n=20 --unset chunking.target_words`,
 		Args: cobra.NoArgs,
 	}
-	set := cmd.Flags().StringArray("set", nil, "`setting=value`; may be repeated")
-	unset := cmd.Flags().StringArray("unset", nil, "`setting` to clear; may be repeated")
+	set := cmd.Flags().StringArray("set", nil, "change a default, as `setting=value` (repeatable)")
+	unset := cmd.Flags().StringArray("unset", nil, "reset this `setting` (repeatable)")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 		// What cannot be set is refused before anything is asked.
 		if err := editConfig(&granaryv1.Config{}, *set, *unset); err != nil {
@@ -82,7 +83,7 @@ func editConfig(config *granaryv1.Config, set, unset []string) error {
 	for _, s := range set {
 		path, value, ok := strings.Cut(s, "=")
 		if !ok {
-			return usagef("--set %s: want setting=value", s)
+			return usagef("--set %s: expected setting=value", s)
 		}
 		if err := setPath(config, path, value); err != nil {
 			return usagef("--set %s: %s", s, err)

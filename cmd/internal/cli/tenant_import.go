@@ -12,16 +12,18 @@ import (
 func (a *app) tenantImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import",
-		Short: "Bring the archive of a tenant from standard input into your tenant",
-		Long: "Brings an archive that tenant export wrote, of this server or another, into your tenant: its default\n" +
-			"configuration, its workspaces, its knowledge bases under their ids, and at the end its role bindings. A knowledge\n" +
-			"base that exists is an error; those before it stay, and no role was given. The same --request-id goes on with an\n" +
-			"import that was cut off. Tier and limits are the operator's, and API keys have to be made again.",
+		Short: "Import a tenant archive from standard input",
+		Long: `Imports an archive written by "granary tenant export" on any server: default settings, workspaces,
+knowledge bases with their ids, and finally role bindings. The tier, quotas and API keys are not
+imported.
+
+If a knowledge base already exists, the import fails: knowledge bases imported before it remain, and
+no roles are granted. To resume an interrupted import, repeat it with the same --request-id.`,
 		Example: "  granary tenant import < tenant.tar.zst\n  granary tenant import --validate-only < tenant.tar.zst",
 		Args:    cobra.NoArgs,
 	}
-	check := cmd.Flags().Bool("validate-only", false, "check the archive and change nothing")
-	request := cmd.Flags().String("request-id", "", "makes a retry safe (default: a new one)")
+	check := cmd.Flags().Bool("validate-only", false, "validate the archive without importing it")
+	request := cmd.Flags().String("request-id", "", "idempotency key; reuse it to resume an import (default: random)")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 		id := *request
 		if id == "" {
@@ -50,14 +52,14 @@ func sendTenant(ctx context.Context, s *session, from io.Reader, spec *granaryv1
 func (o *output) importedTenant(res *granaryv1.ImportTenantResponse, checked bool) error {
 	verb := "imported"
 	if checked {
-		verb = "the archive is good:"
+		verb = "the archive is valid:"
 	}
 	for _, k := range res.GetKnowledgeBases() {
 		if err := o.printf("%s: %s %d documents, %s of sources\n", shortKB(k.GetName()), verb, k.GetDocuments(), o2bytes(o, k.GetSourceBytes())); err != nil {
 			return err
 		}
 		if n := k.GetExpiredDocuments(); n > 0 {
-			if err := o.printf("%s: %d documents whose time is over were left out\n", shortKB(k.GetName()), n); err != nil {
+			if err := o.printf("%s: skipped %d expired documents\n", shortKB(k.GetName()), n); err != nil {
 				return err
 			}
 		}
@@ -67,7 +69,7 @@ func (o *output) importedTenant(res *granaryv1.ImportTenantResponse, checked boo
 		return err
 	}
 	if n := res.GetApiKeys(); n > 0 {
-		o.notef("%d API keys have to be made again", n)
+		o.notef("%d API keys were not imported; recreate them with: granary key create", n)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (s *importing) ImportTenant(_ context.Context, stream granaryv1connect.Arch
 // I3: what standard input holds reaches the server, and its answer is shown.
 func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 	text := strings.Repeat("archive ", 200_000)
-	for args, verb := range map[string]string{"": "imported", "--validate-only": "the archive is good:"} {
+	for args, verb := range map[string]string{"": "imported", "--validate-only": "the archive is valid:"} {
 		s := &importing{}
 		f := &fake{answer: script, archives: s}
 		r := granary(t, f.serve(t, false), world{stdin: text}, append([]string{"tenant", "import", "--request-id", "r-1"}, strings.Fields(args)...)...)
@@ -54,8 +54,8 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 		if s.got.String() != text || s.spec.GetRequestId() != "r-1" || s.spec.GetValidateOnly() != (args != "") {
 			t.Errorf("%q: sent %d bytes as %v", args, s.got.Len(), s.spec)
 		}
-		want := "notes: " + verb + " 5 documents, 2048 bytes of sources\nnotes: 1 documents whose time is over were left out\n" + verb + " 1 knowledge bases, 2 workspaces, 3 role bindings\n"
-		if r.stdout != want || !strings.Contains(r.stderr, "4 API keys have to be made again") {
+		want := "notes: " + verb + " 5 documents, 2048 bytes of sources\nnotes: skipped 1 expired documents\n" + verb + " 1 knowledge bases, 2 workspaces, 3 role bindings\n"
+		if r.stdout != want || !strings.Contains(r.stderr, "4 API keys were not imported") {
 			t.Errorf("%q: %s%s", args, r.stdout, r.stderr)
 		}
 	}

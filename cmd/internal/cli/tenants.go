@@ -33,7 +33,7 @@ type limitFlags struct {
 
 func addLimits(cmd *cobra.Command) *limitFlags {
 	l := &limitFlags{}
-	cmd.Flags().StringArrayVar(&l.set, "limit", nil, "`limit=number` of this tenant alone; 0 is the tier's; may be repeated")
+	cmd.Flags().StringArrayVar(&l.set, "limit", nil, "override a quota, as `limit=number`; 0 restores the tier's value (repeatable)")
 	return l
 }
 
@@ -46,9 +46,9 @@ func (l *limitFlags) apply(to *granaryv1.TenantLimits) error {
 		n, err := strconv.ParseInt(text, 10, 64)
 		switch {
 		case !ok || err != nil || n < 0:
-			return usagef("--limit %s: want limit=number", s)
+			return usagef("--limit %s: expected limit=number", s)
 		case field == nil:
-			return usagef("--limit %s: there are %s", s, strings.Join(limitNames(), ", "))
+			return usagef("--limit %s: unknown limit; valid limits are %s", s, strings.Join(limitNames(), ", "))
 		}
 		to.ProtoReflect().Set(field, protoreflect.ValueOfInt64(n))
 	}
@@ -68,15 +68,17 @@ func limitNames() []string {
 func (a *app) tenantCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Create a tenant, as an operator",
-		Long: "Creates a tenant. One that came to be by its first use is taken over with all it has.\n\nLimits: " +
-			strings.Join(limitNames(), ", "),
+		Short: "Create a tenant (operator)",
+		Long: `Creates a tenant. If the tenant was already created implicitly by its first request, it is adopted
+with all its data.
+
+Quotas that --limit can override:` + nameList(limitNames()),
 		Example: `  granary tenant create acme --tier professional --display-name "Acme Inc."
   granary tenant create acme --limit storage_bytes=50000000000`,
 		Args: exactArgs("NAME"),
 	}
-	tier := cmd.Flags().String("tier", "", "starter, professional or enterprise (default: the server's)")
-	name := cmd.Flags().String("display-name", "", "name for people")
+	tier := cmd.Flags().String("tier", "", "tier: starter, professional or enterprise (default: the server's default tier)")
+	name := cmd.Flags().String("display-name", "", "human-readable name")
 	limits := addLimits(cmd)
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
 		req := &granaryv1.CreateTenantRequest{TenantId: shortTenant(args[0]), Tier: *tier, DisplayName: *name, RequestId: requestID()}
@@ -100,7 +102,7 @@ func (o *output) oneTenant(res proto.Message, t *granaryv1.Tenant, err error) er
 func (a *app) tenantList() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List all tenants, as an operator",
+		Short: "List all tenants (operator)",
 		Example: `  granary tenant list
   granary tenant list --json | jq -r '.tenants[] | select(.state != "TENANT_STATE_ACTIVE") | .name'`,
 		Args: cobra.NoArgs,
@@ -108,7 +110,7 @@ func (a *app) tenantList() *cobra.Command {
 			all, err := listAll(ctx, s, s.admin.ListTenants, &granaryv1.ListTenantsRequest{PageSize: tenantPage})
 			return out.show(all, err, func() error {
 				if len(all.GetTenants()) == 0 {
-					out.notef("no tenants yet: granary tenant create NAME")
+					out.notef("no tenants; create one with: granary tenant create NAME")
 					return nil
 				}
 				var rows [][]cell
@@ -128,7 +130,7 @@ const tenantPage = 200
 func (a *app) tenantShow() *cobra.Command {
 	return &cobra.Command{
 		Use:     "show NAME",
-		Short:   "Show any tenant, as an operator",
+		Short:   "Show a tenant's state and quotas (operator)",
 		Example: "  granary tenant show acme",
 		Args:    exactArgs("NAME"),
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -141,17 +143,19 @@ func (a *app) tenantShow() *cobra.Command {
 func (a *app) tenantUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update NAME",
-		Short: "Change a tenant's tier, name and limits, as an operator",
-		Long: "Changes exactly what is named by a flag; in force on all nodes within a second. A change made by\n" +
-			"somebody else in between is not overwritten (ETAG_MISMATCH).\n\nLimits: " + strings.Join(limitNames(), ", "),
+		Short: "Update a tenant's tier, name and quotas (operator)",
+		Long: `Changes only the fields that you pass. All nodes apply the change within a second. If someone else
+changes the quotas at the same time, the command fails with ETAG_MISMATCH.
+
+Quotas that --limit can override:` + nameList(limitNames()),
 		Example: `  granary tenant update acme --tier enterprise
   granary tenant update acme --limit storage_bytes=50000000000 --limit api_calls_per_hour=0`,
 		Args: exactArgs("NAME"),
 	}
-	tier := cmd.Flags().String("tier", "", "starter, professional or enterprise")
-	name := cmd.Flags().String("display-name", "", "name for people")
+	tier := cmd.Flags().String("tier", "", "tier: starter, professional or enterprise")
+	name := cmd.Flags().String("display-name", "", "human-readable name")
 	limits := addLimits(cmd)
-	cmd.Flags().BoolVar(&limits.clear, "tier-limits", false, "take all limits back to those of the tier")
+	cmd.Flags().BoolVar(&limits.clear, "tier-limits", false, "reset all quotas to the tier's values")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
 		if err := limits.apply(&granaryv1.TenantLimits{}); err != nil {
 			return err
@@ -177,7 +181,7 @@ func (a *app) tenantUpdate() *cobra.Command {
 			}
 		}
 		if req.Tier == nil && req.DisplayName == nil && req.GetLimitOverrides() == nil {
-			return usagef("nothing to change: name at least one field")
+			return usagef("nothing to change: pass at least one flag")
 		}
 		res, err := call(ctx, s, s.admin.UpdateTenant, req)
 		return out.oneTenant(res, res.GetTenant(), err)
@@ -188,13 +192,13 @@ func (a *app) tenantUpdate() *cobra.Command {
 func (a *app) tenantSuspend() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suspend NAME",
-		Short: "Lock a tenant's users out and pause its processing, as an operator",
-		Long: "Nobody of the tenant gets in (TENANT_SUSPENDED) and nothing is processed, on all nodes within a second.\n" +
-			"Nothing is lost: tenant resume.",
+		Short: "Suspend a tenant's access and processing (operator)",
+		Long: `Within a second, all nodes reject the tenant's requests with TENANT_SUSPENDED and pause its document
+processing. No data is lost. Undo it with "granary tenant resume".`,
 		Example: `  granary tenant suspend acme --reason "unpaid since March"`,
 		Args:    exactArgs("NAME"),
 	}
-	reason := cmd.Flags().String("reason", "", "why, for operators; the tenant's users are not told")
+	reason := cmd.Flags().String("reason", "", "reason for the suspension, visible only to operators")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
 		res, err := call(ctx, s, s.admin.SuspendTenant, &granaryv1.SuspendTenantRequest{Name: args[0], Reason: *reason})
 		return out.oneTenant(res, res.GetTenant(), err)
@@ -205,8 +209,8 @@ func (a *app) tenantSuspend() *cobra.Command {
 func (a *app) tenantResume() *cobra.Command {
 	return &cobra.Command{
 		Use:     "resume NAME",
-		Short:   "End a tenant's suspension, as an operator",
-		Long:    "Ends a suspension: users get in, and processing goes on where it was.",
+		Short:   "Resume a suspended tenant (operator)",
+		Long:    `Restores the tenant's access. Document processing continues where it stopped.`,
 		Example: "  granary tenant resume acme",
 		Args:    exactArgs("NAME"),
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -219,16 +223,16 @@ func (a *app) tenantResume() *cobra.Command {
 func (a *app) tenantDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a tenant with everything it has, as an operator",
-		Long: "Locks the tenant's users out at once and erases everything when --undelete-for is over: knowledge bases,\n" +
-			"keys, roles and the keys everything is encrypted with. Until then: tenant undelete.\n" +
-			"A terminal is asked for confirmation; in a pipe --yes is needed.",
+		Short: "Delete a tenant and all its data (operator)",
+		Long: `Blocks the tenant's access immediately. After the grace period (--undelete-for), it erases all
+knowledge bases, API keys, roles and encryption keys. Until then, "granary tenant undelete" restores
+the tenant. The command asks for confirmation on a terminal; scripts must pass --yes.`,
 		Example: `  granary tenant delete acme --yes
-  granary tenant delete acme --undelete-for 0 --yes   # erase now, there is no way back`,
+  granary tenant delete acme --undelete-for 0 --yes   # erase now; cannot be undone`,
 		Args: exactArgs("NAME"),
 	}
-	window := cmd.Flags().String("undelete-for", "30d", "how long it can be taken back, e.g. 30d or 12h; 0 erases at once")
-	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask")
+	window := cmd.Flags().String("undelete-for", "30d", "grace period before erasure, such as 30d or 12h; 0 erases immediately")
+	yes := cmd.Flags().BoolP("yes", "y", false, "skip the confirmation prompt")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
 		age := time.Duration(0)
 		if *window != "0" {
@@ -238,9 +242,9 @@ func (a *app) tenantDelete() *cobra.Command {
 			}
 		}
 		if !*yes {
-			what := fmt.Sprintf("Delete tenant %q, and erase everything it has after %s?", shortTenant(args[0]), *window)
+			what := fmt.Sprintf("Delete tenant %q and erase all its data after %s?", shortTenant(args[0]), *window)
 			if age == 0 {
-				what = fmt.Sprintf("Erase tenant %q with everything it has, now and for good?", shortTenant(args[0]))
+				what = fmt.Sprintf("Permanently erase tenant %q and all its data now?", shortTenant(args[0]))
 			}
 			if err := a.confirm(ctx, what); err != nil {
 				return err
@@ -255,7 +259,7 @@ func (a *app) tenantDelete() *cobra.Command {
 func (a *app) tenantUndelete() *cobra.Command {
 	return &cobra.Command{
 		Use:     "undelete NAME",
-		Short:   "Take a tenant's deletion back before its time is over, as an operator",
+		Short:   "Restore a deleted tenant during its grace period (operator)",
 		Example: "  granary tenant undelete acme",
 		Args:    exactArgs("NAME"),
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -280,7 +284,7 @@ func tenantStateCell(s granaryv1.TenantState) cell {
 
 // described prints a tenant as its operator sees it.
 func (o *output) described(t *granaryv1.Tenant) error {
-	state, born := tenantStateCell(t.GetState()), "by its first use"
+	state, born := tenantStateCell(t.GetState()), "implicitly, on first request"
 	if t.GetCreatedByOperator() {
 		born = "by an operator"
 	}
@@ -301,7 +305,7 @@ func (o *output) limits(t *granaryv1.Tenant) [][2]string {
 	l, own := t.GetLimits(), t.GetLimitOverrides()
 	note := func(text string, own int64) string {
 		if own > 0 {
-			text += " (of this tenant alone)"
+			text += " (override)"
 		}
 		return text
 	}
@@ -313,7 +317,7 @@ func (o *output) limits(t *granaryv1.Tenant) [][2]string {
 		{"vector operations per minute", note(fmt.Sprint(l.GetVectorOperationsPerMinute()), own.GetVectorOperationsPerMinute())},
 	}
 	if l.GetFileBytes() > 0 { // servers of the first release do not tell
-		pairs = append(pairs, [2]string{"bytes of a document", note(o.bytesText(l.GetFileBytes()), own.GetFileBytes())})
+		pairs = append(pairs, [2]string{"maximum file size", note(o.bytesText(l.GetFileBytes()), own.GetFileBytes())})
 	}
 	return pairs
 }

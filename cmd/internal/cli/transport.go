@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -58,10 +60,11 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	res, err := rt.RoundTrip(req)
-	if err == nil {
-		t.reached.Store(true)
+	if err != nil {
+		return nil, asTLSError(req.URL, err)
 	}
-	return res, err
+	t.reached.Store(true)
+	return res, nil
 }
 
 // choose asks an http:// server once, with a request that changes nothing: a
@@ -88,10 +91,28 @@ func (t *transport) choose(req *http.Request) (*http.Transport, error) {
 		t.chosen = t.h2c
 	case isDialError(err) || req.Context().Err() != nil:
 		return nil, err
+	case t.requiresTLS(ctx):
+		return nil, tlsRequired(req.URL)
 	default:
 		t.chosen = t.other
 	}
 	return t.chosen, nil
+}
+
+// requiresTLS reports whether the server rejects plain HTTP on a TLS port. Go, nginx and Apache
+// all respond with status 400 and a text that names HTTPS. The probe carries no token.
+func (t *transport) requiresTLS(ctx context.Context) bool {
+	probe, err := http.NewRequestWithContext(ctx, http.MethodGet, t.probeURL, http.NoBody)
+	if err != nil {
+		return false
+	}
+	res, err := t.other.RoundTrip(probe)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = res.Body.Close() }()
+	text, _ := io.ReadAll(io.LimitReader(res.Body, 1024)) // the server may reset the connection after the text
+	return res.StatusCode == http.StatusBadRequest && bytes.Contains(text, []byte("HTTPS"))
 }
 
 func (t *transport) close() {

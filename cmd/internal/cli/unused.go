@@ -21,9 +21,9 @@ type noteFlags struct {
 
 func addNotes(cmd *cobra.Command) *noteFlags {
 	n := &noteFlags{}
-	cmd.Flags().StringSliceVar(&n.labels, "label", nil, "note `key=value` of it; may be repeated")
-	cmd.Flags().StringVar(&n.unused, "unused", "", "delete it after so long without use, e.g. 30d")
-	cmd.Flags().StringVar(&n.versions, "keep-versions", "", "keep replaced versions so long, to search and restore them, e.g. 30d")
+	cmd.Flags().StringSliceVar(&n.labels, "label", nil, "label as `key=value` (repeatable); replaces all existing labels")
+	cmd.Flags().StringVar(&n.unused, "unused", "", "delete the knowledge base after this period of inactivity, such as 30d")
+	cmd.Flags().StringVar(&n.versions, "keep-versions", "", "keep previous versions for point-in-time search and restore for this long, such as 30d")
 	return n
 }
 
@@ -36,7 +36,7 @@ func (n *noteFlags) set(k *granaryv1.KnowledgeBase) (paths []string, err error) 
 	for _, text := range n.labels {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok || key == "" {
-			return nil, usagef("--label %s: want key=value", text)
+			return nil, usagef("--label %s: expected key=value", text)
 		}
 		k.Labels[key] = value
 	}

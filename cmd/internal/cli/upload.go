@@ -69,7 +69,26 @@ func (s *session) add(ctx context.Context, spec *granaryv1.DocumentSpec, src sou
 }
 
 func tooLarge(size int64) error {
-	return &failure{reason: kb.ReasonUploadTooLarge, message: fmt.Sprintf("%d bytes are more than the %d a document may have", size, maxUpload)}
+	return &failure{reason: kb.ReasonUploadTooLarge, message: fmt.Sprintf("the file has %d bytes; the maximum is %d", size, maxUpload)}
+}
+
+// check reports why the source cannot be uploaded, as far as that is known without a server.
+func (src source) check() error {
+	if src.err != nil {
+		return src.err
+	}
+	size, err := src.size()
+	if err != nil {
+		return err
+	}
+	if size > maxUpload {
+		return tooLarge(size)
+	}
+	body, err := src.open()
+	if err != nil {
+		return err
+	}
+	return body.Close()
 }
 
 func (src source) open() (io.ReadCloser, error) {
@@ -95,13 +114,13 @@ func (src source) size() (int64, error) {
 func readStdin(r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxUpload+1))
 	if err == nil && len(data) > maxUpload {
-		err = &failure{reason: kb.ReasonUploadTooLarge, message: fmt.Sprintf("more than %d bytes", maxUpload)}
+		err = &failure{reason: kb.ReasonUploadTooLarge, message: fmt.Sprintf("the input exceeds the maximum of %d bytes", maxUpload)}
 	}
 	return data, err
 }
 
 // errNoStreaming says that a streamed request did not get through as such.
-var errNoStreaming = errors.New("the server takes no streamed upload")
+var errNoStreaming = errors.New("the server does not accept streaming uploads")
 
 // sendParts sends the bytes of body, a message's worth at a time.
 func sendParts(body io.Reader, send func([]byte) error) error {

@@ -9,19 +9,24 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func (a *app) usageCommand() *cobra.Command {
 	cmd := a.client(&cobra.Command{
 		Use:   "usage",
-		Short: "Show what your tenant has used of its limits",
-		Long: "Shows each limit, what is used and what is left of it. Limits of calls and of vector operations are counted in\n" +
-			"windows of time (UTC), and renewed when one ends. A tenant that stayed below its limit has saved a burst, which\n" +
-			"LEFT has in it. What is granted ahead to a node and not used shows as neither used nor left.\n\n" +
-			"--recount counts again what is stored and processed, from the journals and the stored sources, and shows it beside\n" +
-			"the counters: each drift is 0 while nothing is under way.\n\n" +
-			"To an operator, --tenant shows another tenant, and --recount --all the storage of each tenant and every drift.",
+		Short: "Show your tenant's usage of quotas and rate limits",
+		Long: `Shows the usage and the remainder of each limit. Rate limits on API calls and vector operations
+apply to fixed UTC windows. A tenant that stays below a rate limit accumulates burst capacity, which
+REMAINING includes. Capacity that a node has reserved but not used counts as neither used nor
+remaining.
+
+--recount recomputes usage from the journals and stored sources, and compares it with the counters.
+The drift is 0 when no work is in progress.
+
+Operators can pass --tenant to see any tenant, or --recount --all to see every tenant's storage and
+drift.`,
 		Example: `  granary usage
   granary usage --recount
   granary usage --json | jq -r '.usage.quotas[] | .metric + " " + .used'
@@ -30,13 +35,13 @@ func (a *app) usageCommand() *cobra.Command {
   granary usage --recount --all`,
 		Args: cobra.NoArgs,
 	})
-	tenant := cmd.Flags().String("tenant", "", "as an operator: show this `tenant`")
-	count := cmd.Flags().Bool("recount", false, "count the usage again, and show how far each counter is off")
-	all := cmd.Flags().Bool("all", false, "as an operator, with --recount: all tenants")
+	tenant := cmd.Flags().String("tenant", "", "show this `tenant` (operator only)")
+	count := cmd.Flags().Bool("recount", false, "recompute usage and show the drift of each counter")
+	all := cmd.Flags().Bool("all", false, "with --recount: all tenants (operator only)")
 	cmd.MarkFlagsMutuallyExclusive("tenant", "all")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *all && !*count {
-			return usagef("--all goes with --recount")
+			return usagef("--all requires --recount")
 		}
 		if *tenant != "" || *all {
 			return a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
@@ -85,7 +90,7 @@ func (o *output) quotas(quotas []*granaryv1.Quota) error {
 		row = append(row, left)
 		rows = append(rows, append(row, cells(burst, stamp(q.GetResetTime()))...))
 	}
-	return o.table([]string{"LIMIT", "USED", "OF", "LEFT", "BURST", "RENEWED"}, rows)
+	return o.table([]string{"LIMIT", "USED", "QUOTA", "REMAINING", "BURST", "RESETS"}, rows)
 }
 
 // metricText names a limit, and the knowledge base it is of if each has its own.
@@ -107,8 +112,12 @@ func (o *output) number(n int64) string {
 
 // waitText says why a document waits, and until when.
 func waitText(reason string, until *timestamppb.Timestamp) string {
-	if reason == "" || until == nil {
-		return oneLine(reason)
+	text := oneLine(reason)
+	if reason == kb.ReasonConcurrencyLimit { // the server reports both causes under this one reason
+		text += " (the node is at capacity, or the tenant's concurrency limit is reached; granary usage shows which)"
 	}
-	return oneLine(reason) + ", until " + stamp(until)
+	if reason == "" || until == nil {
+		return text
+	}
+	return text + ", until " + stamp(until)
 }

@@ -23,7 +23,7 @@ type version struct {
 func (a *app) versionCommand() *cobra.Command {
 	return withJSON(a, &cobra.Command{
 		Use:     "version",
-		Short:   "Show what this binary was built from",
+		Short:   "Show version and build information",
 		Example: "  granary version\n  granary version --json | jq -r .revision",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -44,7 +44,7 @@ func (a *app) versionCommand() *cobra.Command {
 				revision += " (modified)"
 			}
 			return out.pairs(nil, [][2]string{
-				{"granary", v.Version}, {"revision", revision}, {"built from", v.Time}, {"go", v.Go}, {"platform", v.Platform},
+				{"granary", v.Version}, {"revision", revision}, {"commit time", v.Time}, {"go", v.Go}, {"platform", v.Platform},
 			})
 		},
 	})

@@ -152,7 +152,7 @@ func (w *waiter) seen(msg *granaryv1.WatchEventsResponse) {
 func (w *waiter) held(err *granaryv1.DocumentError) {
 	if err.GetRetryable() && !w.told[err.GetReason()] {
 		w.told[err.GetReason()] = true
-		w.show.note("documents wait: " + oneLine(errorText(&granaryv1.DocumentError{Reason: err.GetReason(), Message: err.GetMessage()})))
+		w.show.note("processing is delayed: " + oneLine(errorText(&granaryv1.DocumentError{Reason: err.GetReason(), Message: err.GetMessage()})))
 	}
 }
 

@@ -18,21 +18,21 @@ const watchHeartbeat = 15 * time.Second
 func (a *app) watchCommand() *cobra.Command {
 	cmd := a.client(&cobra.Command{
 		Use:   "watch KB",
-		Short: "Follow what happens in a knowledge base",
-		Long: "Prints each event of a knowledge base, without gaps, and the progress of processing, until you\n" +
-			"press ^C. A lost connection is taken up after the last event. With --json each message is one\n" +
-			"object; the resumeToken of any of them is good for --resume.",
+		Short: "Stream a knowledge base's events and processing progress",
+		Long: `Prints every event in order, and processing progress, until you press Ctrl-C. After a lost
+connection it resumes without missing events. With --json, each message is one object, and its
+resumeToken can be passed to --resume.`,
 		Example: `  granary watch handbook
   granary watch handbook --from-start --no-progress
   granary watch handbook --json --resume "$TOKEN" | jq .event.type`,
 		Args: exactArgs("KB"),
 	})
-	fromStart := cmd.Flags().Bool("from-start", false, "begin with the very first event")
-	resume := cmd.Flags().String("resume", "", "begin after the message with this `token`")
-	noProgress := cmd.Flags().Bool("no-progress", false, "leave out progress, print events only")
+	fromStart := cmd.Flags().Bool("from-start", false, "replay all events from the beginning")
+	resume := cmd.Flags().String("resume", "", "resume after the message with this `token`")
+	noProgress := cmd.Flags().Bool("no-progress", false, "print events only, without progress")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		if *fromStart && *resume != "" {
-			return usagef("--from-start and --resume exclude each other")
+			return usagef("--from-start and --resume are mutually exclusive")
 		}
 		f := &follower{
 			session: s,
@@ -69,10 +69,10 @@ func (o *output) watched(msg *granaryv1.WatchEventsResponse) error {
 	line := fmt.Sprintf("%-20s  %6s  %-20s  %s  v%d  %s  %3.0f%%", "", "", "progress", shortDoc(p.GetDocument()), p.GetVersion(),
 		stateText(p.GetState()), p.GetFraction()*100)
 	if p.GetRetryTime() != nil {
-		line += "  next try " + stamp(p.GetRetryTime())
+		line += "  next retry " + stamp(p.GetRetryTime())
 	}
 	if w := waitText(p.GetWaitReason(), p.GetWaitUntil()); w != "" {
-		line += "  waits: " + w
+		line += "  waiting: " + w
 	}
 	return o.printf("%s\n", o.paint(dim, oneLineKeepingGaps(line)))
 }

@@ -226,8 +226,8 @@ func TestAddWaitsForAllDocuments(t *testing.T) {
 	wantCode(t, r, ExitOK)
 	wantContains(t, r.stdout, "ready        a.md\n", "ready_empty  b.md\n")
 	wantContains(t, r.stderr, "; 2 processed, 0 not")
-	if n := strings.Count(r.stderr, "documents wait: EMBEDDER_UNAVAILABLE: away"); n != 1 {
-		t.Errorf("said %d times why documents wait:\n%s", n, r.stderr)
+	if n := strings.Count(r.stderr, "processing is delayed: EMBEDDER_UNAVAILABLE: away"); n != 1 {
+		t.Errorf("said %d times why processing is delayed:\n%s", n, r.stderr)
 	}
 	reqs := got[proto.Message](f)
 	if _, first := reqs[0].(*granaryv1.WatchEventsRequest); !first {
@@ -259,7 +259,7 @@ func TestAddWaitFailsWithTheReasons(t *testing.T) {
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stderr, "failed       b.md: MALFORMED: not a PDF (parse)\n", "failed       c.md: it ended as CANCELLED\n",
+	wantContains(t, r.stderr, "failed       b.md: MALFORMED: not a PDF (parse)\n", "failed       c.md: processing ended in state CANCELLED\n",
 		"failed       d.md: ENCRYPTED\n", "; 1 processed, 3 not", "granary: 3 of 4 documents were not processed")
 	wantContains(t, r.stdout, "ready        a.md")
 }

@@ -18,9 +18,9 @@ import (
 func (a *app) webhookCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "webhook",
-		Short: "Have programs told what happens, by signed HTTP requests",
-		Long: "A webhook is an address that is told what happens in the tenant's knowledge bases. Requests are signed as\n" +
-			"https://www.standardwebhooks.com says.",
+		Short: "Manage webhooks and their deliveries",
+		Long: `A webhook delivers events from your tenant's knowledge bases to a URL. Requests are signed according
+to the Standard Webhooks specification (https://www.standardwebhooks.com).`,
 		Example: `  granary webhook create https://example.com/hooks --event document.ready --event document.failed
   granary webhook deliveries tqz5x7k2m4ab`,
 	}))
@@ -39,10 +39,10 @@ type webhookFlags struct {
 }
 
 func (f *webhookFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.name, "display-name", "", "name for people")
-	cmd.Flags().StringSliceVar(&f.events, "event", nil, "only events of this type, e.g. document.ready; may be repeated")
-	cmd.Flags().StringSliceVar(&f.kbs, "kb", nil, "only events of this knowledge base; may be repeated")
-	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "send nothing; --disabled=false has it told what happens from then on")
+	cmd.Flags().StringVar(&f.name, "display-name", "", "human-readable name")
+	cmd.Flags().StringSliceVar(&f.events, "event", nil, "subscribe to this event type only, such as document.ready (repeatable)")
+	cmd.Flags().StringSliceVar(&f.kbs, "kb", nil, "subscribe to this knowledge base only (repeatable)")
+	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "disable deliveries; --disabled=false enables them for new events")
 	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(kb.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
 }
 
@@ -57,9 +57,9 @@ func (f *webhookFlags) webhook() *granaryv1.Webhook {
 func (a *app) webhookCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create URL",
-		Short: "Make a webhook and print its secret, once",
-		Long: "Has an address told what happens from now on. The secret that requests are signed with goes to standard\n" +
-			"output alone, so that it can be piped to where it is kept.",
+		Short: "Create a webhook and print its signing secret once",
+		Long: `Subscribes a URL to future events. Only the signing secret is written to standard output, so you can
+redirect it to a file or a secret manager.`,
 		Example: "  granary webhook create https://example.com/hooks --event document.ready --kb handbook >webhook.secret",
 		Args:    exactArgs("URL"),
 	}
@@ -70,7 +70,7 @@ func (a *app) webhookCreate() *cobra.Command {
 		w.Url = args[0]
 		res, err := call(ctx, s, s.hooks.CreateWebhook, &granaryv1.CreateWebhookRequest{Webhook: w, RequestId: requestID()})
 		return out.show(res, err, func() error {
-			out.notef("webhook %s: %s; its secret is not shown again", shortWebhook(res.GetWebhook().GetName()), wishText(res.GetWebhook()))
+			out.notef("created webhook %s: %s. Store the secret now: it is not shown again", shortWebhook(res.GetWebhook().GetName()), wishText(res.GetWebhook()))
 			return out.printf("%s\n", res.GetSecret())
 		})
 	})
@@ -104,14 +104,14 @@ func webhookState(w *granaryv1.Webhook) string {
 func (a *app) webhookList() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List the webhooks of your tenant, and whether they take what they are sent",
+		Short:   "List webhooks and their delivery status",
 		Example: "  granary webhook list",
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := call(ctx, s, s.hooks.ListWebhooks, &granaryv1.ListWebhooksRequest{})
 			return out.show(all, err, func() error {
 				if len(all.GetWebhooks()) == 0 {
-					out.notef("no webhooks yet: granary webhook create https://…")
+					out.notef("no webhooks; create one with: granary webhook create https://…")
 				}
 				return out.webhooks(all.GetWebhooks()...)
 			})
@@ -127,20 +127,20 @@ func (o *output) webhooks(all ...*granaryv1.Webhook) error {
 	for _, w := range all {
 		rows = append(rows, cells(shortWebhook(w.GetName()), webhookState(w), dash(w.GetDisplayName()), wishText(w), w.GetUrl()))
 	}
-	return o.table([]string{"WEBHOOK", "STATE", "DISPLAY NAME", "IS TOLD", "URL"}, rows)
+	return o.table([]string{"WEBHOOK", "STATE", "DISPLAY NAME", "EVENTS", "URL"}, rows)
 }
 
 func (a *app) webhookUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update WEBHOOK",
-		Short: "Change the address of a webhook or what it is told, or switch it off and on",
+		Short: "Update, disable or enable a webhook",
 		Example: `  granary webhook update tqz5x7k2m4ab --url https://example.com/new
   granary webhook update tqz5x7k2m4ab --disabled=false`,
 		Args: exactArgs("WEBHOOK"),
 	}
 	var f webhookFlags
 	f.add(cmd)
-	url := cmd.Flags().String("url", "", "where events are sent")
+	url := cmd.Flags().String("url", "", "endpoint URL")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		w := f.webhook()
 		w.Name, w.Url = args[0], *url
@@ -151,7 +151,7 @@ func (a *app) webhookUpdate() *cobra.Command {
 			}
 		}
 		if len(mask.GetPaths()) == 0 {
-			return usagef("nothing to change: --url, --event, --kb, --display-name or --disabled")
+			return usagef("nothing to change: pass --url, --event, --kb, --display-name or --disabled")
 		}
 		res, err := call(ctx, s, s.hooks.UpdateWebhook, &granaryv1.UpdateWebhookRequest{Webhook: w, UpdateMask: mask, RequestId: requestID()})
 		return out.show(res, err, func() error { return out.webhooks(res.GetWebhook()) })
@@ -162,7 +162,7 @@ func (a *app) webhookUpdate() *cobra.Command {
 func (a *app) webhookDelete() *cobra.Command {
 	return &cobra.Command{
 		Use:     "delete WEBHOOK",
-		Short:   "End a webhook, with all that it was not told yet",
+		Short:   "Delete a webhook and its pending deliveries",
 		Example: "  granary webhook delete tqz5x7k2m4ab",
 		Args:    exactArgs("WEBHOOK"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -175,20 +175,20 @@ func (a *app) webhookDelete() *cobra.Command {
 func (a *app) webhookTest() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "test WEBHOOK",
-		Short:   "Send an event that did not happen, and show what the address says",
+		Short:   "Send a test event and show the endpoint's response",
 		Example: "  granary webhook test tqz5x7k2m4ab --event document.failed",
 		Args:    exactArgs("WEBHOOK"),
 	}
-	event := cmd.Flags().String("event", "", "type of the event (default the first that the webhook is told)")
+	event := cmd.Flags().String("event", "", "event type (default: the first type that the webhook subscribes to)")
 	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(kb.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		res, err := call(ctx, s, s.hooks.TestWebhook, &granaryv1.TestWebhookRequest{Name: args[0], EventType: *event})
 		return out.show(res, err, func() error {
 			d := res.GetDelivery()
 			if d.GetState() == granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_DELIVERED {
-				return out.printf("%s was taken: %s in %s\n", d.GetEventType(), answerText(d), tookText(d))
+				return out.printf("%s was delivered: %s in %s\n", d.GetEventType(), answerText(d), tookText(d))
 			}
-			return &failure{message: d.GetEventType() + " was not taken: " + answerText(d)}
+			return &failure{message: d.GetEventType() + " was not delivered: " + answerText(d)}
 		})
 	})
 	return cmd
@@ -209,19 +209,19 @@ func tookText(d *granaryv1.WebhookDelivery) string {
 func (a *app) webhookDeliveries() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "deliveries WEBHOOK",
-		Short:   "List the last 100 deliveries of a webhook, the newest first",
+		Short:   "List a webhook's last 100 deliveries, newest first",
 		Example: "  granary webhook deliveries tqz5x7k2m4ab --outcome failed",
 		Args:    exactArgs("WEBHOOK"),
 	}
 	states := enumValues(granaryv1.WebhookDeliveryState(0).Descriptor())
-	outcome := cmd.Flags().String("outcome", "", "only those that are "+strings.Join(states, ", "))
+	outcome := cmd.Flags().String("outcome", "", "filter by outcome: "+strings.Join(states, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("outcome", cobra.FixedCompletions(states, cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req := &granaryv1.ListWebhookDeliveriesRequest{Parent: args[0]}
 		if *outcome != "" {
 			n, ok := granaryv1.WebhookDeliveryState_value["WEBHOOK_DELIVERY_STATE_"+strings.ToUpper(*outcome)]
 			if !ok || n == 0 {
-				return usagef("--outcome: %q is not %s", *outcome, strings.Join(states, ", "))
+				return usagef("--outcome: %q is not one of %s", *outcome, strings.Join(states, ", "))
 			}
 			req.State = granaryv1.WebhookDeliveryState(n)
 		}
@@ -236,7 +236,7 @@ func (a *app) webhookDeliveries() *cobra.Command {
 				rows = append(rows, cells(d.GetName()[strings.LastIndexByte(d.GetName(), '/')+1:], stamp(d.GetLastAttemptTime()),
 					flagName(shortEnum(d.GetState().Descriptor(), d.GetState().Number())), strconv.Itoa(int(d.GetAttempts())), answerText(d), tookText(d), d.GetEventType(), d.GetSubject()))
 			}
-			return out.table([]string{"DELIVERY", "LAST TRY", "OUTCOME", "TRIES", "ANSWER", "TOOK", "EVENT", "ABOUT"}, rows)
+			return out.table([]string{"DELIVERY", "LAST ATTEMPT", "OUTCOME", "ATTEMPTS", "RESPONSE", "DURATION", "EVENT", "SUBJECT"}, rows)
 		})
 	})
 	return cmd
@@ -245,16 +245,16 @@ func (a *app) webhookDeliveries() *cobra.Command {
 func (a *app) webhookResend() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resend WEBHOOK [DELIVERY]",
-		Short: "Send a delivery again, or all there was from a moment on",
-		Long:  "Sends events again under the ids that they had, so that a receiver can tell which ones it knows.",
+		Short: "Resend one delivery, or all events since a given time",
+		Long:  `Resends events with their original ids, so that the receiver can deduplicate them.`,
 		Example: `  granary webhook resend tqz5x7k2m4ab msg_0b9c2d4e5f60718293a4b5c6d7e8f901_42
   granary webhook resend tqz5x7k2m4ab --since 2h`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	since := cmd.Flags().String("since", "", "all events from then on: so long ago, e.g. 2h or 3d, or at 2027-03-01T00:00:00Z")
+	since := cmd.Flags().String("since", "", "resend all events since an age (2h, 3d) or a time (2027-03-01T00:00:00Z)")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		if (len(args) == 2) == (*since != "") {
-			return usagef("name a DELIVERY, or a moment with --since")
+			return usagef("specify either a DELIVERY or --since")
 		}
 		req := &granaryv1.ResendWebhookDeliveriesRequest{Name: args[0]}
 		if *since != "" {
@@ -268,7 +268,7 @@ func (a *app) webhookResend() *cobra.Command {
 		}
 		res, err := call(ctx, s, s.hooks.ResendWebhookDeliveries, req)
 		return out.show(res, err, func() error {
-			return out.printf("sending again: granary webhook deliveries %s\n", shortWebhook(args[0]))
+			return out.printf("resending; check progress with: granary webhook deliveries %s\n", shortWebhook(args[0]))
 		})
 	})
 	return cmd
@@ -284,13 +284,14 @@ func momentOf(text string, now time.Time) (*timestamppb.Timestamp, error) {
 
 func (a *app) webhookRotate() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "rotate WEBHOOK",
-		Short:   "Make a new secret for a webhook and print it, once",
-		Long:    "Makes a new secret. Requests are signed with the former one too until --keep is over, so that none is refused.",
+		Use:   "rotate WEBHOOK",
+		Short: "Rotate a webhook's signing secret and print it once",
+		Long: `Creates a new signing secret. During the --keep period, requests are signed with both secrets, so
+that you can update the receiver without rejected deliveries.`,
 		Example: "  granary webhook rotate tqz5x7k2m4ab --keep 7d >webhook.secret",
 		Args:    exactArgs("WEBHOOK"),
 	}
-	keep := cmd.Flags().String("keep", "24h", "how long the former secret is good; 0: it is not")
+	keep := cmd.Flags().String("keep", "24h", "how long the previous secret stays valid; 0 revokes it immediately")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		var former time.Duration
 		if *keep != "0" {
@@ -301,7 +302,7 @@ func (a *app) webhookRotate() *cobra.Command {
 		}
 		res, err := call(ctx, s, s.hooks.RotateWebhookSecret, &granaryv1.RotateWebhookSecretRequest{Name: args[0], KeepFormer: durationpb.New(former), RequestId: requestID()})
 		return out.show(res, err, func() error {
-			out.notef("the former secret of webhook %s is good for %s; the new one is not shown again", shortWebhook(args[0]), *keep)
+			out.notef("the previous secret of webhook %s stays valid for %s. Store the new secret now: it is not shown again", shortWebhook(args[0]), *keep)
 			return out.printf("%s\n", res.GetSecret())
 		})
 	})

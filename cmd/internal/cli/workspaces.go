@@ -16,9 +16,9 @@ func shortWorkspace(name string) string { return strings.TrimPrefix(name, worksp
 func (a *app) workspaceCommand() *cobra.Command {
 	cmd := a.client(a.group(&cobra.Command{
 		Use:   "workspace",
-		Short: "Group the knowledge bases of your tenant",
-		Long: "A workspace groups knowledge bases, and a role in it holds in all of them. A knowledge base that was put\n" +
-			"into no other is in \"default\".",
+		Short: "Manage workspaces, which group knowledge bases",
+		Long: `A role granted in a workspace applies to all its knowledge bases. A knowledge base belongs to the
+workspace "default" unless you choose another.`,
 		Example: `  granary workspace create legal --display-name "Legal department"
   granary kb create contracts --workspace legal
   granary role grant jane@example.com editor --workspace legal`,
@@ -42,7 +42,7 @@ func (a *app) workspaceCreate() *cobra.Command {
 		Example: `  granary workspace create legal --display-name "Legal department"`,
 		Args:    exactArgs("NAME"),
 	}
-	name := cmd.Flags().String("display-name", "", "name for people")
+	name := cmd.Flags().String("display-name", "", "human-readable name")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		res, err := call(ctx, s, s.access.CreateWorkspace, &granaryv1.CreateWorkspaceRequest{RequestId: requestID(),
 			WorkspaceId: shortWorkspace(args[0]), DisplayName: *name,
@@ -68,7 +68,7 @@ func (a *app) workspaceGet() *cobra.Command {
 func (a *app) workspaceList() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List the workspaces of your tenant",
+		Short:   "List workspaces",
 		Example: "  granary workspace list",
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
@@ -85,10 +85,10 @@ func (a *app) workspaceUpdate() *cobra.Command {
 		Example: `  granary workspace update legal --display-name "Legal and compliance"`,
 		Args:    exactArgs("NAME"),
 	}
-	name := cmd.Flags().String("display-name", "", "name for people")
+	name := cmd.Flags().String("display-name", "", "human-readable name")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		if !cmd.Flags().Changed("display-name") {
-			return usagef("nothing to change: --display-name")
+			return usagef("nothing to change: pass --display-name")
 		}
 		res, err := call(ctx, s, s.access.UpdateWorkspace, &granaryv1.UpdateWorkspaceRequest{
 			Workspace: &granaryv1.Workspace{Name: workspacePrefix + shortWorkspace(args[0]), DisplayName: *name},
@@ -101,7 +101,7 @@ func (a *app) workspaceUpdate() *cobra.Command {
 func (a *app) workspaceDelete() *cobra.Command {
 	return &cobra.Command{
 		Use:     "delete NAME",
-		Short:   "Delete an empty workspace, with the roles in it",
+		Short:   "Delete an empty workspace and its role bindings",
 		Example: "  granary workspace delete legal",
 		Args:    exactArgs("NAME"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {

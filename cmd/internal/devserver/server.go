@@ -89,11 +89,11 @@ func (s *Server) welcome(ctx context.Context, out *os.File) (string, error) {
 	select {
 	case url := <-found:
 		if !strings.HasPrefix(url, "http://") {
-			return "", fmt.Errorf("the server did not say where it serves; its log is\n%s", s.logTail())
+			return "", fmt.Errorf("the server did not print its address; server log:\n%s", s.logTail())
 		}
 		return url, nil
 	case <-t.C:
-		return "", fmt.Errorf("the server was not ready within %v; its log is\n%s", startWithin, s.logTail())
+		return "", fmt.Errorf("the server was not ready within %v; server log:\n%s", startWithin, s.logTail())
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
@@ -113,7 +113,7 @@ func (s *Server) Stop() error {
 	select {
 	case err := <-s.ended:
 		if err != nil {
-			return fmt.Errorf("the server ended with %w; its log is\n%s", err, s.logTail())
+			return fmt.Errorf("the server exited with %w; server log:\n%s", err, s.logTail())
 		}
 		return nil
 	case <-t.C:
@@ -135,7 +135,7 @@ type Client struct {
 func (s *Server) Dial() (*Client, error) {
 	token, err := os.ReadFile(filepath.Join(s.dir, "dev-token"))
 	if err != nil {
-		return nil, fmt.Errorf("the server's token: %w", err)
+		return nil, fmt.Errorf("read the server's token: %w", err)
 	}
 	t := &http.Transport{Protocols: new(http.Protocols)}
 	t.Protocols.SetUnencryptedHTTP2(true)

@@ -117,7 +117,7 @@ func (c *cluster) say(format string, args ...any) {
 
 func (c *cluster) welcome() {
 	first, second := c.nodes[0], c.nodes[min(1, len(c.nodes)-1)]
-	c.say("\n%d nodes; all data below %s\n", len(c.nodes), c.dir)
+	c.say("\n%d nodes; data in %s\n", len(c.nodes), c.dir)
 	for _, n := range c.nodes {
 		c.say("  %s  http://%s  gossip %s  calls %s  metrics http://%s/metrics  pid %d  log %s", n.name, n.api, n.gossip, n.actors, n.metrics, n.pid(), n.logPath)
 	}
@@ -129,9 +129,9 @@ In another terminal, with any of the nodes:
   %[1]s search handbook "how do I add a node?" --data %[2]s --server http://%[4]s
   %[1]s cluster nodes --data %[2]s --server http://%[3]s
   %[1]s cluster placement kb/handbook --tenant dev --data %[2]s --server http://%[3]s
-  kill -9 %[5]d    # the others take over in seconds; it is started again
+  kill -9 %[5]d    # the other nodes take over in seconds, and this one is restarted
 
-^C drains the nodes one after the other and stops all; the data stay.
+Ctrl-C drains the nodes one by one and stops the cluster. The data is kept.
 `, c.binary, first.data, first.api, second.api, second.pid())
 }
 
@@ -142,7 +142,7 @@ func lock(path string) (unlock func() error, err error) {
 		return nil, err
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: another cluster runs here: %w", path, err), f.Close())
+		return nil, errors.Join(fmt.Errorf("%s: another cluster is using this directory: %w", path, err), f.Close())
 	}
 	return f.Close, nil
 }

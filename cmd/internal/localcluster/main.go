@@ -28,15 +28,15 @@ func main() { os.Exit(run()) }
 func run() int {
 	var o options
 	flag.StringVar(&o.binary, "granary", "bin/granary", "the program")
-	flag.StringVar(&o.dir, "data", "data/cluster", "folder for everything")
-	flag.IntVar(&o.nodes, "nodes", 3, "how many nodes")
-	flag.IntVar(&o.api, "api-port", 8080, "port of the first node's API; the others follow")
-	flag.IntVar(&o.gossip, "gossip-port", 7946, "port of the first node's gossip; the others follow")
-	flag.IntVar(&o.actors, "actors-port", 7956, "port of the first node for other nodes' calls; the others follow")
-	flag.IntVar(&o.metrics, "metrics-port", 9464, "port of the first node's metrics; the others follow")
+	flag.StringVar(&o.dir, "data", "data/cluster", "data directory")
+	flag.IntVar(&o.nodes, "nodes", 3, "number of nodes")
+	flag.IntVar(&o.api, "api-port", 8080, "API port of the first node; further nodes use the next ports")
+	flag.IntVar(&o.gossip, "gossip-port", 7946, "gossip port of the first node")
+	flag.IntVar(&o.actors, "actors-port", 7956, "RPC port of the first node")
+	flag.IntVar(&o.metrics, "metrics-port", 9464, "metrics port of the first node")
 	flag.Parse()
 	if flag.NArg() > 0 || o.nodes < 1 || o.nodes > 10 {
-		fmt.Fprintln(os.Stderr, "cluster: no arguments, and 1 to 10 nodes")
+		fmt.Fprintln(os.Stderr, "cluster: takes no arguments, and -nodes must be between 1 and 10")
 		return 2
 	}
 	signals := make(chan os.Signal, 2)

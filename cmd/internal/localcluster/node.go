@@ -129,12 +129,12 @@ func (n *node) awaitReady(ctx context.Context) error {
 		select {
 		case <-tick.C:
 		case <-n.end():
-			return fmt.Errorf("%s ended at its start (%w); the end of %s:\n%s", n.name, n.result(), n.logPath, n.tail())
+			return fmt.Errorf("%s exited during startup (%w); last lines of %s:\n%s", n.name, n.result(), n.logPath, n.tail())
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return ctx.Err()
 			}
-			return fmt.Errorf("%s is not ready after %v; the end of %s:\n%s", n.name, readyTimeout, n.logPath, n.tail())
+			return fmt.Errorf("%s is not ready after %v; last lines of %s:\n%s", n.name, readyTimeout, n.logPath, n.tail())
 		}
 	}
 	return nil
@@ -176,13 +176,13 @@ func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
 		}
 		err := n.result()
 		if err == nil {
-			say("%s ended by itself", n.name)
+			say("%s exited", n.name)
 			return
 		}
 		if time.Since(began) > time.Minute {
 			pause = restartAfter
 		}
-		say("%s ended (%v); starting it again in %v", n.name, err, pause)
+		say("%s exited (%v); restarting in %v", n.name, err, pause)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -193,7 +193,7 @@ func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
 			say("%v", err)
 			return
 		}
-		say("%s started again, pid %d", n.name, n.pid())
+		say("%s restarted, pid %d", n.name, n.pid())
 	}
 }
 
@@ -211,7 +211,7 @@ func (n *node) stop(hard context.Context) error {
 	select {
 	case <-n.end():
 		if err := n.result(); err != nil {
-			return fmt.Errorf("%s did not stop well: %w; see %s", n.name, err, n.logPath)
+			return fmt.Errorf("%s did not shut down cleanly: %w; see %s", n.name, err, n.logPath)
 		}
 		return nil
 	case <-hard.Done():

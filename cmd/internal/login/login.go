@@ -48,7 +48,7 @@ func Read(path string) (Logins, error) {
 		return l, err
 	}
 	if err := json.Unmarshal(text, &l); err != nil {
-		return Logins{}, fmt.Errorf("%s holds no logins (%w); remove it and log in again", path, err)
+		return Logins{}, fmt.Errorf("%s is not a valid logins file (%w); remove it and log in again", path, err)
 	}
 	return l, nil
 }

@@ -28,14 +28,17 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "master-key",
-		Short: "Make and edit the file of master keys",
-		Long: `The master key wraps the keys under which each tenant's data is stored. Nodes read it
-from the file of encryption.master_key_file, or from GRANARY_MASTER_KEY: one key of 32
-bytes a line, in base64. The first wraps, all unwrap. Without it nothing can be read.
+		Short: "Create and rotate master keys for encryption at rest",
+		Long: `The master key encrypts (wraps) the data keys of all tenants. Back it up separately from the data:
+without it, neither the data nor its backups can be decrypted.
 
-To rotate it: add a key on one node and copy the file to the others, make it the first
-on all nodes, run "granary cluster keys rotate-master", and remove the old one when no
-back-up needs it.`,
+Nodes read it from the file in encryption.master_key_file, or from GRANARY_MASTER_KEY. Each line is
+one base64-encoded 32-byte key. The first is the primary key, which encrypts. The others only
+decrypt.
+
+To rotate the master key, add a key and copy the file to all nodes. Then make the new key the
+primary on all nodes and run "granary cluster keys rotate-master". Remove the old key when no backup
+needs it.`,
 		Example: `  granary master-key new /etc/granary/master-key
   granary master-key add /etc/granary/master-key
   granary master-key list /etc/granary/master-key
@@ -49,8 +52,10 @@ back-up needs it.`,
 
 func newCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "new [FILE]",
-		Short:   "Make a key, as a new file or on standard output",
+		Use:   "new [FILE]",
+		Short: "Generate a master key",
+		Long: `Writes a new master key to FILE, readable only by you, or to standard output. It never overwrites a
+file. Back up the key before you store data with it.`,
 		Example: `  granary master-key new /etc/granary/master-key`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,16 +64,21 @@ func newCommand() *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				_, err := cmd.OutOrStdout().Write(key)
-				return err
+				if _, err := cmd.OutOrStdout().Write(key); err != nil {
+					return err
+				}
+				return remindToBackUp(cmd, "Generated a master key.")
 			}
 			if _, err := os.Lstat(args[0]); !errors.Is(err, fs.ErrNotExist) {
-				return usagef("%s is there already; a node that lost its master key cannot read its data", args[0])
+				return usagef("%s already exists and was not overwritten: data encrypted with it would become unreadable; to rotate the key, use granary master-key add", args[0])
 			}
 			if err := write(args[0], key); err != nil {
 				return err
 			}
-			return name(cmd, key)
+			if err := name(cmd, key); err != nil {
+				return err
+			}
+			return remindToBackUp(cmd, "Wrote a new master key to "+args[0]+".")
 		},
 	}
 }
@@ -76,20 +86,23 @@ func newCommand() *cobra.Command {
 func addCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "add FILE",
-		Short:   "Add a new key as the last one: known, not used yet",
+		Short:   "Add a new key to the file, without making it the primary",
 		Example: `  granary master-key add /etc/granary/master-key`,
 		Args:    cobra.ExactArgs(1),
 		RunE: edit(func(lines []string, _ int) ([]string, error) {
 			key, err := sealed.NewMasterKey()
 			return append(lines, strings.TrimSpace(string(key))), err
 		}),
+		PostRunE: func(cmd *cobra.Command, args []string) error {
+			return remindToBackUp(cmd, "Added a master key to "+args[0]+".")
+		},
 	}
 }
 
 func listCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list FILE",
-		Short:   "Name the keys of a file",
+		Short:   "List the key ids in a file",
 		Example: `  granary master-key list /etc/granary/master-key`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -105,7 +118,7 @@ func listCommand() *cobra.Command {
 func firstCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "first FILE ID",
-		Short:   "Make a key the first: it wraps from now on",
+		Short:   "Make a key the primary key, which encrypts from now on",
 		Example: `  granary master-key first /etc/granary/master-key 0a1b2c3d`,
 		Args:    cobra.ExactArgs(2),
 		RunE: edit(func(lines []string, at int) ([]string, error) {
@@ -118,14 +131,14 @@ func firstCommand() *cobra.Command {
 func removeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove FILE ID",
-		Short: "Remove a key that wraps nothing any more",
-		Long: `Remove a key. Look at "granary cluster keys list" first: what is wrapped by a key that
-is gone cannot be read again, nor can back-ups from before the rotation.`,
+		Short: "Remove a master key that is no longer in use",
+		Long: `Check "granary cluster keys list" first. Data keys that are still wrapped by the removed key become
+unreadable, and so do backups made before the rotation.`,
 		Example: `  granary master-key remove /etc/granary/master-key 99887766`,
 		Args:    cobra.ExactArgs(2),
 		RunE: edit(func(lines []string, at int) ([]string, error) {
 			if at == 0 {
-				return nil, usagef("it is the first key: make another one the first before")
+				return nil, usagef("cannot remove the primary key; promote another key with granary master-key first")
 			}
 			return slices.Delete(lines, at, at+1), nil
 		}),
@@ -146,7 +159,7 @@ func edit(change func(lines []string, at int) ([]string, error)) func(*cobra.Com
 		at := -1
 		if len(args) > 1 {
 			if at = slices.Index(m.IDs(), args[1]); at < 0 {
-				return usagef("%s has no key %s, but %s", args[0], args[1], strings.Join(m.IDs(), ", "))
+				return usagef("%s has no key %s; its keys are %s", args[0], args[1], strings.Join(m.IDs(), ", "))
 			}
 		}
 		var lines []string
@@ -166,16 +179,25 @@ func edit(change func(lines []string, at int) ([]string, error)) func(*cobra.Com
 	}
 }
 
-// name names the keys; it never shows them.
+// remindToBackUp follows the creation of a key. It writes to standard error, because standard
+// output may be the key itself.
+func remindToBackUp(cmd *cobra.Command, done string) error {
+	_, err := fmt.Fprintln(cmd.ErrOrStderr(), done+`
+Back it up now, separately from the data and its backups, for example in a secret manager.
+If the key is lost, the data that it encrypts cannot be recovered.`)
+	return err
+}
+
+// name prints the ids of the keys, never the keys themselves.
 func name(cmd *cobra.Command, text sealed.Secret) error {
 	m, err := sealed.FixedMaster(text)
 	if err != nil {
 		return err
 	}
 	for i, id := range m.IDs() {
-		what := "unwraps"
+		what := "secondary (decrypts only)"
 		if i == 0 {
-			what = "wraps and unwraps"
+			what = "primary (encrypts and decrypts)"
 		}
 		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s  %s\n", id, what); err != nil {
 			return err

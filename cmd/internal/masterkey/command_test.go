@@ -2,6 +2,7 @@ package masterkey
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +18,7 @@ func run(t *testing.T, args ...string) ([]string, error) {
 	cmd := Command()
 	var out bytes.Buffer
 	cmd.SetOut(&out)
-	cmd.SetErr(&out)
+	cmd.SetErr(io.Discard)
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	cmd.SetArgs(args)
 	err := cmd.ExecuteContext(t.Context())
@@ -77,5 +78,26 @@ func TestI2_MasterKeysAreRotatedInTheirFile(t *testing.T) {
 	}
 	if left, err := filepath.Glob(filepath.Join(filepath.Dir(path), ".*")); err != nil || len(left) > 0 {
 		t.Fatalf("left behind: %v, %v", left, err)
+	}
+}
+
+// I2: every command that creates a key says to back it up, and keeps that off standard output.
+func TestI2_NewKeysComeWithABackupReminder(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "master-key")
+	for _, args := range [][]string{{"new"}, {"new", path}, {"add", path}} {
+		cmd := Command()
+		var stdout, stderr bytes.Buffer
+		cmd.SetOut(&stdout)
+		cmd.SetErr(&stderr)
+		cmd.SetArgs(args)
+		if err := cmd.ExecuteContext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(stderr.String(), "Back it up") || strings.Contains(stdout.String(), "Back it up") {
+			t.Errorf("%v: standard error is %q", args, &stderr)
+		}
+		if _, err := sealed.FixedMaster(stdout.Bytes()); len(args) == 1 && err != nil {
+			t.Errorf("standard output is not a key file: %v", err)
+		}
 	}
 }

@@ -29,12 +29,12 @@ func ServeCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Run a server",
-		Long: `Run a Granary server.
+		Short: "Run a Granary server",
+		Long: `Runs one node, standalone or as a member of a cluster. Flags override the configuration file.
 
-With --dev it needs nothing else: one node with the embedded store, a local
-signing key, tenant "dev", an admin token in DIR/dev-token, and a token for
-granary cluster in DIR/dev-operator-token.`,
+--dev starts a development server that needs no configuration: a single node on loopback with the
+embedded store, a local signing key and the tenant "dev". It writes an admin token to dev-token and
+an operator token to dev-operator-token, both in the data directory.`,
 		Example: `  granary serve --dev
   granary serve --dev --data /var/lib/granary --listen 127.0.0.1:9090
   granary serve --config /etc/granary.yaml`,
@@ -48,26 +48,26 @@ granary cluster in DIR/dev-operator-token.`,
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&flags.Dev, "dev", false, "local signing key, tenant dev; loopback only")
-	f.StringVar(&flags.Node, "node", "", "stable name of this node (default: the host's name)")
-	f.StringVar((*string)(&flags.Store), "store", "", "database the nodes of a cluster share, postgres://… (or GRANARY_STORE); default: embedded, in --data")
-	f.StringVar(&flags.Cluster.Gossip, "gossip", "", "address where nodes hear of each other (default 127.0.0.1:7946)")
-	f.StringVar(&flags.Cluster.Actors, "actors", "", "address for calls of other nodes (default 127.0.0.1:7947)")
-	f.StringSliceVar(&flags.Cluster.Join, "join", nil, "gossip addresses of other nodes; one that answers is enough")
-	f.StringVar(&flags.Cluster.Advertise, "advertise", "", "host by which other nodes reach this one")
-	f.StringSliceVar(&flags.Cluster.Roles, "roles", nil, "gateway, host (default both)")
-	f.StringVar(&flags.Cluster.Zone, "zone", "", "failure domain, shown to operators")
-	f.StringVar(&flags.Cluster.CAFile, "cluster-ca", "", "CA of the nodes' certificates")
-	f.StringVar(&flags.Cluster.CertFile, "cluster-cert", "", "this node's certificate for other nodes")
-	f.StringVar(&flags.Cluster.KeyFile, "cluster-key", "", "its key")
-	f.StringVar(&flags.Cluster.GossipKeyFile, "gossip-key-file", "", "keys of gossip")
-	f.StringVar(&flags.Data, "data", "", "data folder (default ./data)")
-	f.StringVar(&flags.Tier, "tier", "", "limits of tenants: starter (default), professional, enterprise (default with --dev); with --dev also unlimited")
-	f.StringVar(&flags.Listen, "listen", "", "address of the API (default 127.0.0.1:8080)")
-	f.StringVar(&flags.Metrics.Listen, "metrics", "", "address of GET /metrics, for Prometheus; none: no such port (default 127.0.0.1:9464)")
-	f.StringVar(&file, "config", "", "configuration file (YAML); flags win over it")
-	f.StringVar(&flags.LogLevel, "log-level", "", "debug, info, warn or error (default info)")
-	f.StringVar(&flags.LogFormat, "log-format", "", "text or json (default text)")
+	f.BoolVar(&flags.Dev, "dev", false, "development mode: local signing key, tenant dev, loopback only")
+	f.StringVar(&flags.Node, "node", "", "stable name of this node (default: the host name)")
+	f.StringVar((*string)(&flags.Store), "store", "", "PostgreSQL URL shared by the cluster, or set GRANARY_STORE (default: the embedded store in --data)")
+	f.StringVar(&flags.Cluster.Gossip, "gossip", "", "listen address for gossip between nodes (default 127.0.0.1:7946)")
+	f.StringVar(&flags.Cluster.Actors, "actors", "", "listen address for RPCs between nodes (default 127.0.0.1:7947)")
+	f.StringSliceVar(&flags.Cluster.Join, "join", nil, "gossip addresses of seed nodes; one reachable node is enough")
+	f.StringVar(&flags.Cluster.Advertise, "advertise", "", "host name or IP address that other nodes use to reach this node")
+	f.StringSliceVar(&flags.Cluster.Roles, "roles", nil, "node roles: gateway (serves the API), host (owns knowledge bases) (default: both)")
+	f.StringVar(&flags.Cluster.Zone, "zone", "", "availability zone, shown to operators")
+	f.StringVar(&flags.Cluster.CAFile, "cluster-ca", "", "CA certificate file for mutual TLS between nodes")
+	f.StringVar(&flags.Cluster.CertFile, "cluster-cert", "", "this node's certificate file for mutual TLS")
+	f.StringVar(&flags.Cluster.KeyFile, "cluster-key", "", "private key file of --cluster-cert")
+	f.StringVar(&flags.Cluster.GossipKeyFile, "gossip-key-file", "", "file with the gossip encryption keys")
+	f.StringVar(&flags.Data, "data", "", "data directory (default ./data)")
+	f.StringVar(&flags.Tier, "tier", "", "default tier of tenants: starter (default), professional, enterprise (default with --dev), or unlimited (--dev only)")
+	f.StringVar(&flags.Listen, "listen", "", "listen address of the API and console (default 127.0.0.1:8080)")
+	f.StringVar(&flags.Metrics.Listen, "metrics", "", "listen address of the Prometheus endpoint /metrics, or none (default 127.0.0.1:9464)")
+	f.StringVar(&file, "config", "", "YAML configuration file")
+	f.StringVar(&flags.LogLevel, "log-level", "", "log level: debug, info, warn or error (default info)")
+	f.StringVar(&flags.LogFormat, "log-format", "", "log format: text or json (default text)")
 	return cmd
 }
 
@@ -197,7 +197,7 @@ func (n *Node) writeDevToken(path string, token auth.Token) error {
 // Welcome says how to go on.
 func (n *Node) Welcome(out io.Writer) error {
 	if n.listener == nil {
-		_, err := fmt.Fprintf(out, "granary owns a share of the cluster as node %s and serves no clients\n", n.cfg.Node)
+		_, err := fmt.Fprintf(out, "granary is running as node %s; it hosts partitions and does not serve the API\n", n.cfg.Node)
 		return err
 	}
 	if !n.cfg.Dev {
@@ -217,7 +217,7 @@ func (n *Node) Welcome(out io.Writer) error {
   granary doc add handbook ./docs --wait%[3]s
   granary search handbook "how do I rotate the signing key?"%[3]s
 
-For commands in any folder:
+To use the CLI from any directory:
 
   granary login %[1]s --token-file %[2]s
 
@@ -260,7 +260,7 @@ func writeSecret(path, text string) error {
 func ParseWorkerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "parse-worker",
-		Short:  "Parse documents for the server (started by it)",
+		Short:  "Parse documents in a sandbox (started by the server)",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

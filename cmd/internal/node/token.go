@@ -15,7 +15,7 @@ import (
 func TokenCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "Make access tokens",
+		Short: "Issue access tokens",
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(issueCommand())
@@ -33,13 +33,13 @@ func issueCommand() *cobra.Command {
 	var flags issueFlags
 	cmd := &cobra.Command{
 		Use:   "issue",
-		Short: "Print a token signed with a server's key",
-		Long: `Print an access token signed with the Ed25519 key of a server (auth.key_file in
-its configuration, DIR/dev-key with --dev). The key is made when the file does
-not exist. Whoever can read the key can be anybody.
+		Short: "Issue an access token with a server's signing key",
+		Long: `Prints a JWT signed with the server's Ed25519 key: auth.key_file in its configuration, or dev-key in
+the data directory with --dev. If the key file does not exist, it is created. The command does not
+contact a server. Protect the key: anyone who can read it can issue tokens for any tenant.
 
-With --operator the token is for granary cluster: it sees and steers the cluster,
-and is good for no tenant's API.`,
+With --operator, the token manages the cluster and its tenants. It gives no access to a tenant's
+documents.`,
 		Example: `  granary token issue --key-file /etc/granary.key --tenant acme --subject ci --role editor --ttl 24h > token
   granary token issue --key-file /etc/granary.key --operator --subject olga --ttl 8h > operator-token`,
 		Args: cobra.NoArgs,
@@ -56,27 +56,27 @@ and is good for no tenant's API.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.keyFile, "key-file", "", "the server's signing key")
-	f.StringVar(&flags.tenant, "tenant", "", "the tenant the token speaks for")
-	f.BoolVar(&flags.operator, "operator", false, "a token of the cluster's operator instead of a tenant's")
-	f.StringVar(&flags.subject, "subject", "operator", "who uses the token, for the journal and the log")
-	f.StringVar(&flags.role, "role", gateway.RoleViewer, "viewer, editor or admin")
-	f.DurationVar(&flags.life, "ttl", 24*time.Hour, "how long it is good")
+	f.StringVar(&flags.keyFile, "key-file", "", "file with the server's signing key (required)")
+	f.StringVar(&flags.tenant, "tenant", "", "tenant that the token gives access to")
+	f.BoolVar(&flags.operator, "operator", false, "issue an operator token instead of a tenant token")
+	f.StringVar(&flags.subject, "subject", "operator", "user or service name, recorded in the audit log")
+	f.StringVar(&flags.role, "role", gateway.RoleViewer, "role: viewer, editor or admin")
+	f.DurationVar(&flags.life, "ttl", 24*time.Hour, "lifetime of the token")
 	return cmd
 }
 
 func (f *issueFlags) check(roleGiven bool) error {
 	switch {
 	case f.keyFile == "":
-		return configErrorf("--key-file is needed")
+		return configErrorf("--key-file is required")
 	case f.operator && (f.tenant != "" || roleGiven):
-		return configErrorf("--operator: an operator belongs to no tenant and has no other role")
+		return configErrorf("--operator cannot be combined with --tenant or --role")
 	case !f.operator && !gateway.ValidTenant(f.tenant):
-		return configErrorf("--tenant: %q is not 1 to 63 lower-case letters, digits and hyphens", f.tenant)
+		return configErrorf("--tenant: %q must be 1 to 63 lower-case letters, digits and hyphens", f.tenant)
 	case !slices.Contains([]string{gateway.RoleViewer, gateway.RoleEditor, gateway.RoleAdmin}, f.role):
-		return configErrorf("--role: %q is not viewer, editor or admin", f.role)
+		return configErrorf("--role: %q must be viewer, editor or admin", f.role)
 	case f.life <= 0:
-		return configErrorf("--ttl must be above 0")
+		return configErrorf("--ttl must be positive")
 	}
 	return nil
 }

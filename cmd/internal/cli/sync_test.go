@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/proto"
+
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// A dry run exits with 1 for a source that the real run would not send, and still plans the others.
+func TestDryRunFailsWhenASourceFails(t *testing.T) {
+	dir, large := t.TempDir(), t.TempDir()
+	write(t, dir, "a.md", "alpha")
+	write(t, large, "large.md", "")
+	if err := os.Truncate(filepath.Join(large, "large.md"), maxUpload+1); err != nil {
+		t.Fatal(err)
+	}
+	f := &fake{answer: script}
+	url := f.serve(t, false)
+	for _, command := range [][]string{{"doc", "add"}, {"sync"}} {
+		wantCode(t, granary(t, url, world{}, append(command, "handbook", "--dry-run", dir)...), ExitOK)
+		for source, want := range map[string]string{
+			filepath.Join(dir, "missing.md"): "missing.md",
+			filepath.Join(dir, "*.pdf"):      "no files match",
+			large:                            "UPLOAD_TOO_LARGE",
+		} {
+			r := granary(t, url, world{}, append(command, "handbook", "--dry-run", dir, source)...)
+			wantCode(t, r, ExitFailed)
+			wantContains(t, r.stdout, "a.md")
+			wantContains(t, r.stderr, want, "1 of 2 sources cannot be added")
+		}
+	}
+	if n := len(got[*granaryv1.UploadDocumentRequest](f)); n > 0 {
+		t.Errorf("dry runs uploaded %d documents", n)
+	}
+}
+
+// Standard input and URLs need no lookup to be planned, but the dry run still checks the server.
+func TestDryRunFailsWhenTheServerRejectsIt(t *testing.T) {
+	f := &fake{answer: func(proto.Message) (proto.Message, error) {
+		return nil, rpcError(t, connect.CodeNotFound, "KNOWLEDGE_BASE_NOT_FOUND", "no such knowledge base", 0)
+	}}
+	r := granary(t, f.serve(t, false), world{stdin: "text"}, "doc", "add", "nope", "-", "--dry-run")
+	wantCode(t, r, ExitFailed)
+	wantContains(t, r.stderr, "KNOWLEDGE_BASE_NOT_FOUND")
+}
