@@ -37,6 +37,9 @@ func TestExamplesInTheDocumentationAreCommandsOfTheBinary(t *testing.T) {
 		}
 		for _, line := range codeLines(string(text)) {
 			for _, at := range call.FindAllStringIndex(line, -1) {
+				if strings.HasPrefix(line[at[1]:], "=") || strings.HasPrefix(line[at[1]:], ":=") {
+					continue // a variable in a code sample
+				}
 				found++
 				if err := understood(words(line[at[1]:])); err != nil {
 					t.Errorf("%s: %s: %v", page, line, err)
