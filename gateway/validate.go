@@ -85,7 +85,7 @@ func (s *checkedStream) Receive(msg any) error {
 	}
 	m, ok := msg.(proto.Message)
 	if !ok {
-		return fmt.Errorf("gateway: received %T, which is no message", msg)
+		return fmt.Errorf("gateway: received %T, which is not a protobuf message", msg)
 	}
 	err := s.validator.Validate(m)
 	if err == nil {
@@ -98,22 +98,6 @@ func (s *checkedStream) Receive(msg any) error {
 	return violations(failed)
 }
 
-func violations(failed *protovalidate.ValidationError) *kb.Error {
-	e := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request is not valid.")
-	for i, v := range failed.Violations {
-		path := protovalidate.FieldPathString(v.Proto.GetField())
-		what := v.Proto.GetMessage()
-		if what == "" {
-			what = v.Proto.GetRuleId()
-		}
-		if i == 0 {
-			e.Message = "The request is not valid: " + strings.TrimPrefix(path+": "+what, ": ") + "."
-		}
-		e.Fields = append(e.Fields, kb.FieldViolation{Field: path, Description: what})
-	}
-	return e
-}
-
 // receiveError says why a message could not be read. Whatever it is, but for a
 // context or the client's going away, the bytes the client sent are the reason.
 func (g *Gateway) receiveError(ctx context.Context, err error) error {
@@ -124,11 +108,11 @@ func (g *Gateway) receiveError(ctx context.Context, err error) error {
 	case connect.CodeCanceled, connect.CodeDeadlineExceeded:
 		return err
 	case connect.CodeResourceExhausted:
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The message is larger than this method takes.")
+		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request exceeds this method's size limit.")
 	case connect.CodeInvalidArgument:
 		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request cannot be decoded: %s.%s", decodeText(err), g.example(ctx))
 	}
-	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request is broken off or not framed as its protocol demands.")
+	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request is truncated or incorrectly framed for its protocol.")
 }
 
 // example says where to see what JSON a method takes.

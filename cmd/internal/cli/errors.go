@@ -137,14 +137,23 @@ func detailsOf(err *connect.Error) details {
 	return d
 }
 
-// notes says the details in lines.
-func (d details) notes() []string {
+// notes says the details in lines, without repeating what the error's message says.
+func (d details) notes(message string) []string {
 	var lines []string
 	for _, f := range d.fields {
-		lines = append(lines, f.GetField()+": "+f.GetDescription())
+		switch {
+		case !strings.Contains(message, f.GetDescription()):
+			lines = append(lines, f.GetField()+": "+f.GetDescription())
+		case !strings.Contains(message, f.GetField()):
+			lines = append(lines, "field: "+f.GetField())
+		}
 	}
 	for _, q := range d.quotas {
-		lines = append(lines, "quota "+q.GetSubject()+": "+q.GetDescription())
+		line := "quota " + q.GetSubject()
+		if !strings.Contains(message, q.GetDescription()) {
+			line += ": " + q.GetDescription()
+		}
+		lines = append(lines, line)
 	}
 	keys := make([]string, 0, len(d.metadata))
 	for k := range d.metadata {
@@ -179,7 +188,7 @@ func (s *session) explain(ctx context.Context, err error) error {
 		return &failure{message: s.unreachable(), notes: []string{dialCause(err)}, cause: err}
 	}
 	d := detailsOf(rpc)
-	f = &failure{reason: d.reason, message: rpc.Message(), notes: d.notes(), cause: err}
+	f = &failure{reason: d.reason, message: rpc.Message(), notes: d.notes(rpc.Message()), cause: err}
 	if f.reason == "" {
 		f.reason = strings.ToUpper(rpc.Code().String())
 	}
