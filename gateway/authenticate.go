@@ -18,6 +18,13 @@ import (
 // maxTokenBytes bounds what is hashed and parsed for somebody not known yet.
 const maxTokenBytes = 8 << 10
 
+var (
+	errNoCredential = withCause(CauseMissing, errors.New("no Authorization header"))
+	errNoBearer     = withCause(CauseMalformed, errors.New("the Authorization header is not a single bearer token"))
+	errExpired      = withCause(CauseTime, errors.New("the credential has expired"))
+	errNoOperators  = causedError{errors.New("operator authentication is not configured"), CauseOther, "operators_not_configured"}
+)
+
 // BearerToken returns the token of an Authorization header: scheme Bearer in any
 // case, one token of RFC 6750's characters, at most 8 KiB.
 func BearerToken(header string) (string, bool) {
@@ -44,7 +51,7 @@ func BearerToken(header string) (string, bool) {
 // that trying tokens teaches nothing.
 func unauthenticated() *kb.Error {
 	return kb.Errorf(kb.CodeUnauthenticated, kb.ReasonUnauthenticated,
-		"A valid token or API key is required, as the header Authorization: Bearer TOKEN.")
+		"A valid token or API key is required. Send it in the header Authorization: Bearer TOKEN.")
 }
 
 // caller is one kind of credential: how its token is verified, and whether its
@@ -106,6 +113,11 @@ func (g *Gateway) admit(next connect.ServerFunc, who caller) connect.ServerFunc 
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithDeadlineCause(ctx, expires, expired)
 			defer cancel()
+			defer func() {
+				if errors.Is(context.Cause(ctx), expired) {
+					callOf(ctx).authFailure = authFailure(errExpired)
+				}
+			}()
 		}
 		return causeOf(ctx, next(ctx, spec, stream))
 	}
@@ -113,30 +125,27 @@ func (g *Gateway) admit(next connect.ServerFunc, who caller) connect.ServerFunc 
 
 func (g *Gateway) identify(ctx context.Context, spec connect.Spec, headers []string, who caller) (time.Time, error) {
 	if len(headers) == 0 {
-		g.observeRefusal(CauseMissing)
-		return time.Time{}, unauthenticated()
+		return time.Time{}, g.rejectCredential(ctx, errNoCredential)
 	}
 	token, ok := BearerToken(headers[0])
 	if !ok || len(headers) != 1 {
-		g.observeRefusal(CauseMalformed)
-		return time.Time{}, unauthenticated()
+		return time.Time{}, g.rejectCredential(ctx, errNoBearer)
 	}
 	expires, err := who.verify(ctx, spec, token, callOf(ctx))
 	if err == nil && !expires.IsZero() && !g.now().Before(expires) {
-		err = withCause(CauseTime, errors.New("the verified credential has ended"))
+		err = errExpired
 	}
 	if err == nil || ctx.Err() != nil || isUnavailable(err) || isLockedOut(err) {
 		return expires, err
 	}
-	g.observeRefusal(causeOfRefusal(err))
 	g.log.DebugContext(ctx, "credential refused", slog.String("request_id", callOf(ctx).requestID), slog.Any("error", err))
-	return time.Time{}, unauthenticated()
+	return time.Time{}, g.rejectCredential(ctx, err)
 }
 
 func (g *Gateway) verifyPrincipal(ctx context.Context, spec connect.Spec, token string, c *call) (time.Time, error) {
 	p, err := g.principal(ctx, spec, token)
 	if err == nil && !p.Valid() {
-		err = errors.New("the verified principal has no fit tenant or subject")
+		err = errors.New("the token has an invalid tenant or subject")
 	}
 	if err == nil || isLockedOut(err) { // who it is, is proven; the record of the call says so
 		c.principal = p
@@ -165,11 +174,11 @@ func (g *Gateway) principal(ctx context.Context, spec connect.Spec, token string
 
 func (g *Gateway) verifyOperator(ctx context.Context, _ connect.Spec, token string, c *call) (time.Time, error) {
 	if g.cfg.Operators == nil {
-		return time.Time{}, errors.New("this server knows no operators")
+		return time.Time{}, errNoOperators
 	}
 	o, err := g.cfg.Operators.VerifyOperator(ctx, token)
 	if err == nil && !o.Valid() {
-		err = errors.New("the verified operator has no fit subject")
+		err = errors.New("the operator token has an invalid subject")
 	}
 	if err != nil {
 		return time.Time{}, err
@@ -184,7 +193,7 @@ func (who caller) authorize(c *call, procedure string) error {
 		return errors.New("gateway: no permission is set for " + procedure)
 	}
 	if !who.may(c, need) {
-		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This needs the role %s.", need.role).
+		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This request requires the %s role.", need.role).
 			With("required_role", need.role)
 	}
 	return nil

@@ -84,6 +84,7 @@ func TestAWatchEndsWithItsCredential_B1(t *testing.T) {
 			if reasonOf(t, err) != "UNAUTHENTICATED" {
 				t.Errorf("ended by %v", err)
 			}
+			w.log.await(t, `"auth_failure":"expired"`, 10*time.Second)
 			return
 		}
 	}

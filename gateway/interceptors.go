@@ -25,6 +25,8 @@ type call struct {
 	operator  Operator  // of the operators' API
 	remote    string    // address of the client
 	revision  int64     // of the knowledge base, from the last reply of its grain
+
+	authFailure string // why the credential was rejected; for the log, never for the caller
 }
 
 type callKey struct{}
@@ -111,6 +113,9 @@ func (g *Gateway) accessLog(next connect.ServerFunc) connect.ServerFunc {
 		if c.principal.Tenant != "" {
 			attrs = append(attrs, slog.String("tenant", c.principal.Tenant), slog.String("subject", c.principal.Subject))
 		}
+		if c.authFailure != "" {
+			attrs = append(attrs, slog.String("auth_failure", c.authFailure))
+		}
 		if c.operator.Subject != "" {
 			attrs = append(attrs, slog.String("operator", c.operator.Subject))
 		}
@@ -185,7 +190,7 @@ func neverCached(next connect.ServerFunc) connect.ServerFunc {
 
 // unknownMethod answers for methods this version does not have.
 func (g *Gateway) unknownMethod(ctx context.Context, spec connect.Spec, _ connect.ServerStream) error {
-	return kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server has no method %s.%s",
+	return kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Unknown method %s.%s",
 		strings.ToValidUTF8(strings.TrimPrefix(spec.Procedure, "/"), "?"), g.plain.Suggest(requestOf(ctx), spec.Procedure))
 }
 

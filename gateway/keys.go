@@ -16,7 +16,11 @@ import (
 // systemSubject is the cluster itself; no credential has it.
 const systemSubject = "system"
 
-var errKey = withCause(CauseKey, errors.New("the API key is not known, was revoked or has expired"))
+var (
+	errKey = withCause(CauseKey, errors.New("unknown API key"))
+	// errRevoked is a key whose id a server issued, and which its tenant no longer has.
+	errRevoked = causedError{errors.New("the API key was revoked"), CauseKey, "revoked_api_key"}
+)
 
 // readKey reads an API key. One with a wrong checksum, or an id that no server made,
 // is refused without a question to anybody.
@@ -44,7 +48,9 @@ func (g *Gateway) admitKey(ctx context.Context, k apikey.Key) (Principal, error)
 		return Principal{}, ctx.Err()
 	case !t.fresh:
 		return Principal{}, unreachable()
-	case a.GetKey() == nil || !k.Matches(a.GetKey().GetMac(), g.cfg.KeyPepper):
+	case a.GetKey() == nil:
+		return Principal{}, errRevoked
+	case !k.Matches(a.GetKey().GetMac(), g.cfg.KeyPepper):
 		return Principal{}, errKey
 	}
 	p := Principal{Tenant: k.Tenant, Subject: a.GetKey().GetSubject(), Grants: accessGrants(a), KeyID: k.ID, calls: t.calls}
@@ -113,6 +119,6 @@ func (u *keyUses) tell(g *Gateway, tenant string) {
 		Header:    &nodev1.Header{Tenant: tenant, Principal: systemSubject, Internal: true},
 		Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: &nodev1.ReportKeyUse{Uses: uses}}})
 	if err != nil {
-		g.log.DebugContext(ctx, "the tenant was not told of its keys' uses", slog.String("tenant", tenant), slog.Any("error", err))
+		g.log.DebugContext(ctx, "failed to record API key usage", slog.String("tenant", tenant), slog.Any("error", err))
 	}
 }

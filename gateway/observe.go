@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -56,10 +57,20 @@ type causer interface {
 	Cause() string
 }
 
+// detailer is an error that names a failed check more precisely than its cause does.
+// The detail is a fixed word, never a part of the credential; "" adds nothing.
+type detailer interface {
+	error
+	Detail() string
+}
+
 type causedError struct {
 	error
-	cause string
+	cause, detail string
 }
+
+// Detail implements detailer.
+func (e causedError) Detail() string { return e.detail }
 
 // Cause implements causer.
 func (e causedError) Cause() string { return e.cause }
@@ -67,7 +78,7 @@ func (e causedError) Cause() string { return e.cause }
 // Unwrap is what errors.Is and errors.As look at.
 func (e causedError) Unwrap() error { return e.error }
 
-func withCause(cause string, err error) error { return causedError{err, cause} }
+func withCause(cause string, err error) error { return causedError{error: err, cause: cause} }
 
 func causeOfRefusal(err error) string {
 	if e, ok := errors.AsType[causer](err); ok {
@@ -76,10 +87,31 @@ func causeOfRefusal(err error) string {
 	return CauseOther
 }
 
-func (g *Gateway) observeRefusal(cause string) {
-	if g.cfg.Observer != nil {
-		g.cfg.Observer.CredentialRefused(cause)
+// authFailures are the access log's names of the causes. The causes are label values of
+// a metric, and too terse for a log.
+var authFailures = map[string]string{
+	CauseMissing: "missing", CauseMalformed: "malformed", CauseSignature: "bad_signature",
+	CauseIssuer: "wrong_issuer", CauseAudience: "wrong_audience", CauseTime: "expired",
+	CauseClaims: "invalid_claims", CauseKey: "unknown_api_key", CauseTenant: "unknown_tenant",
+}
+
+// authFailure names the failed check for the access log.
+func authFailure(err error) string {
+	if e, ok := errors.AsType[detailer](err); ok && e.Detail() != "" {
+		return e.Detail()
 	}
+	return cmp.Or(authFailures[causeOfRefusal(err)], CauseOther)
+}
+
+// rejectCredential counts a rejected credential, notes the cause for the call's line in the
+// access log, and returns the error for the caller, which is the same for every cause.
+// It adds no line of its own, so a flood of bad credentials logs no more than any other calls.
+func (g *Gateway) rejectCredential(ctx context.Context, err error) error {
+	if g.cfg.Observer != nil {
+		g.cfg.Observer.CredentialRefused(causeOfRefusal(err))
+	}
+	callOf(ctx).authFailure = authFailure(err)
+	return unauthenticated()
 }
 
 // observe tells of a call of either API. What a client makes up is not passed on: it

@@ -21,12 +21,14 @@ func (g *Gateway) readmit(ctx context.Context) error {
 	case !t.fresh:
 		return unreachable() // as at the door; a stream waits and tries again
 	case p.KeyID != "" && a.GetKey() == nil:
+		c.authFailure = authFailure(errRevoked)
 		return unauthenticated()
 	}
 	if err := g.admitTenant(a); err != nil {
 		if isLockedOut(err) {
 			return err
 		}
+		c.authFailure = authFailure(err)
 		return unauthenticated()
 	}
 	if p.KeyID != "" {

@@ -171,7 +171,7 @@ func TestAMachineThatSleptAsksAnew_B1(t *testing.T) {
 		if shift < 0 {
 			time.Sleep(standingLife) // Go's clock tells
 		}
-		if _, err := g.admitKey(t.Context(), k); !errors.Is(err, errKey) {
+		if _, err := g.admitKey(t.Context(), k); !errors.Is(err, errRevoked) {
 			t.Errorf("%s: a key revoked meanwhile: %v", name, err)
 		}
 	}

@@ -332,6 +332,9 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 			if got := reasonOf(t, err); got != c.reason {
 				t.Errorf("after %v: %v, want %q", time.Since(changed), err, c.reason)
 			}
+			if c.reason == kb.ReasonUnauthenticated {
+				w.log.await(t, `"auth_failure":"revoked_api_key"`, 10*time.Second)
+			}
 		})
 	}
 }

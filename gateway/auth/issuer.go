@@ -115,7 +115,10 @@ func (i *issuer) audience(claims map[string]any) ([]string, error) {
 func (i *issuer) times(claims map[string]any) (time.Time, error) {
 	now := i.now()
 	exp, ok := date(claims["exp"])
-	if !ok || !now.Before(exp.Add(*i.Leeway)) {
+	if !ok {
+		return time.Time{}, errShape("no exp")
+	}
+	if !now.Before(exp.Add(*i.Leeway)) {
 		return time.Time{}, errShape("exp")
 	}
 	for _, name := range []string{"nbf", "iat"} {

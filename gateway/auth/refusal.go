@@ -12,8 +12,11 @@ import (
 // refusal is an [ErrToken] that names the check which failed, for those who count.
 type refusal struct {
 	error
-	cause string
+	cause, detail string
 }
+
+// Detail names the check for the access log, where the cause is too coarse.
+func (r refusal) Detail() string { return r.detail }
 
 // Cause is one of the gateway's causes.
 func (r refusal) Cause() string { return r.cause }
@@ -27,11 +30,16 @@ var checks = map[string]string{
 	"signature": gateway.CauseSignature,
 	"iss":       gateway.CauseIssuer, "iss of operators": gateway.CauseIssuer, "iss of tenants": gateway.CauseIssuer,
 	"aud": gateway.CauseAudience, "aud of operators": gateway.CauseAudience,
-	"exp": gateway.CauseTime, "nbf": gateway.CauseTime, "iat": gateway.CauseTime,
+	"exp": gateway.CauseTime, "no exp": gateway.CauseTime, "nbf": gateway.CauseTime, "iat": gateway.CauseTime,
 	"roles": gateway.CauseClaims, "subject": gateway.CauseClaims, "subject or roles": gateway.CauseClaims,
 	"audience or tenant": gateway.CauseClaims, "audience, tenant or subject": gateway.CauseClaims, "audience, tenant or roles": gateway.CauseClaims,
 	"tenant, subject or workspace": gateway.CauseClaims, "tenant or subject": gateway.CauseClaims, "not a tenant of the issuer": gateway.CauseClaims,
 }
+
+const notYetValid = "not_yet_valid"
+
+// details are the checks that their cause would misname in the access log.
+var details = map[string]string{"nbf": notYetValid, "iat": notYetValid, "no exp": "invalid_claims", "alg": "wrong_algorithm"}
 
 // errShape is a text that is no token, or one with a part that is not good.
 func errShape(what string) error {
@@ -39,7 +47,7 @@ func errShape(what string) error {
 	if !ok {
 		cause = gateway.CauseMalformed
 	}
-	return refusal{fmt.Errorf("%w: %s", ErrToken, what), cause}
+	return refusal{fmt.Errorf("%w: %s", ErrToken, what), cause, details[what]}
 }
 
 // refused is a token that the library, or the keys of an issuer, do not let pass.
@@ -59,5 +67,12 @@ func refused(err error) error {
 			break
 		}
 	}
-	return refusal{fmt.Errorf("%w: %w", ErrToken, err), cause}
+	detail := ""
+	switch {
+	case errors.Is(err, errNoKey):
+		detail = "unknown_signing_key"
+	case cause == gateway.CauseTime && !errors.Is(err, jwt.ErrTokenExpired):
+		detail = notYetValid
+	}
+	return refusal{fmt.Errorf("%w: %w", ErrToken, err), cause, detail}
 }

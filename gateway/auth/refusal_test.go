@@ -7,6 +7,18 @@ import (
 	"granary.dev/granary/gateway"
 )
 
+// The cause "time" and the cause "signature" each cover checks that an operator must tell apart.
+func TestRefusalsOfAnIssuersTokenNameTheCheck_B1(t *testing.T) {
+	for want, err := range map[string]error{
+		"": errShape("exp"), "not_yet_valid": errShape("nbf"), "invalid_claims": errShape("no exp"),
+		"wrong_algorithm": errShape("alg"), "unknown_signing_key": refused(errNoKey),
+	} {
+		if r, _ := errors.AsType[refusal](err); r.Detail() != want {
+			t.Errorf("%v: got %q, want %q", err, r.Detail(), want)
+		}
+	}
+}
+
 // B1, F1: a token that is not good says to those who count which check it failed.
 func TestRefusalsNameTheirCause_B1(t *testing.T) {
 	a, _ := authority(t)
