@@ -12,7 +12,7 @@ import (
 )
 
 // errNoGrain is what a Kind.New without a result counts as.
-var errNoGrain = errors.New("the kind's New gave no grain")
+var errNoGrain = errors.New("the kind's New returned no grain")
 
 // activation is one life of a grain: its mailbox, the protoactor actor that
 // wraps it, and its place in the registry, in one piece of memory because there

@@ -198,7 +198,7 @@ func (n *Node) description() *nodev1.NodeDescription {
 func (s *sharing) problems() []string {
 	p := slices.Clone(s.cfg.Problems())
 	if s.phase() == "inside" && !s.lease.Load().Valid(bootClock(), s.cfg.Timing) {
-		p = append(p, "the lease does not hold")
+		p = append(p, "the lease is not valid")
 	}
 	return p
 }

@@ -59,9 +59,9 @@ func (s *sharing) relieve(now *standing) {
 		return
 	}
 	for _, m := range s.plan(now, load, movesAtOnce, s.cfg.CoolDown) {
-		s.log.Info("a tenant is relocated", slog.String("tenant", m.Tenant), slog.String("to", m.To), slog.String("why", m.Why))
+		s.log.Info("tenant relocated", slog.String("tenant", m.Tenant), slog.String("to", m.To), slog.String("why", m.Why))
 		if err := s.carryOut(s.ctx, m); err != nil {
-			s.log.Warn("a tenant was not relocated", slog.String("tenant", m.Tenant), slog.Any("error", err))
+			s.log.Warn("failed to relocate tenant", slog.String("tenant", m.Tenant), slog.Any("error", err))
 		}
 	}
 }

@@ -20,7 +20,7 @@ const (
 )
 
 // errGaveUp is the cause of a call's context once its caller no longer waits.
-var errGaveUp = errors.New("cluster: the caller no longer waits")
+var errGaveUp = errors.New("cluster: the caller stopped waiting")
 
 // outcome tells Ask who gave the answer, so that an error which a grain passes
 // on from another Ask is never taken for one of this Ask.

@@ -43,7 +43,7 @@ func (s *sharing) startGossip(id protocol.NodeID) *gossiping {
 			s.ready(fmt.Errorf("%w: %w", ErrConfig, err)) // no later try will do better
 		}
 		if s.ctx.Err() != nil || try == 5 || errors.Is(err, gossip.ErrConfig) {
-			s.log.Error("no gossip", slog.Any("error", err))
+			s.log.Error("failed to start gossip", slog.Any("error", err))
 			return out
 		}
 		select {
@@ -60,10 +60,10 @@ func (s *sharing) stopGossip(g *gossiping) {
 	ctx, cancel := context.WithTimeout(context.Background(), gossipLeave)
 	defer cancel()
 	if err := g.g.Leave(ctx); err != nil {
-		s.log.Debug("gossip was not told of the leave", slog.Any("error", err))
+		s.log.Debug("failed to announce the leave by gossip", slog.Any("error", err))
 	}
 	if err := g.g.Stop(); err != nil {
-		s.log.Warn("gossip did not stop well", slog.Any("error", err))
+		s.log.Warn("gossip did not stop cleanly", slog.Any("error", err))
 	}
 }
 

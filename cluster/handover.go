@@ -54,7 +54,7 @@ func (n *Node) hurry() {
 		late := a.moving && !a.stopped && a.movedAt <= due
 		a.mu.Unlock()
 		if late {
-			n.log.Warn("grain has not finished in time and is stopped", slog.String("grain", a.id.String()))
+			n.log.Warn("grain did not drain in time; stopping it", slog.String("grain", a.id.String()))
 			a.PostSystemMessage(&actor.Stop{})
 		}
 	})
@@ -73,7 +73,7 @@ func (n *Node) stopGrains() {
 		return
 	}
 	n.registry.each(func(a *activation) {
-		n.log.Error("grain did not return and is left behind", slog.String("grain", a.id.String()))
+		n.log.Error("grain did not stop; abandoning it", slog.String("grain", a.id.String()))
 		n.registry.abandon(a)
 	})
 }

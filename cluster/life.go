@@ -45,7 +45,7 @@ type relocation struct {
 }
 
 // errPosted says that a life was over before it took what was posted.
-var errPosted = errors.New("cluster: the node is not a member now")
+var errPosted = errors.New("cluster: the node is not currently a member")
 
 // live runs one life and tells why it ended: nil after an orderly leave.
 func (s *sharing) live() error {
@@ -99,7 +99,7 @@ func (s *sharing) born() (*life, error) {
 	l := &life{s: s, id: id, m: m, inputs: make(chan protocol.Input, 64), wishes: make(chan relocation)}
 	l.ctx, l.end = context.WithCancel(s.ctx)
 	l.gossip = s.startGossip(id)
-	s.log.Info("the node asks to become a member", slog.String("id", id.String()))
+	s.log.Info("joining the cluster", slog.String("id", id.String()))
 	return l, nil
 }
 
@@ -158,7 +158,7 @@ func (l *life) carryOut(o protocol.Output) {
 		l.viewChanged(o.View)
 	case protocol.Lapsed:
 		l.s.lapses.Add(1)
-		l.s.log.Warn("the lease lapsed: reads are checked in the store until it holds again")
+		l.s.log.Warn("lease expired; reads are verified against the store until it is renewed")
 	case protocol.Leaving:
 		l.parting = true
 		l.place(l.s.node.standing.Load().place)
@@ -180,7 +180,7 @@ func (l *life) renew(o protocol.RenewLease) {
 		v, survey, err := l.s.cfg.Store.Renew(ctx, o.RenewRequest)
 		if err != nil {
 			if l.ctx.Err() == nil {
-				l.s.log.Warn("the lease was not renewed", slog.Any("error", err))
+				l.s.log.Warn("failed to renew the lease", slog.Any("error", err))
 			}
 			l.post(protocol.RenewFailed{Call: o.Call, Final: errors.Is(err, protocol.ErrFinal)})
 			return
@@ -196,7 +196,7 @@ func (l *life) swap(o protocol.SwapView) {
 		v, err := l.s.cfg.Store.Swap(ctx, o.Next, l.id)
 		if err != nil {
 			if l.ctx.Err() == nil && !errors.Is(err, protocol.ErrConflict) {
-				l.s.log.Warn("the view was not changed", slog.Any("error", err))
+				l.s.log.Warn("failed to update the cluster view", slog.Any("error", err))
 			}
 			l.post(protocol.SwapFailed{Call: o.Call})
 			return
@@ -235,7 +235,7 @@ func (l *life) refused(why error) {
 	}
 	if time.Since(l.logged) > 5*time.Second {
 		l.logged = time.Now()
-		l.s.log.Warn("the node may not join yet", slog.Any("error", why))
+		l.s.log.Warn("the node cannot join the cluster yet", slog.Any("error", why))
 	}
 }
 
@@ -244,14 +244,14 @@ func (l *life) viewChanged(v protocol.View) {
 	place, err := protocol.NewPlacement(v, l.s.tables)
 	if err != nil {
 		// The store holds a view that no node can compute: serve nothing by it.
-		l.s.log.Error("no placement for a view", slog.Int64("view", v.Version), slog.Any("error", err))
+		l.s.log.Error("failed to compute placement for the cluster view", slog.Int64("view", v.Version), slog.Any("error", err))
 		place = &protocol.Placement{}
 	}
 	l.tenures = l.tenures.Follow(v, place)
 	before := l.s.node.standing.Load().view
 	l.place(place)
 	l.s.forgetGone(before, v)
-	l.s.log.Info("view changed", slog.Int64("view", v.Version), slog.Int("round", v.Round), slog.String("members", describe(v)))
+	l.s.log.Info("cluster view changed", slog.Int64("view", v.Version), slog.Int("round", v.Round), slog.String("members", describe(v)))
 	for _, w := range l.waits {
 		l.relocated(v, w)
 	}

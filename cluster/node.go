@@ -27,7 +27,7 @@ const (
 const hardStop = time.Second
 
 // ErrStarted is what Start returns when it was called before.
-var ErrStarted = errors.New("cluster: the node was started before")
+var ErrStarted = errors.New("cluster: the node is already started")
 
 // Node hosts the grains of one process and carries calls to all grains of the
 // cluster. Its methods may be called from any goroutine.

@@ -109,7 +109,7 @@ func (r *registry) spawn(a *activation) {
 	s.spawning = nil
 	s.spawnMu.Unlock()
 	if err != nil {
-		r.node.log.Error("grain could not be spawned", slog.String("grain", a.id.String()), slog.Any("error", err))
+		r.node.log.Error("failed to spawn grain", slog.String("grain", a.id.String()), slog.Any("error", err))
 		a.finish()
 	}
 }
@@ -190,6 +190,6 @@ type stopGrain struct{ log *slog.Logger }
 func (g stopGrain) HandleFailure(_ *actor.ActorSystem, supervisor actor.Supervisor, grain *actor.PID,
 	_ *actor.RestartStatistics, reason, _ any,
 ) {
-	g.log.Error("grain gave up on a child", slog.String("grain", grain.GetId()), slog.Any("reason", reason))
+	g.log.Error("grain stopped restarting a failed child", slog.String("grain", grain.GetId()), slog.Any("reason", reason))
 	supervisor.StopChildren(grain)
 }

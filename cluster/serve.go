@@ -73,7 +73,7 @@ func (s *sharing) grainAnswer(c *Call, id *Identity) *nodev1.Reply {
 	if c.err == nil {
 		data, err := proto.Marshal(c.reply)
 		if err != nil {
-			s.log.Error("an answer cannot be encoded", slog.String("grain", id.String()), slog.Any("error", err))
+			s.log.Error("failed to encode reply", slog.String("grain", id.String()), slog.Any("error", err))
 			return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_MALFORMED}
 		}
 		return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY, Reply: data}
@@ -83,7 +83,7 @@ func (s *sharing) grainAnswer(c *Call, id *Identity) *nodev1.Reply {
 	}
 	e := s.cfg.Errors.Encode(c.err)
 	if e == nil {
-		s.log.Error("a grain answered with an error of its own kind", slog.String("grain", id.String()), slog.Any("error", c.err))
+		s.log.Error("grain replied with an unknown error type", slog.String("grain", id.String()), slog.Any("error", c.err))
 		return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_PANICKED}
 	}
 	return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_ERROR, Error: e, NotApplied: notApplied(c.err)}

@@ -88,7 +88,7 @@ func (s *sharing) start(ctx context.Context) error {
 	s.ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	s.wg.Go(func() {
 		if err := s.server.Serve(); err != nil {
-			s.log.Error("calls from other nodes are not served any more", slog.Any("error", err))
+			s.log.Error("stopped serving requests from other nodes", slog.Any("error", err))
 		}
 	})
 	s.wg.Go(func() { s.vitals.run(s.ctx) })
@@ -98,7 +98,7 @@ func (s *sharing) start(ctx context.Context) error {
 	case err := <-s.started:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("cluster: the node did not become a member in time: %w", ctx.Err())
+		return fmt.Errorf("cluster: timed out joining the cluster: %w", ctx.Err())
 	}
 }
 
@@ -116,14 +116,14 @@ func (s *sharing) leave(ctx context.Context) error {
 		case <-s.done:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("cluster: the node has not left: %w", ctx.Err())
+			return fmt.Errorf("cluster: failed to leave the cluster: %w", ctx.Err())
 		case <-t.C:
 		}
 		switch {
 		case s.lease.Load().Valid(bootClock(), s.cfg.Timing), s.life.Load() == nil, s.phase() == "parting":
 			held = time.Now()
 		case time.Since(held) > 2*s.cfg.Timing.TTL:
-			return fmt.Errorf("cluster: the node has not left: no lease since %v", held.UTC().Format(time.RFC3339))
+			return fmt.Errorf("cluster: failed to leave the cluster: no lease since %v", held.UTC().Format(time.RFC3339))
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (s *sharing) run() {
 		}
 		if s.ctx.Err() == nil {
 			s.evictions.Add(1)
-			s.log.Warn("the cluster gave this node up; it comes back with a new id", slog.Any("error", why))
+			s.log.Warn("this node was evicted from the cluster; rejoining with a new id", slog.Any("error", why))
 		}
 	}
 	close(s.left)
@@ -224,7 +224,7 @@ func (s *sharing) look(id protocol.NodeID, first bool) {
 	v, err := s.cfg.Store.View(ctx)
 	if err != nil {
 		if !errors.Is(err, context.Canceled) {
-			s.log.Warn("the view cannot be read", slog.Any("error", err))
+			s.log.Warn("failed to read the cluster view", slog.Any("error", err))
 		}
 		return
 	}
@@ -237,7 +237,7 @@ func (s *sharing) look(id protocol.NodeID, first bool) {
 	}
 	place, err := protocol.NewPlacement(v, s.tables)
 	if err != nil {
-		s.log.Error("no placement for a view", slog.Int64("view", v.Version), slog.Any("error", err))
+		s.log.Error("failed to compute placement for the cluster view", slog.Int64("view", v.Version), slog.Any("error", err))
 		return
 	}
 	s.publish(&standing{view: v, place: place, self: id, id: id.String()})

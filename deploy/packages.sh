@@ -59,7 +59,7 @@ first_answer() {
 	ask() { "$@" 2>/dev/null | sed -n 2p; }
 	ask "$@" search handbook "the server uses too much memory, what can I do?" | grep memory || fail "the runbook is not found"
 	ask "$@" search handbook "which silo has to stay dry?" | grep silo.pdf || fail "the PDF is not found"
-	! grep -h "not dropped" "$work"/*.log || fail "parsers are not locked in"
+	! grep -h "failed to disable network" "$work"/*.log || fail "parsers are not locked in"
 }
 
 # stop PID: the server ends in an orderly way.

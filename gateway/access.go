@@ -39,7 +39,7 @@ func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResp
 // the tenant's grain gets the MAC.
 func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (*v1.CreateApiKeyResponse, error) {
 	if len(s.cfg.KeyPepper) < minPepper {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server has no API keys.")
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "API keys are not enabled on this server.")
 	}
 	k, err := apikey.New(callOf(ctx).principal.Tenant, s.cfg.KeyPepper)
 	if err != nil {
@@ -55,7 +55,7 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 	}
 	if name := reply.GetKey().GetName(); name != apiKeysPrefix+k.ID { // of the first request under its key
 		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonKeyExists,
-			"This request has made the API key %s, whose text was in its first answer only. If that is lost, revoke the key and make another.",
+			"This request already created API key %s. The key is returned only once: if you lost it, revoke the key and create a new one.",
 			strings.TrimPrefix(name, apiKeysPrefix)).With("api_key", name)
 	}
 	noStore(ctx)
@@ -121,7 +121,7 @@ func (s access) RevokeApiKey(ctx context.Context, req *v1.RevokeApiKeyRequest) (
 func (s access) SetRoleBinding(ctx context.Context, req *v1.SetRoleBindingRequest) (*v1.SetRoleBindingResponse, error) {
 	b := req.GetBinding()
 	if !validSubject(b.GetSubject()) || reserved(b.GetSubject()) {
-		return nil, invalid(kb.ReasonRequestInvalid, "binding.subject", "Nobody can have this subject.")
+		return nil, invalid(kb.ReasonRequestInvalid, "binding.subject", "The subject is invalid or reserved.")
 	}
 	if _, err := s.done(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: b}}, req.GetRequestId()); err != nil {
 		return nil, err

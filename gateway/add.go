@@ -177,7 +177,7 @@ func (s documents) deleteBlobs(ctx context.Context, ids ...string) {
 		failed = append(failed, s.cfg.Blobs.DeleteBlob(ctx, c.principal.Tenant, id))
 	}
 	if err := errors.Join(failed...); err != nil {
-		s.log.WarnContext(ctx, "blobs not deleted; they are collected later", slog.String("request_id", c.requestID), slog.Any("error", err))
+		s.log.WarnContext(ctx, "failed to delete blobs; garbage collection will remove them", slog.String("request_id", c.requestID), slog.Any("error", err))
 	}
 }
 
@@ -187,13 +187,13 @@ func validURL(raw string) error {
 	u, err := url.Parse(raw)
 	switch {
 	case err != nil:
-		return invalid(kb.ReasonURLNotValid, "url", "The URL cannot be parsed.")
+		return invalid(kb.ReasonURLNotValid, "url", "The URL is malformed.")
 	case !strings.EqualFold(u.Scheme, "http") && !strings.EqualFold(u.Scheme, "https"):
-		return invalid(kb.ReasonURLNotValid, "url", "The URL is not http or https.")
+		return invalid(kb.ReasonURLNotValid, "url", "The URL must use http or https.")
 	case u.Hostname() == "" || u.Opaque != "":
-		return invalid(kb.ReasonURLNotValid, "url", "The URL names no host.")
+		return invalid(kb.ReasonURLNotValid, "url", "The URL must include a host.")
 	case u.User != nil:
-		return invalid(kb.ReasonURLNotValid, "url", "The URL carries credentials, which would be stored and shown.")
+		return invalid(kb.ReasonURLNotValid, "url", "The URL must not contain credentials, because it is stored and shown to other users.")
 	}
 	return nil
 }

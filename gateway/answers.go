@@ -74,7 +74,7 @@ func (s asking) noAnswers(ctx context.Context, id string) error {
 		return err
 	}
 	return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAnswersNotConfigured,
-		"This server has no language model, so it writes no answers. An operator can set answers.provider and answers.model; Search finds the passages without.").
+		"No LLM is configured, so this server cannot generate answers. Ask an operator to set answers.provider and answers.model, or use Search to retrieve passages.").
 		With("setting", "answers.provider")
 }
 
@@ -128,9 +128,9 @@ func merged(a, b []*v1.Hit) []*v1.Hit {
 func nothingFound(found *v1.SearchResponse, doubtful bool) *v1.AnswerEnd {
 	switch {
 	case len(found.GetHits()) == 0:
-		return &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "Nothing was found on this."}
+		return &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "No relevant passages were found."}
 	case found.GetDoubtful() && !doubtful:
-		return &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "Nothing seems to answer this."}
+		return &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "Only low-confidence passages were found."}
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (t *turns) take(tenant string, most int) (done func(), err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if most > 0 && t.underway[tenant] >= most {
-		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "%d answers are being written for your tenant, which is the limit of this node.", most).
+		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "Your tenant has reached this node's limit of %d concurrent answers. Retry when one has finished.", most).
 			With("limit", fmt.Sprint(most)).After(time.Second)
 	}
 	if t.underway == nil {

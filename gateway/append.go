@@ -33,7 +33,7 @@ func (s documents) AppendUpload(ctx context.Context, req *v1.AppendUploadRequest
 	if len(req.GetData()) > 0 {
 		if n := len(upload.Parts); n > 0 && upload.Parts[n-1].Size < minPartBytes {
 			return nil, invalid(kb.ReasonUploadInvalid, "upload_token",
-				"Part %d has fewer than %d bytes, so it was the last.", n, minPartBytes)
+				"Part %d is smaller than %d bytes, so it was the last part. No more parts can be appended.", n, minPartBytes)
 		}
 		if _, err := s.largest(ctx, upload.size()+int64(len(req.GetData()))); err != nil {
 			return nil, err
@@ -52,7 +52,7 @@ func (s documents) AppendUpload(ctx context.Context, req *v1.AppendUploadRequest
 		return nil, err
 	}
 	if len(token) > maxToken {
-		return nil, invalid(kb.ReasonUploadInvalid, "data", "An upload cannot have %d parts: begin again with larger ones.", len(upload.Parts))
+		return nil, invalid(kb.ReasonUploadInvalid, "data", "The upload has too many parts (%d). Start again with larger parts.", len(upload.Parts))
 	}
 	return &v1.AppendUploadResponse{UploadToken: token, SizeBytes: upload.size()}, nil
 }
@@ -82,7 +82,7 @@ func (r *partsReader) Read(p []byte) (int, error) {
 		r.left -= int64(n)
 		if errors.Is(err, io.EOF) {
 			if r.left != 0 {
-				return n, errors.New("gateway: a part of an upload has not the size its token says")
+				return n, errors.New("gateway: upload part size does not match the upload token")
 			}
 			if err = r.Close(); err != nil {
 				return n, err
@@ -99,14 +99,14 @@ func (r *partsReader) next() error {
 	part := r.parts[0]
 	body, info, err := r.blobs.OpenBlob(r.ctx, r.tenant, part.id())
 	if errors.Is(err, journal.ErrNotFound) {
-		return invalid(kb.ReasonUploadInvalid, "upload_token", "The parts of this upload are gone: it was used, or is too old.")
+		return invalid(kb.ReasonUploadInvalid, "upload_token", "The upload has expired or was already used. Start a new upload.")
 	}
 	if err != nil {
 		return err
 	}
 	r.parts, r.open, r.left = r.parts[1:], body, part.Size
 	if info.Size != part.Size {
-		return errors.New("gateway: a part of an upload has not the size its token says")
+		return errors.New("gateway: upload part size does not match the upload token")
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	if d.Chunking != nil {
 		spec.Chunking = &v1.ChunkingConfig{}
 		if protojson.Unmarshal(d.Chunking, spec.Chunking) != nil {
-			return nil, invalid(kb.ReasonArchiveInvalid, "data", "The chunking of the document %q in the archive cannot be read.", d.ID)
+			return nil, invalid(kb.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid chunking settings.", d.ID)
 		}
 	}
 	if len(d.TypedMetadata) > 0 {
@@ -59,7 +59,7 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	for key, text := range d.TypedMetadata {
 		spec.TypedMetadata[key] = &v1.MetadataValue{}
 		if protojson.Unmarshal(text, spec.TypedMetadata[key]) != nil {
-			return nil, invalid(kb.ReasonArchiveInvalid, "data", "The metadata of the document %q in the archive cannot be read.", d.ID)
+			return nil, invalid(kb.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid metadata.", d.ID)
 		}
 	}
 	return spec, nil

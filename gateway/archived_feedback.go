@@ -79,7 +79,7 @@ func writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {
 func (im *importer) Feedback(text archive.Feedback) error {
 	f := &v1.Feedback{}
 	if protojson.Unmarshal(text, f) != nil {
-		return invalid(kb.ReasonArchiveInvalid, "data", "The feedback in the archive cannot be read.")
+		return invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid feedback.")
 	}
 	if err := im.valid(f); err != nil || im.checked {
 		return err

@@ -43,7 +43,7 @@ func (e *exporter) testQuestions(w *archive.Writer) error {
 func (im *importer) TestQuestions(text archive.TestQuestions) error {
 	set := &v1.SetTestQuestionsRequest{}
 	if protojson.Unmarshal(text, set) != nil {
-		return invalid(kb.ReasonArchiveInvalid, "data", "The test questions in the archive cannot be read.")
+		return invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid test questions.")
 	}
 	set.KnowledgeBase = "any" // a request has one, the archive does not
 	if err := im.valid(set); err != nil || im.checked {

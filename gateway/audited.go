@@ -169,15 +169,15 @@ func (g *Gateway) scopeNow(ctx context.Context, tenant string) string {
 // carried out.
 func (s *auditedStream) refuse(err error, doubt bool) error {
 	s.refused = true
-	s.g.log.DebugContext(s.ctx, "a call is refused, since its audit cannot be written", slog.String("method", s.spec.Procedure),
+	s.g.log.DebugContext(s.ctx, "request rejected: cannot write the audit log", slog.String("method", s.spec.Procedure),
 		slog.String("request_id", callOf(s.ctx).requestID), slog.Any("error", err))
-	e := kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "The audit cannot be written at the moment, and nothing is done without it.")
+	e := kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "The request was rejected because the audit log is unavailable. Retry later.")
 	if errors.Is(err, journal.ErrFull) {
-		e.Message = "The server's disk has no room for the audit, and nothing is done without it. Deleting still works, and makes room."
+		e.Message = "The request was rejected because the server has no disk space for the audit log. Deletes still work and free up space."
 	}
 	if doubt {
 		e = kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable,
-			"The request may have been carried out, but the audit of it could not be written; repeat it with the same idempotency key.").
+			"The request may have been applied, but its audit record could not be written. Retry with the same idempotency key.").
 			With("outcome", "unknown")
 	}
 	e = e.After(time.Second)

@@ -14,9 +14,9 @@ func (s documents) createFromFile(ctx context.Context, add addition, name string
 	id := strings.TrimPrefix(name, filesPrefix)
 	switch {
 	case add.spec.GetDocumentId() != "" && add.spec.GetDocumentId() != id:
-		return nil, invalid(kb.ReasonRequestInvalid, "spec.document_id", "A document that is made of a file has the file's id.")
+		return nil, invalid(kb.ReasonRequestInvalid, "spec.document_id", "A document created from a file takes the file's id. Do not set a different id.")
 	case add.spec.GetOrigin() != "":
-		return nil, invalid(kb.ReasonRequestInvalid, "spec.origin", "A document that is made of a file has no origin when it is added.")
+		return nil, invalid(kb.ReasonRequestInvalid, "spec.origin", "A document created from a file cannot be added with an origin.")
 	}
 	add.spec.DocumentId = id
 	result, err := s.send(ctx, add, &nodev1.SourceRef{File: id})
@@ -99,11 +99,11 @@ func (s documents) BatchChangeDocuments(ctx context.Context, req *v1.BatchChange
 // checkBatchChange refuses what is unclear: a list that happens to be empty must not mean all.
 func checkBatchChange(owner string, req *v1.BatchChangeDocumentsRequest) error {
 	if (len(req.GetNames()) > 0) == (req.GetFilter() != nil) {
-		return invalid(kb.ReasonRequestInvalid, "names", "Give either names or a filter. An empty filter matches all documents.")
+		return invalid(kb.ReasonRequestInvalid, "names", "Set either names or filter. An empty filter matches all documents.")
 	}
 	edits := len(req.GetSetMetadata())+len(req.GetRemoveMetadata()) > 0
 	if edits != (req.GetAction() == v1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA) {
-		return invalid(kb.ReasonRequestInvalid, "action", "EDIT_METADATA needs set_metadata or remove_metadata, and no other action takes them.")
+		return invalid(kb.ReasonRequestInvalid, "action", "EDIT_METADATA requires set_metadata or remove_metadata. Other actions do not accept these fields.")
 	}
 	if err := allDocumentsOf(owner, "names", req.GetNames()); err != nil {
 		return err

@@ -103,7 +103,7 @@ func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDelete
 func allDocumentsOf(id, field string, names []string) error {
 	for _, name := range names {
 		if owner, err := documentOwner(field, name); err != nil || owner != id {
-			return invalid(kb.ReasonRequestInvalid, field, "%.256q is no document of knowledgeBases/%s.", name, id)
+			return invalid(kb.ReasonRequestInvalid, field, "%.256q is not a document in knowledgeBases/%s.", name, id)
 		}
 	}
 	return nil

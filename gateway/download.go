@@ -28,7 +28,7 @@ func (s documents) DownloadDocument(ctx context.Context, req *v1.DownloadDocumen
 	}
 	body, info, err := s.cfg.Blobs.OpenBlob(ctx, callOf(ctx).principal.Tenant, source.GetBlob())
 	if errors.Is(err, journal.ErrNotFound) {
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "The document was replaced or deleted a moment ago.")
+		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "The document was replaced or deleted during the request.")
 	}
 	if err != nil {
 		return err

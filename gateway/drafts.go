@@ -23,7 +23,7 @@ func draftOwner(field, name string) (string, error) {
 	owner, draft, found := strings.Cut(rest, "/drafts/")
 	id, _, _ := strings.Cut(draft, "/")
 	if !ok || !found || !validKnowledgeBase(id) || !validKnowledgeBase(owner) {
-		return "", invalid(kb.ReasonRequestInvalid, field, "The name of a draft is knowledgeBases/{knowledge base}/drafts/{draft}.")
+		return "", invalid(kb.ReasonRequestInvalid, field, "A draft name must have the form knowledgeBases/{knowledge base}/drafts/{draft}.")
 	}
 	return owner, nil
 }
@@ -95,7 +95,7 @@ func (s drafts) AddDraftSource(ctx context.Context, req *v1.AddDraftSourceReques
 		return nil, err
 	}
 	if add.owner != owner {
-		return nil, invalid(kb.ReasonRequestInvalid, "spec.knowledge_base", "The draft is one of another knowledge base.")
+		return nil, invalid(kb.ReasonRequestInvalid, "spec.knowledge_base", "The draft belongs to a different knowledge base.")
 	}
 	source, parts, err := s.draftSource(ctx, req)
 	if err != nil {

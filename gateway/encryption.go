@@ -49,7 +49,7 @@ type encryption struct{ operations }
 
 func (s encryption) keys() (Keys, error) {
 	if s.cfg.Keys == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server does not encrypt.")
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Encryption is not enabled on this server.")
 	}
 	return s.cfg.Keys, nil
 }

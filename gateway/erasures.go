@@ -44,7 +44,7 @@ func (s erasures) GetErasureReceipt(ctx context.Context, req *v1.GetErasureRecei
 }
 
 func noReceipt() *kb.Error {
-	return kb.Errorf(kb.CodeNotFound, kb.ReasonReceiptNotFound, "There is no such receipt, or the erasure is still under way.")
+	return kb.Errorf(kb.CodeNotFound, kb.ReasonReceiptNotFound, "The erasure receipt does not exist, or the erasure is still in progress.")
 }
 
 // ListErasureReceipts implements the service.
@@ -75,7 +75,7 @@ func (s erasures) ListTenantErasures(ctx context.Context, req *v1.ListTenantEras
 func (s erasures) list(ctx context.Context, q journal.ReceiptQuery, size int32, token string) ([]*v1.ErasureReceipt, string, error) {
 	after, err := parsePosition(token, "receipts", q.Tenant, q.KnowledgeBase)
 	if err == nil && after != "" && json.Unmarshal([]byte(after), &q.After) != nil {
-		err = invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is not one of this list.")
+		err = invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
 	}
 	if err != nil || s.cfg.Receipts == nil {
 		return nil, "", err

@@ -58,7 +58,7 @@ func (g *Gateway) encodeErrors(next connect.ServerFunc) connect.ServerFunc {
 		c := callOf(ctx)
 		answer := g.classify(ctx, spec, err)
 		if answer == nil { // the client has gone: nobody reads it
-			return connect.NewError(connect.CodeCanceled, "the call was cancelled")
+			return connect.NewError(connect.CodeCanceled, "the request was cancelled")
 		}
 		if info, ok := connect.CallInfoForServerContext(ctx); ok {
 			setErrorHeaders(info, answer)
@@ -84,10 +84,10 @@ func (g *Gateway) classify(ctx context.Context, spec connect.Spec, err error) *k
 	case (errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt)) && (ctx.Err() == nil || !late && !cancelled):
 		// In doubt is a blob that no document names yet: nothing was changed. A time
 		// that the store gave itself may have passed, which is no deadline of the caller's.
-		g.log.WarnContext(ctx, "storage is not available", slog.String("method", spec.Procedure), slog.Any("error", err))
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The storage is not available at the moment.").After(time.Second)
+		g.log.WarnContext(ctx, "storage is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
+		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Storage is temporarily unavailable. Retry later.").After(time.Second)
 	case late, connect.CodeOf(err) == connect.CodeDeadlineExceeded:
-		return kb.Errorf(kb.CodeDeadlineExceeded, kb.ReasonDeadline, "The deadline passed before the request was done.")
+		return kb.Errorf(kb.CodeDeadlineExceeded, kb.ReasonDeadline, "The deadline was exceeded before the request completed.")
 	case cancelled, connect.CodeOf(err) == connect.CodeCanceled:
 		return nil
 	case connect.CodeOf(err) == connect.CodeInvalidArgument: // a library's handler, such as reflection
@@ -96,7 +96,7 @@ func (g *Gateway) classify(ctx context.Context, spec connect.Spec, err error) *k
 	id := callOf(ctx).requestID
 	g.log.ErrorContext(ctx, "internal error", slog.String("method", spec.Procedure),
 		slog.String("request_id", id), slog.Any("error", err))
-	return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "Internal error; the server's log has it under request id %s.", id).
+	return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "Internal error. The server log has details under request id %s.", id).
 		With("request_id", id)
 }
 

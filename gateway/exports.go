@@ -196,7 +196,7 @@ func (e *exporter) ask(ctx context.Context, r *nodev1.ReadExport) (*nodev1.Expor
 func (e *exporter) end() {
 	ctx := context.WithoutCancel(e.ctx)
 	if _, err := e.ask(ctx, &nodev1.ReadExport{Export: e.export, End: true}); err != nil {
-		e.log.DebugContext(ctx, "export not ended", slog.Any("error", err))
+		e.log.DebugContext(ctx, "failed to finish the export", slog.Any("error", err))
 	}
 }
 

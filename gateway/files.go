@@ -38,7 +38,7 @@ func fileProto(f kb.File) *v1.File {
 // CreateFile implements the service.
 func (s files) CreateFile(ctx context.Context, req *v1.CreateFileRequest) (*v1.CreateFileResponse, error) {
 	if len(req.GetUploadTokens()) > 0 && len(req.GetData()) > 0 {
-		return nil, invalid(kb.ReasonRequestInvalid, "data", "A file has inline bytes or uploads, not both.")
+		return nil, invalid(kb.ReasonRequestInvalid, "data", "Set either inline bytes or uploads for a file, not both.")
 	}
 	if len(req.GetUploadTokens()) == 0 {
 		blob, err := s.store(ctx, strings.NewReader(string(req.GetData())))
@@ -87,7 +87,7 @@ func (s files) UploadFile(ctx context.Context, stream granaryv1connect.FileServi
 		msg, err := stream.Receive()
 		if err == nil && msg.GetSpec() != nil {
 			if spec != nil {
-				return nil, invalid(kb.ReasonUploadInvalid, "spec", "One message of an upload is its spec, all others are data.")
+				return nil, invalid(kb.ReasonUploadInvalid, "spec", "An upload must have exactly one spec message. All other messages must be data.")
 			}
 			spec = msg.GetSpec()
 		}
@@ -98,7 +98,7 @@ func (s files) UploadFile(ctx context.Context, stream granaryv1connect.FileServi
 	}
 	if spec == nil {
 		s.deleteBlobs(ctx, blob.ID)
-		return nil, invalid(kb.ReasonUploadInvalid, "spec", "The upload ended without a message that says what is uploaded.")
+		return nil, invalid(kb.ReasonUploadInvalid, "spec", "The upload ended without a spec message.")
 	}
 	f, err := s.keep(ctx, spec, blob)
 	return &v1.UploadFileResponse{File: f}, err
@@ -201,7 +201,7 @@ func (s files) ListFiles(ctx context.Context, req *v1.ListFilesRequest) (*v1.Lis
 	if t := req.GetPageToken(); t != "" {
 		id, err := base64.RawURLEncoding.DecodeString(t)
 		if err != nil || len(id) < 2 || id[0] != 'f' {
-			return nil, invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is not one of this list.")
+			return nil, invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
 		}
 		after = string(id[1:])
 	}

@@ -84,12 +84,12 @@ func (fi *fileImporter) Header(archive.Header) error { return nil }
 
 // TestQuestions implements archive.Sink.
 func (fi *fileImporter) TestQuestions(archive.TestQuestions) error {
-	return invalid(kb.ReasonArchiveInvalid, "data", "The archive has test questions on files.")
+	return invalid(kb.ReasonArchiveInvalid, "data", "The files section of the archive must not contain test questions.")
 }
 
 // Feedback implements archive.Sink.
 func (fi *fileImporter) Feedback(archive.Feedback) error {
-	return invalid(kb.ReasonArchiveInvalid, "data", "The archive has feedback on files.")
+	return invalid(kb.ReasonArchiveInvalid, "data", "The files section of the archive must not contain feedback.")
 }
 
 // Source implements archive.Sink.
@@ -114,7 +114,7 @@ func (fi *fileImporter) Source(sha string, size int64, r io.Reader) error {
 // Document implements archive.Sink.
 func (fi *fileImporter) Document(d archive.Document) error {
 	if d.SHA256 == "" || !documentID.MatchString(d.ID) {
-		return invalid(kb.ReasonArchiveInvalid, "data", "%.128q is no file.", d.ID)
+		return invalid(kb.ReasonArchiveInvalid, "data", "%.128q is not a valid file.", d.ID)
 	}
 	if !d.ExpireTime.IsZero() && !d.ExpireTime.After(fi.im.now()) {
 		return nil

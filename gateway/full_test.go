@@ -48,7 +48,7 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 	} {
 		res, answer := w.post(admin, procedure, body)
 		if res.StatusCode != http.StatusTooManyRequests || !strings.Contains(answer, "STORE_FULL") && !strings.Contains(answer, "resource_exhausted") ||
-			!strings.Contains(answer, "Delete documents, or make room") || res.Header.Get("Retry-After") != "" {
+			!strings.Contains(answer, "Delete documents or free up disk space") || res.Header.Get("Retry-After") != "" {
 			t.Errorf("%s: %s %v %s", procedure, res.Status, res.Header, answer)
 		}
 	}
@@ -75,7 +75,7 @@ func TestDeletingIsAuditedWithTheLastRoom(t *testing.T) {
 	w := start(t, withAudit(a))
 	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}})
 	res, body := w.post(w.token("admin"), getHandbook, nameHandbook)
-	if res.StatusCode != http.StatusServiceUnavailable || !strings.Contains(body, "no room for the audit") {
+	if res.StatusCode != http.StatusServiceUnavailable || !strings.Contains(body, "no disk space for the audit log") {
 		t.Errorf("reading: %s %s", res.Status, body)
 	}
 	a.take()

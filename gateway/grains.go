@@ -18,7 +18,7 @@ const headerIdempotencyKey = "Idempotency-Key"
 
 // errReply is a reply that does not fit the operation: a bug, or nodes of versions
 // that do not go together.
-var errReply = errors.New("gateway: the grain's reply does not fit the operation")
+var errReply = errors.New("gateway: unexpected reply type from grain")
 
 // refusal is an error in a grain's own reply, as against one of the delivery: the
 // grain decided, and nothing was applied.
@@ -164,15 +164,15 @@ func idempotencyKey(headers []string, field string) (string, error) {
 	}
 	key := headers[0]
 	if len(headers) > 1 || key == "" || len(key) > 128 {
-		return "", invalid(kb.ReasonRequestInvalid, "", "The header %s is one key of 1 to 128 characters.", headerIdempotencyKey)
+		return "", invalid(kb.ReasonRequestInvalid, "", "The %s header must be a single key of 1 to 128 characters.", headerIdempotencyKey)
 	}
 	for i := range len(key) {
 		if key[i] < ' ' || key[i] > '~' {
-			return "", invalid(kb.ReasonRequestInvalid, "", "The header %s holds printable ASCII only.", headerIdempotencyKey)
+			return "", invalid(kb.ReasonRequestInvalid, "", "The %s header must contain only printable ASCII characters.", headerIdempotencyKey)
 		}
 	}
 	if field != "" && field != key {
-		return "", invalid(kb.ReasonRequestInvalid, "request_id", "The field request_id and the header %s differ.", headerIdempotencyKey)
+		return "", invalid(kb.ReasonRequestInvalid, "request_id", "The request_id field and the %s header must match.", headerIdempotencyKey)
 	}
 	return key, nil
 }

@@ -82,7 +82,7 @@ func (h *healthServer) check(_ context.Context, _ connect.Spec, stream connect.S
 		return err
 	}
 	if !h.services[req.GetService()] {
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonUnknownOperation, "This server has no such service.")
+		return kb.Errorf(kb.CodeNotFound, kb.ReasonUnknownOperation, "Unknown service.")
 	}
 	status, _ := h.status()
 	return stream.Send(&health.HealthCheckResponse{Status: status})
@@ -143,7 +143,7 @@ func (g *Gateway) serveReady(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	if err := g.cfg.Ready(ctx); err != nil {
 		g.log.WarnContext(ctx, "not ready", slog.Any("error", err))
-		answer["status"], answer["reason"] = "not ready", "a part this node needs is not available"
+		answer["status"], answer["reason"] = "not ready", "a dependency of this node is unavailable"
 		if e, ok := errors.AsType[*kb.Error](err); ok {
 			answer["reason"] = e.Message
 		}

@@ -33,7 +33,7 @@ func (s knowledgeBases) RestoreKnowledgeBase(ctx context.Context, req *v1.Restor
 	switch {
 	case err != nil && !req.GetValidateOnly():
 		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt,
-			"The restore is committed, but what was erased since the revision cannot be listed now; repeat the request.").After(time.Second)
+			"The restore was committed, but the documents erased since that revision could not be listed. Retry the request.").After(time.Second)
 	case err != nil:
 		return nil, err
 	case len(erased) == 0:

@@ -137,7 +137,7 @@ func (im *importer) undo(uid string) {
 	_, err := im.askKeyed(ctx, im.spec.GetKnowledgeBaseId(), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{
 		Delete: &v1.DeleteKnowledgeBaseRequest{}}}, "import/"+uid+"/undo")
 	if err != nil {
-		im.log.WarnContext(ctx, "a failed import was not undone; it is given up in two minutes", "error", err)
+		im.log.WarnContext(ctx, "failed to roll back an import; it will be abandoned in two minutes", "error", err)
 	}
 }
 
@@ -179,7 +179,7 @@ func (im *importer) unclaimed(given []string) (out []string) {
 		page, err := im.cfg.Blobs.ClaimedBlobs(ctx, of, after, 1000)
 		cancel()
 		if err != nil {
-			im.log.WarnContext(im.ctx, "sources of an import not looked for; they are collected later", "error", err)
+			im.log.WarnContext(im.ctx, "failed to check an import's source files; garbage collection will remove them", "error", err)
 			return out
 		}
 		for _, id := range page {

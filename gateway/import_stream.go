@@ -23,7 +23,7 @@ type receiver struct {
 }
 
 func secondSpec() error {
-	return invalid(kb.ReasonRequestInvalid, "spec", "Only the first message of an import is a spec.")
+	return invalid(kb.ReasonRequestInvalid, "spec", "Only the first message of an import can be a spec.")
 }
 
 func (r *receiver) Read(p []byte) (int, error) {
@@ -53,7 +53,7 @@ type unpacked struct {
 func (u *unpacked) Read(p []byte) (int, error) {
 	n, err := u.z.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) && u.from.err == nil {
-		err = fmt.Errorf("%w: it cannot be unpacked, or is cut off", archive.ErrInvalid)
+		err = fmt.Errorf("%w: corrupt or truncated compression", archive.ErrInvalid)
 	}
 	return n, err
 }

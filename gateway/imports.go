@@ -32,7 +32,7 @@ func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1conne
 		return nil, err
 	}
 	if first.GetSpec() == nil {
-		return nil, invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import is its spec, not data.")
+		return nil, invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
 	}
 	im := &importer{Gateway: s.Gateway, ctx: ctx, spec: first.GetSpec(), blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool), nextCheck: roomFirst}
 	if im.key = im.spec.GetRequestId(); im.key == "" {
@@ -163,26 +163,26 @@ func (im *importer) Header(h archive.Header) error {
 	if k.Config != nil {
 		im.create.Config = &v1.Config{}
 		if protojson.Unmarshal(k.Config, im.create.Config) != nil {
-			return invalid(kb.ReasonArchiveInvalid, "data", "The settings in the archive cannot be read.")
+			return invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid settings.")
 		}
 	}
 	if k.Retention != nil {
 		im.create.Retention = &v1.Retention{}
 		if protojson.Unmarshal(k.Retention, im.create.Retention) != nil {
-			return invalid(kb.ReasonArchiveInvalid, "data", "The retention in the archive cannot be read.")
+			return invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid retention policy.")
 		}
 	}
 	im.create.Labels = k.Labels
 	if k.ExpireAfterIdle != nil {
 		im.create.ExpireAfterIdle = &durationpb.Duration{}
 		if protojson.Unmarshal(k.ExpireAfterIdle, im.create.ExpireAfterIdle) != nil {
-			return invalid(kb.ReasonArchiveInvalid, "data", "The time without use in the archive cannot be read.")
+			return invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid idle expiry.")
 		}
 	}
 	if k.KeepVersions != nil {
 		im.create.KeepVersions = &durationpb.Duration{}
 		if protojson.Unmarshal(k.KeepVersions, im.create.KeepVersions) != nil {
-			return invalid(kb.ReasonArchiveInvalid, "data", "The time for which versions are kept cannot be read in the archive.")
+			return invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid retention period for previous versions.")
 		}
 	}
 	if err := im.valid(im.create); err != nil {
@@ -260,7 +260,7 @@ func (im *importer) Document(d archive.Document) error {
 	}
 	spec.KnowledgeBase = knowledgeBasesPrefix + im.spec.GetKnowledgeBaseId()
 	if !documentID.MatchString(d.ID) {
-		return invalid(kb.ReasonArchiveInvalid, "data", "%q is not a document id.", d.ID)
+		return invalid(kb.ReasonArchiveInvalid, "data", "%q is not a valid document id.", d.ID)
 	}
 	if d.URL != "" {
 		if err := validURL(d.URL); err != nil {

@@ -49,7 +49,7 @@ func parseKnowledgeBase(field, name string) (id, full string, err error) {
 	id = strings.TrimPrefix(name, knowledgeBasesPrefix)
 	if !validKnowledgeBase(id) {
 		return "", "", invalid(kb.ReasonRequestInvalid, field,
-			"The name of a knowledge base is knowledgeBases/{id}, or the id alone: 1 to 63 lower-case letters, digits and hyphens.")
+			"A knowledge base name must be knowledgeBases/{id} or just the id: 1 to 63 lower-case letters, digits and hyphens.")
 	}
 	return id, knowledgeBasesPrefix + id, nil
 }
@@ -60,7 +60,7 @@ func documentOwner(field, name string) (string, error) {
 	owner, doc, found := strings.Cut(rest, documentsInfix)
 	if !ok || !found || doc == "" || !validKnowledgeBase(owner) {
 		return "", invalid(kb.ReasonRequestInvalid, field,
-			"The name of a document is knowledgeBases/{knowledge base}/documents/{document}.")
+			"A document name must have the form knowledgeBases/{knowledge base}/documents/{document}.")
 	}
 	return owner, nil
 }

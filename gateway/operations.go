@@ -29,7 +29,7 @@ type operations struct{ *Gateway }
 func (s operations) cluster() (Cluster, error) {
 	if s.cfg.Cluster == nil {
 		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonClusterSingleNode,
-			"This server is no member of a cluster.")
+			"This server is not part of a cluster.")
 	}
 	return s.cfg.Cluster, nil
 }
@@ -49,7 +49,7 @@ func (s operations) record(ctx context.Context, attrs ...slog.Attr) {
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
 		method = strings.TrimPrefix(info.Spec.Procedure, "/")
 	}
-	s.log.LogAttrs(ctx, slog.LevelInfo, "an operator changes the cluster", append([]slog.Attr{
+	s.log.LogAttrs(ctx, slog.LevelInfo, "cluster change requested by operator", append([]slog.Attr{
 		slog.String("method", method), slog.String("operator", c.operator.Subject), slog.String("request_id", c.requestID),
 	}, attrs...)...)
 }
@@ -316,7 +316,7 @@ func parsePosition(token string, list ...string) (string, error) {
 	raw, err := base64.RawURLEncoding.DecodeString(token)
 	after, ok := strings.CutPrefix(string(raw), strings.Join(list, "\x00")+"\x00")
 	if err != nil || !ok || after == "" {
-		return "", invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is not one of this list.")
+		return "", invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
 	}
 	return after, nil
 }

@@ -403,7 +403,7 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 		a.kb().GetReprocessDocument().GetName() != "knowledgeBases/handbook/documents/d.1" || !a.kb().GetHeader().GetInternal() {
 		t.Errorf("the retry asked %v", a)
 	}
-	if n := strings.Count(w.log.String(), `"msg":"an operator changes the cluster"`); n != len(call) {
+	if n := strings.Count(w.log.String(), `"msg":"cluster change requested by operator"`); n != len(call) {
 		t.Errorf("%d changes are in the log, want %d", n, len(call))
 	}
 	for _, part := range []string{`"operator":"olga"`, `"method":"granary.v1.ClusterService/DrainNode"`, `"relocated_tenant":"acme"`, `"node":"n2"`} {
@@ -418,7 +418,7 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 		a.kb().GetReprocessDocument().GetName() != "knowledgeBases/handbook/documents/d.1" || !a.kb().GetHeader().GetInternal() {
 		t.Errorf("the retry asked %v", a)
 	}
-	if n := strings.Count(w.log.String(), `"msg":"an operator changes the cluster"`); n != len(call) {
+	if n := strings.Count(w.log.String(), `"msg":"cluster change requested by operator"`); n != len(call) {
 		t.Error("a dry run is logged as a change")
 	}
 }

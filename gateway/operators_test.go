@@ -143,7 +143,7 @@ func TestWithoutAClusterOperatorsAreToldSo_A7(t *testing.T) {
 			continue
 		}
 		res, out := w.post(w.operatorToken(), procedure, body)
-		if res.StatusCode != 400 || !strings.Contains(out, "failed_precondition") || !strings.Contains(out, "is no member of a cluster") {
+		if res.StatusCode != 400 || !strings.Contains(out, "failed_precondition") || !strings.Contains(out, "is not part of a cluster") {
 			t.Errorf("%s: %d %s", procedure, res.StatusCode, out)
 		}
 	}

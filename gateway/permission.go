@@ -36,7 +36,7 @@ func checkPermissions(server *connect.Server, operators bool) error {
 			return fmt.Errorf("gateway: no permission is set for %s", spec.Procedure)
 		}
 		if operators != (p.scope == scopeCluster) {
-			return fmt.Errorf("gateway: %s is served to the wrong callers", spec.Procedure)
+			return fmt.Errorf("gateway: %s is registered on the wrong API", spec.Procedure)
 		}
 	}
 	return nil

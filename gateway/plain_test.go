@@ -76,7 +76,7 @@ func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 		"a service misspelt":     {"POST", "/granary.v1.SearcService/Search", "", "{}", 404, kb.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
 		"no package":             {"POST", "/SearchService/search", "", "{}", 404, kb.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
 		"a guess":                {"GET", "/api/documents", "", "", 404, kb.ReasonUnknownOperation, []string{"DocumentService/ListDocuments?"}},
-		"nothing near":           {"GET", "/cgi-bin/printenv", "", "", 404, kb.ReasonUnknownOperation, []string{"There is nothing", at + "/docs"}},
+		"nothing near":           {"GET", "/cgi-bin/printenv", "", "", 404, kb.ReasonUnknownOperation, []string{"Endpoint not found", at + "/docs"}},
 		"a very long address":    {"GET", "/" + strings.Repeat("search", 1000), "", "", 404, kb.ReasonUnknownOperation, []string{at + "/docs"}},
 		"another HTTP method":    {"POST", "/health", "application/json", "{}", 405, kb.ReasonRequestInvalid, []string{"GET"}},
 		"a stream over HTTP/1.1": {"POST", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "", "{}", 505, kb.ReasonRequestInvalid, []string{"HTTP/2"}},
@@ -132,8 +132,8 @@ func TestStreamsArePlainLines_J2(t *testing.T) {
 	for name, c := range map[string]struct{ body, says string }{
 		"no JSON":    {`{"spec":{"knowledgeBase":"handbook"}} {"data":VGVh}`, "cannot be decoded"},
 		"cut off":    {`{"spec":{"knowledgeBase":"handbook"}} {"data":"VGVh`, "cannot be decoded"},
-		"too long":   {`{"spec":{"knowledgeBase":"handbook"}} {"data":"` + strings.Repeat("A", 6<<20) + `"}`, "larger than this method takes"},
-		"not a spec": {`{"data":"VGVh"}`, "is its spec"},
+		"too long":   {`{"spec":{"knowledgeBase":"handbook"}} {"data":"` + strings.Repeat("A", 6<<20) + `"}`, "exceeds this method's size limit"},
+		"not a spec": {`{"data":"VGVh"}`, "must be a spec"},
 	} {
 		if res, body = upload(c.body); res.StatusCode != 400 || !strings.Contains(body, c.says) || !strings.HasPrefix(body, `{"code":"invalid_argument"`) {
 			t.Errorf("%s: %d %.300q", name, res.StatusCode, body)
@@ -224,11 +224,11 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 	}{
 		"no file":              {good[:2], "-F file=@"},
 		"no knowledge base":    {good[2:], "-F knowledgeBase="},
-		"a field misspelt":     {append([]string{"displayname", "x"}, good...), `no field \"displayname\"`},
-		"a value of no type":   {append([]string{"ttl", "soon"}, good...), "cannot be read"},
-		"an object broken off": {append([]string{"metadata", `{"a":`}, good...), "no JSON object"},
-		"too much in fields":   {append([]string{"text", strings.Repeat("a", 3<<20), "origin", strings.Repeat("a", 3<<20)}, good...), "fields are too long"},
-		"inside of a text":     {append([]string{"displayName.x", "x"}, good...), "nothing inside"},
+		"a field misspelt":     {append([]string{"displayname", "x"}, good...), `Unknown form field \"displayname\"`},
+		"a value of no type":   {append([]string{"ttl", "soon"}, good...), "Invalid form fields"},
+		"an object broken off": {append([]string{"metadata", `{"a":`}, good...), "must be a JSON object"},
+		"too much in fields":   {append([]string{"text", strings.Repeat("a", 3<<20), "origin", strings.Repeat("a", 3<<20)}, good...), "fields exceed the size limit"},
+		"inside of a text":     {append([]string{"displayName.x", "x"}, good...), "has no subfields"},
 	} {
 		body, kind := form(t, c.fields...)
 		res, out := w.do(http.MethodPost, createDocument, body, "Authorization", "Bearer "+w.token("editor"), "Content-Type", kind)

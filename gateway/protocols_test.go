@@ -223,7 +223,7 @@ func TestRequestsThatCannotBeReadAreRefusedClearly(t *testing.T) {
 		"wrong type":    {`{"name":7}`, "cannot be decoded"},
 		"invalid UTF-8": {"{\"name\":\"hand\xffbook\"}", "invalid UTF-8"},
 		"empty":         {" ", "cannot be decoded"},
-		"too large":     {`{"name":"` + strings.Repeat("a", 2<<20) + `"}`, "larger than this method takes"},
+		"too large":     {`{"name":"` + strings.Repeat("a", 2<<20) + `"}`, "exceeds this method's size limit"},
 		"rule broken":   {`{"name":"No Such Name"}`, `"field":"name"`},
 	} {
 		res, body := w.post(w.token("viewer"), getKB, c.body)

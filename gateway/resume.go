@@ -36,7 +36,7 @@ func (r resumePoint) token() (string, error) {
 
 func resumeInvalid() *kb.Error {
 	return invalid(kb.ReasonResumeTokenInvalid, "resume_token",
-		"The resume token is not one of this knowledge base. Start without a token, or from_start.")
+		"The resume token is invalid for this knowledge base. Start again without a token, or set from_start.")
 }
 
 func parseResumeToken(token string) (resumePoint, error) {

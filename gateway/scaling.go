@@ -74,7 +74,7 @@ func (s operations) GetScalingPlan(ctx context.Context, req *v1.GetScalingPlanRe
 	seen := make(map[v1.ScalingGroup]bool)
 	for _, z := range req.GetSizes() {
 		if seen[z.GetGroup()] {
-			return nil, invalid(kb.ReasonRequestInvalid, "sizes", "A group is named twice.")
+			return nil, invalid(kb.ReasonRequestInvalid, "sizes", "A group is listed twice. List each group only once.")
 		}
 		seen[z.GetGroup()] = true
 		size := ScalingSize{Group: scalingGroups[z.GetGroup()], Instances: int(z.GetInstances()), Least: int(z.GetMinInstances()), Most: int(z.GetMaxInstances())}

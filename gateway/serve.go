@@ -114,12 +114,12 @@ func (g *Gateway) stop(ctx context.Context) error {
 	if calls == 0 {
 		return closing // only idle peers did not leave in time
 	}
-	g.log.Warn("calls were cut off at shutdown", slog.Int64("calls", calls))
-	return errors.Join(fmt.Errorf("gateway: %d calls were cut off: %w", calls, err), closing)
+	g.log.Warn("in-flight requests were cut off at shutdown", slog.Int64("calls", calls))
+	return errors.Join(fmt.Errorf("gateway: %d in-flight requests were cut off: %w", calls, err), closing)
 }
 
 // endCalls ends the contexts of all calls, with the answer they should give.
 func (g *Gateway) endCalls() {
-	g.cancel(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "This node is shutting down; another one will serve.").
+	g.cancel(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "This node is shutting down. Retry to reach another node.").
 		After(time.Second))
 }

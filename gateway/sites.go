@@ -20,7 +20,7 @@ func siteOwner(field, name string) (string, error) {
 	owner, site, found := strings.Cut(rest, "/sites/")
 	if !ok || !found || !validKnowledgeBase(site) || !validKnowledgeBase(owner) {
 		return "", invalid(kb.ReasonRequestInvalid, field,
-			"The name of a site is knowledgeBases/{knowledge base}/sites/{site}.")
+			"A site name must have the form knowledgeBases/{knowledge base}/sites/{site}.")
 	}
 	return owner, nil
 }

@@ -206,7 +206,7 @@ func (g *Gateway) readStanding(ctx context.Context, id callerID) (*nodev1.Access
 
 // unreachable is what callers hear of a tenant that cannot be asked.
 func unreachable() error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "It cannot be told now who may call; try again.").After(time.Second)
+	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Permissions cannot be checked right now. Retry later.").After(time.Second)
 }
 
 // admitToken completes what a verified token says by what its tenant says. A tenant
@@ -219,7 +219,7 @@ func (g *Gateway) admitToken(ctx context.Context, spec connect.Spec, p Principal
 		return p, ctx.Err()
 	}
 	if p.unproven = !t.fresh; p.unproven {
-		g.log.DebugContext(ctx, "the tenant cannot be asked who may call", slog.String("tenant", p.Tenant), slog.Any("error", err))
+		g.log.DebugContext(ctx, "failed to load the caller's permissions from the tenant", slog.String("tenant", p.Tenant), slog.Any("error", err))
 		if !searching(spec.Procedure) {
 			return p, unreachable()
 		}
@@ -272,7 +272,7 @@ func accessGrants(a *nodev1.Access) []kb.Grant {
 }
 
 // errUnknownTenant stays in the log.
-var errUnknownTenant = withCause(CauseTenant, errors.New("the tenant does not exist, and none comes to be by its use"))
+var errUnknownTenant = withCause(CauseTenant, errors.New("the tenant does not exist, and tenants are not created on first use"))
 
 // admitTenant refuses the users of a tenant that is not active.
 func (g *Gateway) admitTenant(a *nodev1.Access) error {

@@ -36,7 +36,7 @@ func (s tenantAdmin) ask(ctx context.Context, name string, msg *nodev1.TenantCal
 func (s tenantAdmin) askAny(ctx context.Context, name string, msg *nodev1.TenantCall, key string) (*nodev1.TenantReply, error) {
 	id := strings.TrimPrefix(name, tenantsPrefix)
 	if !ValidTenant(id) {
-		return nil, invalid(kb.ReasonRequestInvalid, "name", "%q is no tenant.", name)
+		return nil, invalid(kb.ReasonRequestInvalid, "name", "%q is not a valid tenant name.", name)
 	}
 	h, err := operatorHeader(ctx, id, key)
 	if err != nil {
@@ -184,7 +184,7 @@ func (s tenantAdmin) ListTenants(ctx context.Context, req *v1.ListTenantsRequest
 		return nil, err
 	}
 	if s.cfg.Tenants == nil {
-		return nil, errors.New("gateway: no directory of tenants")
+		return nil, errors.New("gateway: no tenant directory configured")
 	}
 	limit := pageLimit(req.GetPageSize())
 	ids, err := s.cfg.Tenants.TenantIDs(ctx, after, limit)

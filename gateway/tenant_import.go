@@ -37,7 +37,7 @@ func (s archives) ImportTenant(ctx context.Context, stream granaryv1connect.Arch
 		return nil, err
 	}
 	if first.GetSpec() == nil {
-		return nil, invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import is its spec, not data.")
+		return nil, invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
 	}
 	im := &tenantImporter{Gateway: s.Gateway, ctx: ctx, spec: first.GetSpec(), key: first.GetSpec().GetRequestId(),
 		workspaces: make(map[string]bool), files: make(map[string]bool), out: &v1.ImportTenantResponse{}}
@@ -111,7 +111,7 @@ func (im *tenantImporter) read(r *receiver) error {
 func (im *tenantImporter) Tenant(h archive.TenantHeader) error {
 	t := &v1.Tenant{}
 	if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(h.Tenant, t) != nil {
-		return invalid(kb.ReasonArchiveInvalid, "data", "The tenant in the archive cannot be read.")
+		return invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid tenant record.")
 	}
 	im.settings = &nodev1.ImportSettings{}
 	if t.GetConfigVersion() == 0 {
@@ -137,7 +137,7 @@ func (im *tenantImporter) Workspace(w archive.Workspace) error {
 // Binding implements archive.TenantSink.
 func (im *tenantImporter) Binding(b archive.Binding) error {
 	if !validSubject(b.Subject) || reserved(b.Subject) {
-		return invalid(kb.ReasonArchiveInvalid, "data", "Nobody can have the subject %q.", b.Subject)
+		return invalid(kb.ReasonArchiveInvalid, "data", "The subject %q is invalid or reserved.", b.Subject)
 	}
 	im.out.RoleBindings++
 	out := &v1.RoleBinding{Subject: b.Subject, Grant: &v1.AccessGrant{Role: b.Role, Workspace: b.Workspace, KnowledgeBase: b.KnowledgeBase}}

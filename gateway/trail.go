@@ -45,7 +45,7 @@ type trails struct{ *Gateway }
 
 func (s trails) trail() (Trail, error) {
 	if s.cfg.Trail == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server keeps no audit.")
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "The audit log is not enabled on this server.")
 	}
 	return s.cfg.Trail, nil
 }
@@ -78,7 +78,7 @@ func (s trails) list(ctx context.Context, tenant string, f *v1.AuditFilter, size
 		var p accessPlace
 		raw, err := base64.RawURLEncoding.DecodeString(at)
 		if err != nil || json.Unmarshal(raw, &p) != nil || p.S == "" {
-			return nil, invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is not one of this list.")
+			return nil, invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
 		}
 		q.After = journal.AccessPosition{Time: time.UnixMicro(p.T), Stream: p.S, Seq: p.N}
 	}
@@ -142,11 +142,11 @@ func (s trails) checkpoint(ctx context.Context, tenant string, refresh bool) (*v
 	c, ok, err := t.Checkpoint(ctx, tenant, refresh)
 	switch {
 	case errors.Is(err, journal.ErrChain):
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAuditBroken, "The audit contradicts its last checkpoint and is not signed; verify it.")
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAuditBroken, "The audit log does not match its last checkpoint, so it was not signed. Run granary audit verify.")
 	case err != nil:
 		return nil, err
 	case !ok:
-		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonCheckpointNotFound, "There is no checkpoint yet.")
+		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonCheckpointNotFound, "No checkpoint exists yet.")
 	}
 	keys, err := t.PublicKeys()
 	if err != nil {
@@ -235,7 +235,7 @@ func scopeOf(name string, life *timestamppb.Timestamp) (string, error) {
 	case life == nil:
 		return tenant, nil
 	case !life.IsValid() || tenant == "":
-		return "", invalid(kb.ReasonRequestInvalid, "life", "The life is not one of later_lives of a tenant.")
+		return "", invalid(kb.ReasonRequestInvalid, "life", "life must be one of the tenant's later_lives (its incarnations after an erasure).")
 	}
 	return journal.AuditScope(tenant, life.AsTime()), nil
 }

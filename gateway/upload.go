@@ -19,13 +19,13 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 	connectionOf(ctx).reading()
 	first, err := stream.Receive()
 	if errors.Is(err, io.EOF) {
-		return nil, invalid(kb.ReasonUploadInvalid, "spec", "The upload ended before its first message, which says what is uploaded.")
+		return nil, invalid(kb.ReasonUploadInvalid, "spec", "The upload ended before its first message, which must be the spec.")
 	}
 	if err != nil {
 		return nil, err
 	}
 	if first.GetSpec() == nil {
-		return nil, invalid(kb.ReasonUploadInvalid, "spec", "The first message of an upload is its spec, not data.")
+		return nil, invalid(kb.ReasonUploadInvalid, "spec", "The first message of an upload must be a spec, not data.")
 	}
 	add, err := s.newAddition(ctx, "spec.knowledge_base", first.GetSpec())
 	if err != nil {
@@ -34,7 +34,7 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 	blob, err := s.receive(ctx, func() ([]byte, error) {
 		msg, err := stream.Receive()
 		if err == nil && msg.GetSpec() != nil {
-			err = invalid(kb.ReasonUploadInvalid, "spec", "Only the first message of an upload is a spec.")
+			err = invalid(kb.ReasonUploadInvalid, "spec", "Only the first message of an upload can be a spec.")
 		}
 		return msg.GetData(), err
 	}, s.room(add).check)
@@ -95,7 +95,7 @@ func (s documents) largest(ctx context.Context, size int64) (int64, error) {
 		most = s.cfg.largest(reply.GetTenant().GetLimits())
 	}
 	if size > most {
-		return 0, invalid(kb.ReasonUploadTooLarge, "data", "A document has at most %d bytes.", most).With("max_bytes", strconv.FormatInt(most, 10))
+		return 0, invalid(kb.ReasonUploadTooLarge, "data", "The document exceeds the size limit of %d bytes.", most).With("max_bytes", strconv.FormatInt(most, 10))
 	}
 	return most, nil
 }

@@ -106,7 +106,7 @@ func (s uploadSealer) open(p Principal, token string, now time.Time) (uploadToke
 		return uploadToken{}, notValid
 	}
 	if now.Unix() >= t.Expires {
-		return uploadToken{}, invalid(kb.ReasonUploadInvalid, "upload_token", "The upload is older than 24 hours.")
+		return uploadToken{}, invalid(kb.ReasonUploadInvalid, "upload_token", "The upload expired after 24 hours. Start a new upload.")
 	}
 	return t, nil
 }

@@ -23,7 +23,7 @@ const reportDays = 30
 // GetUsageReport implements the service.
 func (s operations) GetUsageReport(ctx context.Context, req *v1.GetUsageReportRequest) (*v1.GetUsageReportResponse, error) {
 	if s.cfg.Usage == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server keeps no usage.")
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Usage reporting is not enabled on this server.")
 	}
 	days := int(req.GetDays())
 	if days == 0 {

@@ -192,7 +192,7 @@ func (w *watcher) admit(r *nodev1.ReadEventsResult) error {
 	case w.resumed && (r.GetUid() != w.at.UID || w.at.Revision > r.GetRevision()):
 		return resumeInvalid()
 	case w.started && r.GetUid() != w.at.UID:
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "The knowledge base that was watched is deleted.")
+		return kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "The watched knowledge base was deleted.")
 	}
 	w.resumed, w.at.UID = false, r.GetUid()
 	if w.at.Revision < 0 { // from now on: now is this revision

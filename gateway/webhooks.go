@@ -36,7 +36,7 @@ func newSalt() []byte {
 // record sends what is answered with a webhook.
 func (s webhooks) record(ctx context.Context, msg *nodev1.TenantCall, key string) (*nodev1.WebhookRecord, error) {
 	if s.cfg.WebhookSecrets == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server has no webhooks.")
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Webhooks are not enabled on this server.")
 	}
 	reply, err := s.askTenant(ctx, msg, key)
 	if err != nil {
@@ -90,7 +90,7 @@ func (s webhooks) ListWebhooks(ctx context.Context, req *v1.ListWebhooksRequest)
 // UpdateWebhook implements the service.
 func (s webhooks) UpdateWebhook(ctx context.Context, req *v1.UpdateWebhookRequest) (*v1.UpdateWebhookResponse, error) {
 	if len(req.GetUpdateMask().GetPaths()) == 0 {
-		return nil, invalid(kb.ReasonFieldMaskInvalid, "update_mask", "The field update_mask is empty.")
+		return nil, invalid(kb.ReasonFieldMaskInvalid, "update_mask", "update_mask must name at least one field.")
 	}
 	key := taken(&req.RequestId)
 	w, err := s.record(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWebhook{UpdateWebhook: req}}, key)

@@ -28,7 +28,7 @@ func advertised(ctx context.Context, configured string, bound netip.AddrPort) (n
 	}
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil || port == 0 {
-		return netip.AddrPort{}, fmt.Errorf("%w: advertise %q: not a port", ErrConfig, configured)
+		return netip.AddrPort{}, fmt.Errorf("%w: advertise %q: invalid port", ErrConfig, configured)
 	}
 	ips, err := lookUp(ctx, host)
 	if err != nil {
@@ -56,7 +56,7 @@ func lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 func machineAddr(only4 bool) (netip.Addr, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("gossip: addresses of this machine: %w", err)
+		return netip.Addr{}, fmt.Errorf("gossip: list local addresses: %w", err)
 	}
 	best, rank := netip.Addr{}, 0
 	for _, a := range all {
@@ -82,7 +82,7 @@ func machineAddr(only4 bool) (netip.Addr, error) {
 		}
 	}
 	if rank == 0 {
-		return netip.Addr{}, fmt.Errorf("%w: this machine has no address that others could reach; name one to advertise", ErrConfig)
+		return netip.Addr{}, fmt.Errorf("%w: no routable local address found; set an advertise address", ErrConfig)
 	}
 	return best, nil
 }

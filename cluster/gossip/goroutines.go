@@ -15,7 +15,7 @@ const (
 	pollMost   = 80 * time.Millisecond // each look lists all goroutines of the process
 )
 
-var errGoroutines = errors.New("gossip: goroutines of memberlist are left")
+var errGoroutines = errors.New("gossip: memberlist goroutines are still running")
 
 // goroutines finds those that a library has started and gives no handle on: a
 // profiler label is inherited by every goroutine that one with it starts.

@@ -67,7 +67,7 @@ func Start(ctx context.Context, cfg Config) (*Gossip, error) {
 		return nil, errors.Join(fmt.Errorf("gossip: %w", err), g.transport.Shutdown())
 	}
 	if c.keyring == nil && !g.transport.advertise.Addr().IsLoopback() {
-		c.Logger.Warn("gossip: no key: whoever reaches the port can pass for a node", "addr", g.Addr())
+		c.Logger.Warn("gossip: no encryption key is set; anyone who can reach the port can impersonate a node", "addr", g.Addr())
 	}
 	g.run()
 	return g, nil
@@ -133,7 +133,7 @@ func (g *Gossip) Changed() <-chan struct{} { return g.members.changed }
 func (g *Gossip) SetMeta(m Meta) {
 	m.Roles = slices.Clone(m.Roles)
 	if err := g.announcer.set(func(a *announcement) { a.Meta = m }); err != nil {
-		g.cfg.Logger.Warn("gossip: metadata not announced", "err", err)
+		g.cfg.Logger.Warn("gossip: failed to announce metadata", "err", err)
 	}
 }
 

@@ -25,7 +25,7 @@ func (g *Gossip) changeKeys(ctx context.Context) {
 			continue
 		}
 		if err := g.useKeys(keys); err != nil { // names no key
-			g.cfg.Logger.Warn("gossip: changed keys cannot be used", slog.Any("error", err))
+			g.cfg.Logger.Warn("gossip: failed to reload keys", slog.Any("error", err))
 			continue
 		}
 		inForce = keys

@@ -45,7 +45,7 @@ func (l *libraryLog) Write(p []byte) (int, error) {
 			level = slog.LevelWarn
 		}
 	}
-	l.log.LogAttrs(context.Background(), level, "gossip: memberlist says", slog.String("text", harmless(text)))
+	l.log.LogAttrs(context.Background(), level, "gossip: memberlist log", slog.String("text", harmless(text)))
 	return len(p), nil
 }
 

@@ -103,7 +103,7 @@ func newMembers(self string, log *slog.Logger) *members {
 // whatever newer one a later library knows.
 const spoken = 5
 
-var errForeign = errors.New("gossip: not a node of ours")
+var errForeign = errors.New("gossip: not a node of this cluster")
 
 // NotifyAlive refuses what is not one of our nodes before memberlist knows it.
 func (t *members) NotifyAlive(n *memberlist.Node) error {
@@ -304,7 +304,7 @@ func (t *members) flush(ctx context.Context) {
 		case m.State == Dead:
 			level = slog.LevelWarn
 		}
-		t.log.LogAttrs(ctx, level, "gossip: a member's state", slog.String("member", m.ID),
+		t.log.LogAttrs(ctx, level, "gossip: member state changed", slog.String("member", m.ID),
 			slog.String("state", m.State.String()), slog.String("addr", m.Addr))
 	}
 }

@@ -15,7 +15,7 @@ const MaxMeta = 512
 // ErrMetaTooLong says that a [Meta] takes more than [MaxMeta] bytes encoded.
 var ErrMetaTooLong = errors.New("gossip: addresses, roles, zone and version are too long together")
 
-var errMeta = errors.New("gossip: not the metadata of a node")
+var errMeta = errors.New("gossip: invalid node metadata")
 
 // Meta is what a node tells all others about itself.
 type Meta struct {

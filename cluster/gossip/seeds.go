@@ -92,7 +92,7 @@ func (s *seeds) resolve(ctx context.Context, seed *seed) []netip.AddrPort {
 	defer cancel()
 	ips, err := lookUp(ctx, seed.host)
 	if err != nil {
-		s.log.Debug("gossip: a seed's name is not known", "seed", seed.host, "err", err)
+		s.log.Debug("gossip: cannot resolve seed", "seed", seed.host, "err", err)
 		return seed.addrs // better old ones than none
 	}
 	seed.addrs, seed.asked = seed.addrs[:0:0], time.Now()
@@ -116,7 +116,7 @@ func (s *seeds) try(ctx context.Context, addr netip.AddrPort) {
 			level = slog.LevelInfo
 		}
 		s.failing[addr] = true
-		s.log.Log(ctx, level, "gossip: peer not reached, trying again", "addr", addr, "err", err)
+		s.log.Log(ctx, level, "gossip: peer unreachable, retrying", "addr", addr, "err", err)
 		return
 	}
 	delete(s.failing, addr)

@@ -10,11 +10,11 @@ import (
 // Why a change of the view is refused.
 var (
 	// ErrFingerprint: the node would compute other tables than the cluster.
-	ErrFingerprint = errors.New("node computes another partition table than the cluster")
+	ErrFingerprint = errors.New("node computes a different partition table than the cluster")
 	// ErrNameTaken: another boot of that name is still a member.
-	ErrNameTaken = errors.New("another process with this node name is a member")
+	ErrNameTaken = errors.New("another process with this node name is already a member")
 	// ErrMoving: partitions are on the move; try again when they have settled.
-	ErrMoving = errors.New("partitions are moving already")
+	ErrMoving = errors.New("partitions are already rebalancing")
 	// ErrNotMember: that boot is no active member, or not in the state asked for.
 	ErrNotMember = errors.New("node is not a member in the right state")
 	// ErrUnchanged: the view says so already.

@@ -28,9 +28,9 @@ func DefaultTiming() Timing {
 func (t Timing) Validate() error {
 	switch {
 	case t.RenewEvery <= 0 || t.CallTimeout <= 0 || t.PauseLimit <= 0 || t.DrainTimeout <= 0:
-		return fmt.Errorf("%w: all durations must be above zero", ErrTiming)
+		return fmt.Errorf("%w: all durations must be positive", ErrTiming)
 	case t.TTL < 3*t.RenewEvery:
-		return fmt.Errorf("%w: a lease of %v leaves no room for three renewals %v apart", ErrTiming, t.TTL, t.RenewEvery)
+		return fmt.Errorf("%w: a lease of %v is too short for three renewals %v apart", ErrTiming, t.TTL, t.RenewEvery)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrUnreachable says that the joining node and a member cannot both reach each other.
-var ErrUnreachable = errors.New("a member cannot be reached, or cannot reach this node")
+var ErrUnreachable = errors.New("a member is unreachable, or cannot reach this node")
 
 // NodeConfig is what a node knows of itself.
 type NodeConfig struct {

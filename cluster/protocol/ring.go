@@ -104,7 +104,7 @@ func (r *ring) table(partitions int) (*Table, error) {
 	for p := range t.owners {
 		m, ok := r.lib.GetPartitionOwner(p).(*ringMember)
 		if !ok {
-			return nil, fmt.Errorf("%w: partition %d got no owner", ErrMembers, p)
+			return nil, fmt.Errorf("%w: partition %d has no owner", ErrMembers, p)
 		}
 		t.owners[p] = m.at
 	}

@@ -13,17 +13,17 @@ import (
 // Why a statement changes nothing.
 var (
 	// ErrFinal: this boot is dead or has left; it must come back with a new one.
-	ErrFinal = errors.New("this life of the node is over")
+	ErrFinal = errors.New("this incarnation of the node has ended")
 	// ErrConflict: the view has changed meanwhile.
-	ErrConflict = errors.New("view was changed by somebody else")
+	ErrConflict = errors.New("view was modified concurrently")
 	// ErrNoLease: who asks for the change holds no lease.
 	ErrNoLease = errors.New("node holds no valid lease")
 	// ErrLeaseHeld: the node that should be dead holds a lease.
 	ErrLeaseHeld = errors.New("lease of the node has not expired")
 	// ErrNotPlaced: the view places the grain on another node.
-	ErrNotPlaced = errors.New("view places the grain elsewhere")
+	ErrNotPlaced = errors.New("view places the grain on another node")
 	// ErrHeld is wrapped by [HeldError].
-	ErrHeld = errors.New("last owner may still answer reads")
+	ErrHeld = errors.New("previous owner may still serve reads")
 	// ErrFenced: another activation owns the grain, or the head has moved.
 	ErrFenced = errors.New("fenced: another activation owns this grain")
 )

@@ -122,7 +122,7 @@ func (t *Table) Index(member string) int {
 func validateMembers(cfg TableConfig, sorted []string) error {
 	n := len(sorted)
 	if n == 0 {
-		return fmt.Errorf("%w: there are none", ErrMembers)
+		return fmt.Errorf("%w: the member list is empty", ErrMembers)
 	}
 	if n > cfg.Partitions {
 		return fmt.Errorf("%w: %d members cannot share %d partitions", ErrMembers, n, cfg.Partitions)

@@ -84,7 +84,7 @@ func (d *Decision) because(code, format string, args ...any) {
 func Decide(s State) Decision {
 	d := Decision{Target: s.Instances}
 	if s.Instances <= 0 || s.Now.Instances <= 0 {
-		d.because(ReasonUnknown, "nobody knows how many there are")
+		d.because(ReasonUnknown, "the current instance count is unknown")
 		return d
 	}
 	s.rules(&d)
@@ -94,11 +94,11 @@ func Decide(s State) Decision {
 	least, most := s.bounds()
 	// More than may be there stay until they are not needed: bounds take nobody away.
 	if to := min(max(d.Target, least), max(most, s.Instances)); to != d.Target {
-		d.because(ReasonBounds, "%d to %d are allowed", least, most)
+		d.because(ReasonBounds, "the allowed range is %d to %d instances", least, most)
 		d.Target = to
 	}
 	if len(d.Reasons) == 0 {
-		d.because(ReasonEnough, "nothing asks for more, and all are needed")
+		d.because(ReasonEnough, "the instance count matches the load")
 	}
 	return d
 }
@@ -122,13 +122,13 @@ func (s *State) rules(d *Decision) {
 		cpu = peak
 	}
 	if l.cpu > 0 && cpu > l.cpu {
-		d.because(ReasonCPU, "%.0f %% of the processors are used, more than %.0f %%", 100*cpu, 100*l.cpu)
+		d.because(ReasonCPU, "CPU utilization is %.0f%%, above the threshold of %.0f%%", 100*cpu, 100*l.cpu)
 	}
 	if l.latency > 0 && now.Latency > l.latency {
-		d.because(ReasonLatency, "answers take %v, more than %v", now.Latency.Round(time.Millisecond), l.latency)
+		d.because(ReasonLatency, "latency is %v, above the threshold of %v", now.Latency.Round(time.Millisecond), l.latency)
 	}
 	if l.queue > 0 && now.Queue > l.queue {
-		d.because(ReasonQueue, "%d units of work wait, more than %d", now.Queue, l.queue)
+		d.because(ReasonQueue, "the queue length is %d, above the threshold of %d", now.Queue, l.queue)
 	}
 	if len(d.Reasons) == 0 {
 		return
@@ -136,11 +136,11 @@ func (s *State) rules(d *Decision) {
 	grown := l.grow(now.Instances)
 	switch {
 	case grown <= s.Instances:
-		d.because(ReasonStarting, "%d of %d are still starting", s.Instances-now.Instances, s.Instances)
+		d.because(ReasonStarting, "%d of %d instances are still starting", s.Instances-now.Instances, s.Instances)
 	case now.Instances >= s.Instances && s.Since < settle:
-		d.because(ReasonCoolDown, "the last change was %v ago", s.Since.Round(time.Second))
+		d.because(ReasonCoolDown, "cooldown: the last change was %v ago", s.Since.Round(time.Second))
 	case cpu <= utilisation && s.inVain():
-		d.because(ReasonInVain, "those that were added have not helped, and the processors are not what is short")
+		d.because(ReasonInVain, "the last scale-up did not help, and CPU is not the bottleneck")
 	default:
 		d.Target = grown
 	}
@@ -174,7 +174,7 @@ func (s *State) forecast(d *Decision) {
 	settled := l.cpu > 0 || s.Since >= l.coolDown
 	switch {
 	case d.Required > growPast*n && settled:
-		d.because(ReasonForecast, "%.1f instances' worth of load are expected, which takes %d", load, ceil(d.Required))
+		d.because(ReasonForecast, "the forecast load equals %.1f fully used instances and requires %d", load, ceil(d.Required))
 		d.Target = max(d.Target, ceil(d.Required))
 	case len(d.Reasons) == 0:
 		s.shrink(d, l)
@@ -194,20 +194,20 @@ func (s *State) shrink(d *Decision, l limits) {
 	least, _ := s.bounds()
 	held := min(ceil(s.Now.Memory/memoryFull), s.Instances)
 	if to < s.Instances && s.Instances <= least {
-		d.because(ReasonBounds, "%d would do, but there are at least %d", to, least)
+		d.because(ReasonBounds, "%d instances would suffice, but the minimum is %d", to, least)
 		return
 	}
 	switch to = max(to, least); {
 	case to >= s.Instances:
 	case s.Unsettled != "":
-		d.because(ReasonUnsettled, "%d would do, but %s", to, s.Unsettled)
+		d.because(ReasonUnsettled, "%d instances would suffice, but %s", to, s.Unsettled)
 	case s.Since < l.coolDown:
-		d.because(ReasonCoolDown, "%d would do, but the last change was %v ago", to, s.Since.Round(time.Second))
+		d.because(ReasonCoolDown, "%d instances would suffice, but the last change was %v ago", to, s.Since.Round(time.Second))
 	case held > to:
-		d.because(ReasonMemory, "%d would do, but what is in memory needs %d", to, held)
+		d.because(ReasonMemory, "%d instances would suffice, but memory usage requires %d", to, held)
 		d.Target = held
 	default:
-		d.because(code, "%.1f instances' worth of load take %d", load, to)
+		d.because(code, "the load equals %.1f fully used instances and requires %d", load, to)
 		d.Target = to
 	}
 }

@@ -118,7 +118,7 @@ func (d *Day) Encode() []byte {
 }
 
 // ErrDay says that what was stored is no day that this version can read.
-var ErrDay = errors.New("scaling: not a stored day")
+var ErrDay = errors.New("scaling: invalid load history record")
 
 // DecodeDay reads the stored form.
 func DecodeDay(b []byte) (*Day, error) {

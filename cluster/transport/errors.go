@@ -20,9 +20,9 @@ var (
 var (
 	errClosed     = errors.New("client closed")
 	errForgotten  = errors.New("node is gone")
-	errNoGreeting = errors.New("node did not greet in time")
-	errOneDial    = errors.New("a connection is not dialled again")
-	errSilent     = errors.New("node does not answer")
-	errEnded      = errors.New("node ended the connection")
+	errNoGreeting = errors.New("handshake with node timed out")
+	errOneDial    = errors.New("a closed connection cannot be redialed")
+	errSilent     = errors.New("node is not responding")
+	errEnded      = errors.New("node closed the connection")
 	errMalformed  = errors.New("malformed message")
 )

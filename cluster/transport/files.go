@@ -93,7 +93,7 @@ func (f *Files[T]) recheck() {
 		next, err = f.read()
 	}
 	if err == nil {
-		f.logger.Info("changed files are in force", "files", f.names)
+		f.logger.Info("reloaded changed files", "files", f.names)
 		f.now, f.stamps, f.refused = next, stamps, false
 		return
 	}
@@ -102,7 +102,7 @@ func (f *Files[T]) recheck() {
 		return
 	}
 	if !f.refused || !same { // said once of each change
-		f.logger.Warn("changed files cannot be used, what was read before stays in force", "files", f.names, "error", err)
+		f.logger.Warn("failed to reload changed files; keeping the previous contents", "files", f.names, "error", err)
 	}
 	f.stamps, f.refused = stamps, true
 }

@@ -53,7 +53,7 @@ func (p *peer) connect(ctx context.Context) (*link, error) {
 	select {
 	case <-d.done:
 	case <-late:
-		return nil, fmt.Errorf("transport: %s: %w: it does not answer", p.addr, ErrNotSent)
+		return nil, fmt.Errorf("transport: %s: %w: node is not responding", p.addr, ErrNotSent)
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -145,7 +145,7 @@ func (p *peer) ended(l *link) {
 		return
 	}
 	p.failures, p.retryAt = 0, time.Time{}
-	p.client.logger.Info("connection to node ended", "addr", p.addr, "error", l.err)
+	p.client.logger.Info("connection to node closed", "addr", p.addr, "error", l.err)
 }
 
 // close ends the link and dials, and refuses new ones because of why.

@@ -211,7 +211,7 @@ func (s *session) send(id uint64, r *nodev1.Reply) {
 		return
 	}
 	if _, err = s.out.add(malformed(id)); err != nil {
-		s.server.logger.Error("cannot encode a refusal", "error", err)
+		s.server.logger.Error("failed to encode error reply", "error", err)
 	}
 }
 

@@ -60,7 +60,7 @@ func newSession(ctx context.Context, s *Server) *session {
 func (s *Server) calls(stream grpc.ServerStream) error {
 	one := newSession(stream.Context(), s)
 	if !s.addSession(one) {
-		return status.Error(codes.Unavailable, "the node stops")
+		return status.Error(codes.Unavailable, "the node is shutting down")
 	}
 	defer s.removeSession(one)
 	if err := stream.SendHeader(nil); err != nil {
@@ -107,7 +107,7 @@ func (s *session) read(stream grpc.ServerStream) {
 		err := r.take(in.bytes(), time.Now())
 		in.free()
 		if err != nil {
-			s.server.logger.Warn("peer sent what is not a batch of calls", "caller", caller(s.ctx), "error", err)
+			s.server.logger.Warn("peer sent a malformed batch", "caller", caller(s.ctx), "error", err)
 			s.fail(status.Error(codes.InvalidArgument, err.Error()))
 			return
 		}

@@ -77,11 +77,11 @@ type Credential struct {
 func readCredential(caFile, certFile, keyFile string) (c Credential, err error) {
 	pem, err := os.ReadFile(caFile)
 	if err != nil {
-		return c, fmt.Errorf("transport: TLS authority: %w", err)
+		return c, fmt.Errorf("transport: TLS CA: %w", err)
 	}
 	c.roots = x509.NewCertPool()
 	if !c.roots.AppendCertsFromPEM(pem) {
-		return c, fmt.Errorf("transport: TLS authority: no certificate in %s", caFile)
+		return c, fmt.Errorf("transport: TLS CA: no certificate found in %s", caFile)
 	}
 	cert, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
@@ -91,7 +91,7 @@ func readCredential(caFile, certFile, keyFile string) (c Credential, err error) 
 	return c, nil
 }
 
-var errNoCertificate = errors.New("transport: the node presents no certificate")
+var errNoCertificate = errors.New("transport: the peer presented no certificate")
 
 // verify checks the certificate of the other side.
 func (c Credential) verify(s tls.ConnectionState, usage x509.ExtKeyUsage) error {
@@ -105,7 +105,7 @@ func (c Credential) verify(s tls.ConnectionState, usage x509.ExtKeyUsage) error 
 	if _, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{
 		Roots: c.roots, Intermediates: between, DNSName: NodeName, KeyUsages: []x509.ExtKeyUsage{usage},
 	}); err != nil {
-		return fmt.Errorf("transport: certificate of the other node: %w", err)
+		return fmt.Errorf("transport: peer certificate: %w", err)
 	}
 	return nil
 }

@@ -215,7 +215,7 @@ func TestChangedTLSFilesAreReadAgain(t *testing.T) {
 		t.Errorf("with a file that cannot be used: %v", err)
 	}
 	c.Close()
-	if !strings.Contains(log.String(), "cannot be used") || strings.Contains(log.String(), "no key") {
+	if !strings.Contains(log.String(), "failed to reload") || strings.Contains(log.String(), "no key") {
 		t.Errorf("the log says %s", log.String())
 	}
 }

@@ -43,12 +43,12 @@ type config struct {
 	bounds                    map[group]bounds
 }
 
-const usage = `granary-autoscaler gives a Granary cluster on Kubernetes as many nodes as it needs.
+const usage = `granary-autoscaler scales a Granary cluster on Kubernetes to match its load.
 
   granary-autoscaler --server https://granary --token-file operator-token \
     --api deployment/granary-gateway,3-50 --processing statefulset/granary-host,3-100
 
-Outside Kubernetes it only tells what it would do.
+Outside Kubernetes it defaults to a dry run.
 
 `
 
@@ -56,20 +56,20 @@ func parse(args []string, getenv func(string) string, out io.Writer) (config, er
 	c := config{workloads: make(map[group]workload), bounds: make(map[group]bounds)}
 	f := flag.NewFlagSet("granary-autoscaler", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	f.StringVar(&c.server, "server", getenv("GRANARY_SERVER"), "URL of any node, or of the service in front of all (or GRANARY_SERVER)")
-	f.StringVar(&c.tokenFile, "token-file", "", "file with an operator's token; it is read again each time")
-	f.StringVar(&c.caFile, "ca-file", "", "authority of the server's certificate (default: those that the machine trusts)")
-	f.StringVar(&c.kubeconfig, "kubeconfig", "", "file that leads to Kubernetes from outside")
-	f.StringVar(&c.namespace, "namespace", "", "namespace of what is scaled (default: that of this pod)")
-	f.StringVar(&c.listen, "listen", "127.0.0.1:9465", "address of /health, /ready and /metrics")
-	f.StringVar(&c.lease, "lease", "granary-autoscaler", "Lease that lets one of several autoscalers act")
+	f.StringVar(&c.server, "server", getenv("GRANARY_SERVER"), "URL of any node or of the load balancer (or GRANARY_SERVER)")
+	f.StringVar(&c.tokenFile, "token-file", "", "file with an operator token, reread for each request")
+	f.StringVar(&c.caFile, "ca-file", "", "CA certificate to verify the server (default: the system trust store)")
+	f.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig file, for running outside Kubernetes")
+	f.StringVar(&c.namespace, "namespace", "", "namespace of the workloads to scale (default: this pod's namespace)")
+	f.StringVar(&c.listen, "listen", "127.0.0.1:9465", "listen address for /health, /ready and /metrics")
+	f.StringVar(&c.lease, "lease", "granary-autoscaler", "name of the Lease for leader election")
 	for _, g := range []struct {
 		group
 		of string
-	}{{api, "nodes that serve clients"}, {processing, "nodes that own knowledge bases"}, {vectorSearch, "Qdrant"}} {
-		f.Func(g.String(), g.of+": deployment/NAME or statefulset/NAME, and ,MIN-MAX if there are bounds", func(text string) error { return c.add(g.group, text) })
+	}{{api, "workload of the gateway nodes"}, {processing, "workload of the nodes that host knowledge bases"}, {vectorSearch, "Qdrant"}} {
+		f.Func(g.String(), g.of+": deployment/NAME or statefulset/NAME, optionally followed by ,MIN-MAX", func(text string) error { return c.add(g.group, text) })
 	}
-	f.BoolFunc("dry-run", "tell what would be done, and do nothing (default: outside Kubernetes)", func(text string) error {
+	f.BoolFunc("dry-run", "log scaling decisions without applying them (default outside Kubernetes)", func(text string) error {
 		dry, err := strconv.ParseBool(text)
 		c.dry = &dry
 		return err
@@ -83,7 +83,7 @@ func parse(args []string, getenv func(string) string, out io.Writer) (config, er
 	case err != nil:
 		return c, err
 	case f.NArg() > 0:
-		return c, fmt.Errorf("%q is no flag; --help lists them", f.Arg(0))
+		return c, fmt.Errorf("unexpected argument %q; see --help", f.Arg(0))
 	}
 	u, err := url.Parse(c.server)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil {
@@ -91,7 +91,7 @@ func parse(args []string, getenv func(string) string, out io.Writer) (config, er
 	}
 	c.server = strings.TrimRight(c.server, "/")
 	if c.tokenFile == "" {
-		return c, errors.New("--token-file is missing: granary token issue --operator makes a token")
+		return c, errors.New("--token-file is required; create a token with granary token issue --operator")
 	}
 	return c, nil
 }
@@ -101,7 +101,7 @@ var workloadText = regexp.MustCompile(`^(deployment|statefulset)/([a-z0-9]([a-z0
 func (c *config) add(g group, text string) error {
 	m := workloadText.FindStringSubmatch(text)
 	if m == nil {
-		return errors.New("want deployment/NAME or statefulset/NAME, and ,MIN-MAX if there are bounds")
+		return errors.New("expected deployment/NAME or statefulset/NAME, optionally followed by ,MIN-MAX")
 	}
 	c.workloads[g] = workload{m[1] + "s", m[2]}
 	if m[4] == "" {
@@ -110,7 +110,7 @@ func (c *config) add(g group, text string) error {
 	least, _ := strconv.Atoi(m[5])
 	most, _ := strconv.Atoi(m[6])
 	if least < 1 || most < least {
-		return fmt.Errorf("%s: the bounds must be 1 or more, and the second one not below the first", m[4][1:])
+		return fmt.Errorf("%s: MIN must be at least 1, and MAX at least MIN", m[4][1:])
 	}
 	c.bounds[g] = bounds{least, most}
 	return nil

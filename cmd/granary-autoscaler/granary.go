@@ -35,7 +35,7 @@ func newGranary(c config) (*granary, error) {
 		}
 		t.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
 		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, errors.New("--ca-file: there is no certificate in it")
+			return nil, errors.New("--ca-file: no certificate found")
 		}
 	}
 	return &granary{server: c.server, tokenFile: c.tokenFile, client: &http.Client{Transport: t, Timeout: callTime,
@@ -131,7 +131,7 @@ func (g *granary) drain(ctx context.Context, name string) error {
 func (g *granary) call(ctx context.Context, method string, in, out any) error {
 	token, err := os.ReadFile(g.tokenFile)
 	if err != nil {
-		return fmt.Errorf("the token: %w", err)
+		return fmt.Errorf("read token: %w", err)
 	}
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -158,7 +158,7 @@ func (g *granary) call(ctx context.Context, method string, in, out any) error {
 			Message string `json:"message"`
 		}
 		if json.Unmarshal(raw, &e) != nil || e.Code == "" {
-			return fmt.Errorf("granary: %s: %s; is --server right?", method, res.Status)
+			return fmt.Errorf("granary: %s: %s; check --server", method, res.Status)
 		}
 		return fmt.Errorf("granary: %s: %s: %s", method, e.Code, e.Message)
 	}

@@ -45,7 +45,7 @@ func connect(c config) (k *kubernetes, inside bool, err error) {
 	if c.namespace == "" {
 		text, err := os.ReadFile(podNamespace)
 		if c.namespace = strings.TrimSpace(string(text)); err != nil || c.namespace == "" {
-			return nil, inside, errors.New("--namespace is missing")
+			return nil, inside, errors.New("--namespace is required")
 		}
 	}
 	conf.Timeout, conf.UserAgent = callTime, "granary-autoscaler"
@@ -77,7 +77,7 @@ func (k *kubernetes) scale(ctx context.Context, w workload, from, to int) error 
 		return fmt.Errorf("kubernetes: %w", err)
 	}
 	if n, _, err := unstructured.NestedInt64(scale.Object, "spec", "replicas"); err != nil || int(n) != from {
-		return fmt.Errorf("kubernetes: %s was scaled by somebody else", w)
+		return fmt.Errorf("kubernetes: %s was scaled concurrently by another client", w)
 	}
 	if err := unstructured.SetNestedField(scale.Object, int64(to), "spec", "replicas"); err != nil {
 		return err

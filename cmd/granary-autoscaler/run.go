@@ -51,10 +51,10 @@ func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
 		dry = *c.dry
 	}
 	if k == nil && !dry {
-		return errors.New("this is not Kubernetes: set --kubeconfig, or leave --dry-run=false out")
+		return errors.New("not running in Kubernetes: set --kubeconfig, or remove --dry-run=false")
 	}
 	if k != nil && len(c.workloads) == 0 {
-		return errors.New("nothing is to be scaled: set --api, --processing or --vector-search")
+		return errors.New("no workload to scale: set --api, --processing or --vector-search")
 	}
 	s := &scaler{cluster: g, dry: dry, workloads: c.workloads, bounds: c.bounds, log: log, count: newCounts(), poll: p.every / 30, patience: p.patient,
 		asked: make(map[workload]int), changed: make(map[workload]time.Time), told: make(map[group]string)}
@@ -64,7 +64,7 @@ func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
 		l = &lease{k: k, name: c.lease, id: identity(), lasts: p.lease}
 	}
 	if dry {
-		log.Info("dry run: nothing is changed")
+		log.Info("dry run: no changes are applied")
 		l = nil
 	}
 	stop, err := s.count.serve(ctx, c.listen, log)
@@ -88,9 +88,9 @@ func (s *scaler) loop(ctx context.Context, p pace, l *lease) {
 		wait := p.every
 		if err := s.round(ctx, p, l); err != nil && ctx.Err() == nil {
 			if errors.Is(err, errDraining) {
-				s.log.Info("not done yet", "why", err)
+				s.log.Info("scaling is still in progress", "why", err)
 			} else {
-				s.log.Error("the cluster is not scaled", "error", err)
+				s.log.Error("failed to scale the cluster", "error", err)
 				wait = p.failed
 			}
 		}
@@ -182,7 +182,7 @@ func (c *counts) serve(ctx context.Context, address string, log *slog.Logger) (s
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
 		if !c.ready.Load() {
-			http.Error(w, "the last look at the cluster failed, or there was none", http.StatusServiceUnavailable)
+			http.Error(w, "the last reconciliation failed, or none has run yet", http.StatusServiceUnavailable)
 			return
 		}
 		_, _ = io.WriteString(w, "ok\n")
@@ -193,10 +193,10 @@ func (c *counts) serve(ctx context.Context, address string, log *slog.Logger) (s
 	go func() {
 		defer close(done)
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			log.Error("probes are not answered any more", "error", err)
+			log.Error("stopped serving probes", "error", err)
 		}
 	}()
-	log.Info("probes and metrics are served", "address", l.Addr().String())
+	log.Info("serving probes and metrics", "address", l.Addr().String())
 	return func() {
 		_ = server.Close()
 		<-done

@@ -197,12 +197,12 @@ func (s *scaler) shrink(ctx context.Context, w workload, n, to int) error {
 }
 
 // errDraining says that a node has not left yet; the next look goes on with it.
-var errDraining = errors.New("a node is still giving its knowledge bases away")
+var errDraining = errors.New("a node is still draining")
 
 // drained lets a node leave, and waits for it.
 func (s *scaler) drained(ctx context.Context, name string, at node) error {
 	if at.state == live {
-		s.log.Info("a node is drained", "node", name)
+		s.log.Info("draining node", "node", name)
 		if err := s.cluster.drain(ctx, name); err != nil {
 			return err
 		}

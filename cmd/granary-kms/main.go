@@ -50,8 +50,8 @@ func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 	}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
-	uri := flags.String("uri", "", "the key: aws-kms://…, gcp-kms://… or hcvault://…")
-	bind := flags.String("bind", "", "what the wrapped key is bound to")
+	uri := flags.String("uri", "", "KMS key URI: aws-kms://…, gcp-kms://… or hcvault://…")
+	bind := flags.String("bind", "", "associated data to bind the wrapped key to")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 		return err
 	}
 	if len(input) == 0 || len(input) > maxInput {
-		return fmt.Errorf("input of %d bytes, want 1 to %d", len(input), maxInput)
+		return fmt.Errorf("the input is %d bytes; it must be 1 to %d", len(input), maxInput)
 	}
 	do := key.Encrypt
 	if args[0] == "unwrap" {
@@ -95,10 +95,10 @@ func keyOf(ctx context.Context, uri string) (tink.AEAD, error) {
 	case strings.HasPrefix(uri, "hcvault://"):
 		c, err = vaultOf(uri)
 	default:
-		return nil, fmt.Errorf("--uri: %q is not aws-kms://, gcp-kms:// or hcvault://", uri)
+		return nil, fmt.Errorf("--uri: %q must start with aws-kms://, gcp-kms:// or hcvault://", uri)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("key service: %w", err)
+		return nil, fmt.Errorf("KMS: %w", err)
 	}
 	key, err := c.GetAEAD(uri)
 	if err != nil {

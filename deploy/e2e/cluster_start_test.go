@@ -22,7 +22,7 @@ func TestNodeToldToStopBeforeItIsReadyEndsInOrder_H3(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill() })
-	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(log.String(), "waits for it"); {
+	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(log.String(), "the database is unreachable"); {
 		if time.Now().After(deadline) {
 			t.Fatalf("the node does not wait for its database\n%s", log)
 		}

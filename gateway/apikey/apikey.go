@@ -45,7 +45,7 @@ var (
 )
 
 // ErrShape is every text that cannot be a key: it was mistyped, cut or made up.
-var ErrShape = errors.New("apikey: not a key")
+var ErrShape = errors.New("apikey: malformed API key")
 
 // Key is a key's text. It prints as [redacted]; [Key.Reveal] gives the text.
 type Key struct {
@@ -57,7 +57,7 @@ type Key struct {
 // New makes a key of a tenant, whose id the pepper's holders know for theirs.
 func New(tenant string, pepper []byte) (Key, error) {
 	if !tenants.MatchString(tenant) {
-		return Key{}, fmt.Errorf("apikey: %q is no tenant", tenant)
+		return Key{}, fmt.Errorf("apikey: invalid tenant id %q", tenant)
 	}
 	random := make([]byte, idBytes+secretBytes)
 	if _, err := rand.Read(random); err != nil {

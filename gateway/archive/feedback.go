@@ -15,7 +15,7 @@ func (r *reader) feedback(h *tar.Header) error {
 	n := 0
 	for line := range bytes.Lines(data) {
 		if n++; n > PageSize || !json.Valid(line) {
-			return invalidf("%s has more than %d lines, or one that is no JSON", h.Name, PageSize)
+			return invalidf("%s has more than %d lines or contains invalid JSON", h.Name, PageSize)
 		}
 		if err := r.sink.Feedback(bytes.TrimSpace(line)); err != nil {
 			return err
@@ -33,7 +33,7 @@ func (r *reader) testQuestions(h *tar.Header) error {
 		return err
 	}
 	if !json.Valid(data) {
-		return invalidf("%s is no JSON", h.Name)
+		return invalidf("%s is not valid JSON", h.Name)
 	}
 	return r.sink.TestQuestions(data)
 }

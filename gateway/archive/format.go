@@ -38,7 +38,7 @@ const (
 const PageSize = 500
 
 // ErrInvalid is an archive that is not one, or was changed or cut off.
-var ErrInvalid = errors.New("archive: not valid")
+var ErrInvalid = errors.New("archive: invalid")
 
 func invalidf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))

@@ -71,7 +71,7 @@ func (r *reader) read(next func() (*tar.Header, error)) (Summary, error) {
 	for {
 		h, err := next()
 		if errors.Is(err, io.EOF) {
-			return Summary{}, invalidf("it is cut off: there is no manifest")
+			return Summary{}, invalidf("truncated: the manifest is missing")
 		}
 		if err != nil {
 			return Summary{}, err
@@ -90,7 +90,7 @@ func (r *reader) read(next func() (*tar.Header, error)) (Summary, error) {
 			continue
 		}
 		if r.manifest.SourceNames != hex.EncodeToString(names.Sum(nil)) {
-			return Summary{}, invalidf("its sources are not those of the manifest")
+			return Summary{}, invalidf("the source files do not match the manifest")
 		}
 		return Summary{r.manifest, r.hash}, nil
 	}
@@ -118,7 +118,7 @@ func (s *source) cause(err error) error {
 		return s.err
 	case errors.Is(err, tar.ErrHeader), errors.Is(err, tar.ErrFieldTooLong), errors.Is(err, tar.ErrInsecurePath),
 		errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, tar.ErrWriteTooLong):
-		return invalidf("it is no tar file, or cut off")
+		return invalidf("not a tar file, or truncated")
 	}
 	return err
 }
@@ -126,11 +126,11 @@ func (s *source) cause(err error) error {
 // regular takes plain files only: no links, devices, folders, and none with holes.
 func regular(h *tar.Header) error {
 	if h.Typeflag != tar.TypeReg || h.Linkname != "" || h.Size < 0 {
-		return invalidf("the entry %.80q is no plain file", h.Name)
+		return invalidf("entry %.80q is not a regular file", h.Name)
 	}
 	for key := range h.PAXRecords {
 		if strings.HasPrefix(key, "GNU.sparse") {
-			return invalidf("the entry %.80q has holes", h.Name)
+			return invalidf("entry %.80q is a sparse file", h.Name)
 		}
 	}
 	return nil
@@ -140,7 +140,7 @@ func regular(h *tar.Header) error {
 func rest(t *tar.Reader, in io.Reader) error {
 	if _, err := t.Next(); !errors.Is(err, io.EOF) {
 		if err == nil {
-			err = invalidf("there is something behind the manifest")
+			err = invalidf("unexpected entry after the manifest")
 		}
 		return err
 	}
@@ -148,7 +148,7 @@ func rest(t *tar.Reader, in io.Reader) error {
 	for total := 0; ; {
 		n, err := in.Read(b)
 		if total += n; total > 1<<20 || len(bytes.Trim(b[:n], "\x00")) > 0 {
-			return invalidf("there is something behind its end")
+			return invalidf("unexpected data after the end of the archive")
 		}
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -184,7 +184,7 @@ type reader struct {
 func (r *reader) entry(h *tar.Header) (done bool, err error) {
 	switch {
 	case !r.began && h.Name != headerName:
-		return false, invalidf("it does not begin with %s", headerName)
+		return false, invalidf("the first entry must be %s", headerName)
 	case !r.began:
 		r.began = true
 		return false, r.header(h)
@@ -202,7 +202,7 @@ func (r *reader) entry(h *tar.Header) (done bool, err error) {
 		r.said++
 		return false, r.feedback(h)
 	}
-	return false, invalidf("the entry %.80q is none of an archive, or out of order", h.Name)
+	return false, invalidf("entry %.80q is unexpected or out of order", h.Name)
 }
 
 // whole reads a small entry into memory and notes it.
@@ -216,7 +216,7 @@ func (r *reader) whole(h *tar.Header, limit int64) ([]byte, error) {
 
 func whole(t *tar.Reader, h *tar.Header, limit int64) ([]byte, Entry, error) {
 	if h.Size > limit {
-		return nil, Entry{}, invalidf("the entry %.80q has %d bytes", h.Name, h.Size)
+		return nil, Entry{}, invalidf("entry %.80q has an invalid size of %d bytes", h.Name, h.Size)
 	}
 	data, err := io.ReadAll(t)
 	if err != nil {
@@ -233,26 +233,26 @@ func (r *reader) header(h *tar.Header) error {
 	}
 	var out Header
 	if err := json.Unmarshal(data, &out); err != nil {
-		return invalidf("%s is no JSON of a header", headerName)
+		return invalidf("%s is not a valid JSON header", headerName)
 	}
 	if out.Format != Format || out.Version != Version {
-		return invalidf("it is %.40q version %d, this release reads %q version %d", out.Format, out.Version, Format, Version)
+		return invalidf("unsupported format %.40q version %d; this release reads %q version %d", out.Format, out.Version, Format, Version)
 	}
 	if r.id != "" && out.KnowledgeBase.ID != r.id {
-		return invalidf("the folder of %.80q holds %.80q", r.id, out.KnowledgeBase.ID)
+		return invalidf("directory %.80q contains a different knowledge base, %.80q", r.id, out.KnowledgeBase.ID)
 	}
 	return r.sink.Header(out)
 }
 
 func (r *reader) source(sha string, size int64) error {
 	if _, twice := r.sources[sha]; twice {
-		return invalidf("the source %s is there twice", sha)
+		return invalidf("duplicate source file %s", sha)
 	}
 	if _, there := r.stored[sha]; there {
 		r.again += size
 	}
 	if size > r.lim.SourceSize || r.bytes+size-r.again > r.lim.SourceBytes || int64(len(r.sources)) >= r.lim.Documents {
-		return invalidf("its sources are larger or more than may be")
+		return invalidf("the source files exceed the size or count limit")
 	}
 	r.sources[sha] = size
 	r.bytes += size
@@ -261,7 +261,7 @@ func (r *reader) source(sha string, size int64) error {
 		return err
 	}
 	if !hashed.good {
-		return invalidf("the source %s was not read", sha)
+		return invalidf("source file %s was not read", sha)
 	}
 	return nil
 }
@@ -277,7 +277,7 @@ func (r *reader) page(h *tar.Header) error {
 	for lines.Scan() {
 		var d Document
 		if err := json.Unmarshal(lines.Bytes(), &d); err != nil {
-			return invalidf("a line of %s is no document", h.Name)
+			return invalidf("%s contains an invalid document record", h.Name)
 		}
 		if n++; n > PageSize {
 			return invalidf("%s has more than %d documents", h.Name, PageSize)
@@ -293,14 +293,14 @@ func (r *reader) document(d Document) error {
 	size, there := r.sources[d.SHA256]
 	switch {
 	case d.SHA256 == "" && d.URL == "":
-		return invalidf("the document %.128q has no source", d.ID)
+		return invalidf("document %.128q has no source file", d.ID)
 	case d.SHA256 != "" && (!there || size != d.Size):
-		return invalidf("the source of the document %.128q is not there before it", d.ID)
+		return invalidf("the source file of document %.128q is missing or out of order", d.ID)
 	case r.ids[d.ID] || d.ID == "":
-		return invalidf("the document %.128q is there twice, or has no id", d.ID)
+		return invalidf("document id %.128q is duplicated or empty", d.ID)
 	}
 	if r.docs++; r.docs > r.lim.Documents {
-		return invalidf("it has more than %d documents", r.lim.Documents)
+		return invalidf("the archive has more than %d documents", r.lim.Documents)
 	}
 	if r.ids == nil {
 		r.ids = make(map[string]bool)
@@ -319,7 +319,7 @@ func (r *reader) origin(d Document) error {
 	}
 	sum := sha256.Sum256([]byte(d.Origin))
 	if r.origins[sum] {
-		return invalidf("the document %.128q comes from where another one does", d.ID)
+		return invalidf("document %.128q has the same origin as another document", d.ID)
 	}
 	if r.origins == nil {
 		r.origins = make(map[[sha256.Size]byte]bool)
@@ -337,7 +337,7 @@ func (r *reader) end(h *tar.Header) error {
 	}
 	m := &r.manifest
 	if err := json.Unmarshal(data, m); err != nil {
-		return invalidf("%s is no JSON of a manifest", manifestName)
+		return invalidf("%s is not a valid JSON manifest", manifestName)
 	}
 	good := m.Version == Version && m.Documents == r.docs && m.Sources == int64(len(r.sources)) && m.SourceBytes == r.bytes &&
 		len(m.Entries) == len(entries)
@@ -345,7 +345,7 @@ func (r *reader) end(h *tar.Header) error {
 		good = m.Entries[i] == entries[i]
 	}
 	if !good {
-		return invalidf("what is in it is not what its manifest says")
+		return invalidf("the contents do not match the manifest")
 	}
 	r.hash = r.entries[len(r.entries)-1].SHA256
 	return nil
@@ -367,7 +367,7 @@ func (c *checked) Read(p []byte) (int, error) {
 	_, _ = c.sum.Write(p[:n])
 	if errors.Is(err, io.EOF) {
 		if c.good = hex.EncodeToString(c.sum.Sum(nil)) == c.want; !c.good {
-			return n, invalidf("the source %s has other bytes", c.want)
+			return n, invalidf("source file %s does not match its checksum", c.want)
 		}
 	}
 	return n, err

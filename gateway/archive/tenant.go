@@ -114,7 +114,7 @@ type tenantReader struct {
 func (r *tenantReader) next() (*tar.Header, error) {
 	h, err := r.tar.Next()
 	if errors.Is(err, io.EOF) {
-		return nil, invalidf("it is cut off: there is no manifest")
+		return nil, invalidf("truncated: the manifest is missing")
 	}
 	if err == nil {
 		err = regular(h)
@@ -150,7 +150,7 @@ func (r *tenantReader) own(name string, limit int64, take func([]byte) error) er
 		return err
 	}
 	if h.Name != name {
-		return invalidf("the entry %.80q is where %s should be", h.Name, name)
+		return invalidf("found entry %.80q, expected %s", h.Name, name)
 	}
 	data, e, err := whole(r.tar, h, limit)
 	if err != nil {
@@ -163,10 +163,10 @@ func (r *tenantReader) own(name string, limit int64, take func([]byte) error) er
 func (r *tenantReader) tenant(data []byte) error {
 	var h TenantHeader
 	if err := json.Unmarshal(data, &h); err != nil || len(h.Tenant) == 0 {
-		return invalidf("%s is no JSON of a tenant", tenantName)
+		return invalidf("%s is not a valid JSON tenant record", tenantName)
 	}
 	if h.Format != Format || h.Version != TenantVersion {
-		return invalidf("it is %.40q version %d, this release reads %q version %d of tenants", h.Format, h.Version, Format, TenantVersion)
+		return invalidf("unsupported format %.40q version %d; this release reads tenant archives of %q version %d", h.Format, h.Version, Format, TenantVersion)
 	}
 	return r.sink.Tenant(h)
 }
@@ -194,7 +194,7 @@ func lines[T any](name string, data []byte, most int, take func(T) error) error 
 		line, after, whole := bytes.Cut(data, []byte("\n"))
 		var v T
 		if err := json.Unmarshal(line, &v); err != nil || !whole {
-			return invalidf("a line of %s cannot be read", name)
+			return invalidf("%s contains an invalid line", name)
 		}
 		if n >= most {
 			return invalidf("%s has more than %d lines", name, most)
@@ -217,7 +217,7 @@ const maxDisplayName = 800 // bytes; the server takes 200 characters
 
 func (r *tenantReader) workspace(w Workspace) error {
 	if !resourceID.MatchString(w.ID) || len(w.DisplayName) > maxDisplayName || r.workspaces[w.ID] {
-		return invalidf("the workspace %.80q cannot be, or is there twice", w.ID)
+		return invalidf("workspace %.80q is invalid or duplicated", w.ID)
 	}
 	r.workspaces[w.ID] = true
 	return r.sink.Workspace(w)
@@ -226,11 +226,11 @@ func (r *tenantReader) workspace(w Workspace) error {
 func (r *tenantReader) grant(g Grant) error {
 	switch {
 	case g.Role != "viewer" && g.Role != "editor" && g.Role != "admin":
-		return invalidf("%.80q is no role", g.Role)
+		return invalidf("invalid role %.80q", g.Role)
 	case g.KnowledgeBase != "" && !resourceID.MatchString(g.KnowledgeBase):
-		return invalidf("%.80q is no knowledge base", g.KnowledgeBase)
+		return invalidf("invalid knowledge base id %.80q", g.KnowledgeBase)
 	case g.Workspace != "" && g.Workspace != defaultWorkspace && !r.workspaces[g.Workspace]:
-		return invalidf("the workspace %.80q of a role is not in it", g.Workspace)
+		return invalidf("a role refers to workspace %.80q, which is not in the archive", g.Workspace)
 	}
 	return nil
 }
@@ -242,7 +242,7 @@ func (r *tenantReader) binding(b Binding) error {
 	place := b
 	place.Role = ""
 	if b.Subject == "" || len(b.Subject) > 256 || r.bindings[place] {
-		return invalidf("the role of %.80q is there twice, or nobody's", b.Subject)
+		return invalidf("the role binding of %.80q is duplicated or has no subject", b.Subject)
 	}
 	r.bindings[place] = true
 	return r.sink.Binding(b)
@@ -250,7 +250,7 @@ func (r *tenantReader) binding(b Binding) error {
 
 func (r *tenantReader) key(k Key) error {
 	if k.ID == "" || len(k.ID) > 64 || len(k.DisplayName) > maxDisplayName || r.keys[k.ID] {
-		return invalidf("the API key %.80q is there twice, or has no id", k.ID)
+		return invalidf("API key id %.80q is duplicated or empty", k.ID)
 	}
 	r.keys[k.ID] = true
 	return r.sink.Key(k)
@@ -279,7 +279,7 @@ func (r *tenantReader) part(h *tar.Header) error {
 		}
 		name, ok := strings.CutPrefix(at.Name, dir)
 		if !ok {
-			return nil, invalidf("the part %s is cut off: there is no manifest", dir)
+			return nil, invalidf("%s is truncated: its manifest is missing", dir)
 		}
 		own := *at
 		own.Name = name
@@ -309,10 +309,10 @@ func (r *tenantReader) begin(h *tar.Header) (id, dir string, sink Sink, err erro
 	name, ok := strings.CutPrefix(h.Name, partDir)
 	id, _, inside := strings.Cut(name, "/")
 	if !ok || !inside || !resourceID.MatchString(id) || r.parts[id] {
-		return "", "", nil, invalidf("the entry %.80q is none of an archive, or out of order", h.Name)
+		return "", "", nil, invalidf("entry %.80q is unexpected or out of order", h.Name)
 	}
 	if r.parts[id] = true; len(r.parts) > r.lim.KnowledgeBases {
-		return "", "", nil, invalidf("it has more than %d knowledge bases", r.lim.KnowledgeBases)
+		return "", "", nil, invalidf("the archive has more than %d knowledge bases", r.lim.KnowledgeBases)
 	}
 	sink, err = r.sink.KnowledgeBase(id)
 	return id, partDir + id + "/", sink, err
@@ -334,7 +334,7 @@ func (r *tenantReader) end(h *tar.Header) (Summary, error) {
 	}
 	var m Manifest
 	if err := json.Unmarshal(data, &m); err != nil {
-		return Summary{}, invalidf("%s is no JSON of a manifest", manifestName)
+		return Summary{}, invalidf("%s is not a valid JSON manifest", manifestName)
 	}
 	good := m.Version == TenantVersion && m.Documents == r.sum.Documents && m.Sources == r.sum.Sources && m.SourceBytes == r.sum.SourceBytes &&
 		m.Erased == r.sum.Erased && len(m.Entries) == len(r.sum.Entries)
@@ -342,7 +342,7 @@ func (r *tenantReader) end(h *tar.Header) (Summary, error) {
 		good = m.Entries[i] == r.sum.Entries[i]
 	}
 	if !good {
-		return Summary{}, invalidf("what is in it is not what its manifest says")
+		return Summary{}, invalidf("the contents do not match the manifest")
 	}
 	return Summary{m, e.SHA256}, nil
 }

@@ -49,7 +49,7 @@ func (w *Writer) Source(sha string, size int64, r io.Reader) error {
 		return err
 	}
 	if n != size || hex.EncodeToString(h.Sum(nil)) != sha {
-		return fmt.Errorf("archive: source %s is not what it is said to be", sha)
+		return fmt.Errorf("archive: source file %s does not match its recorded size or checksum", sha)
 	}
 	w.seen[sha] = true
 	w.names.Write([]byte(sha))

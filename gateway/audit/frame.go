@@ -23,7 +23,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // errTorn: a segment ends in a frame that was not written to its end, or is damaged.
-var errTorn = errors.New("audit: the segment does not go on with a whole record")
+var errTorn = errors.New("audit: incomplete record in segment")
 
 func appendFrame(b []byte, a journal.Access) []byte {
 	start := len(b)
@@ -81,7 +81,7 @@ func onlyZeros(r io.Reader) error {
 	for {
 		n, err := r.Read(b[:])
 		if !isZero(b[:n]) {
-			return fmt.Errorf("%w: something stands behind zeros", errTorn)
+			return fmt.Errorf("%w: data after zero padding", errTorn)
 		}
 		if err != nil {
 			return err
@@ -102,7 +102,7 @@ func readMark(r io.Reader) error {
 	case err != nil:
 		return err
 	case string(mark[:]) != segmentMark:
-		return fmt.Errorf("%w: not a segment of the audit", errTorn)
+		return fmt.Errorf("%w: not an audit log segment", errTorn)
 	}
 	return nil
 }

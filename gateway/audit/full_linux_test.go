@@ -38,7 +38,7 @@ func TestI1_FullDiskRefusesCallsBeforeTheirWorkAndTakesTheRecordsOfThoseUnderWay
 				t.Fatal("the disk never is full")
 			}
 		}
-		if err := l.Ready(); !strings.Contains(err.Error(), "no room") || l.failed.Load() {
+		if err := l.Ready(); !strings.Contains(err.Error(), "no disk space") || l.failed.Load() {
 			t.Fatal(err)
 		}
 		for range reserveBytes / 2 / 8000 {

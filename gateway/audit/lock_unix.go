@@ -20,7 +20,7 @@ func lockFolder(dir string) (*os.File, error) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("audit: %s is another process's; choose another data folder", dir)
+			return nil, fmt.Errorf("audit: %s is locked by another process; use a different data directory", dir)
 		}
 		return nil, fmt.Errorf("audit: lock %s: %w", dir, err)
 	}

@@ -46,12 +46,12 @@ const (
 )
 
 // ErrUnavailable says that a record could not be made durable.
-var ErrUnavailable = errors.New("audit: the log cannot be written")
+var ErrUnavailable = errors.New("audit: cannot write the audit log")
 
 // errNoRoom says so while the log can take what makes room.
 var errNoRoom = fmt.Errorf("%w: %w", ErrUnavailable, journal.ErrFull)
 
-var errClosed = fmt.Errorf("%w: it is closed", ErrUnavailable)
+var errClosed = fmt.Errorf("%w: the log is closed", ErrUnavailable)
 
 // Config says where the log is and where it goes.
 type Config struct {
@@ -139,7 +139,7 @@ func Open(cfg Config) (*Log, error) {
 func open(cfg Config, d disk) (*Log, error) {
 	boot, err := uuid.NewV7()
 	if err != nil {
-		return nil, fmt.Errorf("audit: name of the stream: %w", err)
+		return nil, fmt.Errorf("audit: generate stream name: %w", err)
 	}
 	l := &Log{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), disk: d, now: time.Now,
 		queue: make(chan *entry, queueLength), quit: make(chan struct{}), done: make(chan struct{}),
@@ -240,14 +240,14 @@ func (l *Log) await(e *entry) error {
 		return errClosed
 	case <-late.C:
 		l.refused.Add(1)
-		return fmt.Errorf("%w: it does not keep up", ErrUnavailable)
+		return fmt.Errorf("%w: the write queue is full", ErrUnavailable)
 	}
 	select {
 	case err := <-e.done:
 		return err
 	case <-late.C:
 		l.refused.Add(1)
-		return fmt.Errorf("%w: the disk does not answer", ErrUnavailable)
+		return fmt.Errorf("%w: the disk is not responding", ErrUnavailable)
 	case <-l.done:
 	}
 	select { // the last group was answered before done
@@ -259,7 +259,7 @@ func (l *Log) await(e *entry) error {
 }
 
 func (l *Log) full() error {
-	return fmt.Errorf("%w: %d bytes wait for the store", ErrUnavailable, l.backlog.Load())
+	return fmt.Errorf("%w: a backlog of %d bytes is waiting for the store", ErrUnavailable, l.backlog.Load())
 }
 
 // Ready tells whether a record could be written now: a call is better refused before it
@@ -273,9 +273,9 @@ func (l *Log) Ready() error {
 	case l.failed.Load():
 		return fmt.Errorf("%w: the last write failed", ErrUnavailable)
 	case began > 0 && l.now().UnixNano()-began > int64(recordTime):
-		return fmt.Errorf("%w: the disk does not answer", ErrUnavailable)
+		return fmt.Errorf("%w: the disk is not responding", ErrUnavailable)
 	case l.left.Load() < 0 && l.spare.failing.Load():
-		return fmt.Errorf("%w: there is no room for more records", errNoRoom)
+		return fmt.Errorf("%w: no disk space for more records", errNoRoom)
 	case l.backlog.Load() > l.cfg.MaxBytes:
 		return l.full()
 	}

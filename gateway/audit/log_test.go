@@ -245,14 +245,14 @@ func TestI1_WhatWaitsForTheStoreIsBoundedOnTheDiskAndTold(t *testing.T) {
 		t.Fatalf("%v with %d bytes on the disk", err, size)
 	}
 	s.away.Store(false)
-	for late := time.Now().Add(time.Minute); l.Ready() != nil || told.has("little of the audit waits") == 0; time.Sleep(10 * time.Millisecond) {
+	for late := time.Now().Add(time.Minute); l.Ready() != nil || told.has("backlog is back to normal") == 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(late) {
 			t.Fatal(l.Ready(), told.text)
 		}
 	}
 	check(t, l.Record(call("acme", n-1)), l.Close(t.Context()))
 	wantOnce(t, stored(t, s, "acme"), n)
-	if told.has("half of what may wait") != 1 || told.has("calls are refused") != 1 || told.has("little of the audit waits") != 1 {
+	if told.has("backlog has reached half") != 1 || told.has("backlog is full") != 1 || told.has("backlog is back to normal") != 1 {
 		t.Fatal(told.text)
 	}
 }

@@ -99,7 +99,7 @@ func (l *Log) keep(seg *segment) bool {
 
 func (l *Log) remove(number int64) {
 	if err := l.disk.remove(number); err != nil && !isGone(err) {
-		l.log.Warn("a shipped segment of the audit stays, it will be shipped again", slog.Any("error", err))
+		l.log.Warn("failed to delete a shipped audit log segment; it will be shipped again", slog.Any("error", err))
 	}
 }
 
@@ -112,7 +112,7 @@ func (l *Log) shipSegment(ctx context.Context, seg *segment) bool {
 		batch, size, err := r.batch()
 		if err != nil && !errors.Is(err, io.EOF) {
 			l.lost.Add(1)
-			l.log.Error("a segment of the audit is damaged, what stands behind the damage is lost",
+			l.log.Error("audit log segment is corrupt; records after the corruption are lost",
 				slog.String("segment", segmentName(seg.number)), slog.Int64("at", r.at), slog.Any("error", err))
 		}
 		if err != nil { // the rest, if there is any, is zeros or damaged
@@ -161,14 +161,14 @@ func (l *Log) deliver(ctx context.Context, batch []journal.Access) bool {
 		if err == nil {
 			l.shipped.Add(int64(len(batch)))
 			if told {
-				l.log.Info("the store takes the audit again")
+				l.log.Info("audit log shipping resumed")
 			}
 			return true
 		}
 		l.shipErrors.Add(1)
 		if !told && ctx.Err() == nil {
 			told = true
-			l.log.Warn("the store does not take the audit, it waits on this machine's disk", slog.Any("error", err))
+			l.log.Warn("cannot ship the audit log to the store; buffering it on local disk", slog.Any("error", err))
 		}
 		t := time.NewTimer(wait)
 		select {

@@ -134,11 +134,11 @@ func (l *Log) warn(backlog int64) {
 	wait := []any{slog.Int64("bytes", backlog), slog.Int64("most", l.cfg.MaxBytes)}
 	switch now {
 	case 0:
-		l.log.Info("little of the audit waits for the store again", wait...)
+		l.log.Info("audit log backlog is back to normal", wait...)
 	case 1:
-		l.log.Warn("half of what may wait of the audit waits for the store", wait...)
+		l.log.Warn("audit log backlog has reached half of audit.max_backlog_bytes", wait...)
 	default:
-		l.log.Error("as much of the audit waits for the store as may: calls are refused until it takes some", wait...)
+		l.log.Error("audit log backlog is full; requests are rejected until the store accepts records", wait...)
 	}
 }
 
@@ -189,7 +189,7 @@ func (l *Log) rotate() error {
 // fail gives the segment up: what is behind its durable part may or may not be on the
 // disk, so the numbers used for it are never used again.
 func (l *Log) fail(err error) {
-	l.log.Error("the audit cannot be written: requests are refused until it can", slog.Any("error", err))
+	l.log.Error("cannot write the audit log; requests are rejected until it recovers", slog.Any("error", err))
 	l.failed.Store(true)
 	l.active.end()
 	l.active = nil
@@ -217,7 +217,7 @@ func (l *Log) mend() {
 	l.active = s
 	l.left.Store(s.forNew())
 	l.failed.Store(false)
-	l.log.Info("the audit can be written again")
+	l.log.Info("audit log is writable again")
 }
 
 // summarise records how many calls of strangers were only counted.

@@ -34,10 +34,10 @@ const (
 
 // ErrToken is every token that is not good. The reasons are for a log, not for
 // whoever sent it.
-var ErrToken = errors.New("auth: token is not good")
+var ErrToken = errors.New("auth: invalid token")
 
 // ErrGrant is a grant no token can be made of.
-var ErrGrant = errors.New("auth: grant is not valid")
+var ErrGrant = errors.New("auth: cannot issue token")
 
 // Token is a signed token. It prints as [redacted]; [Token.Reveal] gives the text.
 type Token string
@@ -127,11 +127,11 @@ func FromPEM(text []byte) (*Authority, error) {
 
 func newAuthority(key ed25519.PrivateKey, now func() time.Time) (*Authority, error) {
 	if len(key) != ed25519.PrivateKeySize {
-		return nil, fmt.Errorf("%w: %d bytes are no Ed25519 key", ErrKey, len(key))
+		return nil, fmt.Errorf("%w: %d bytes is not the size of an Ed25519 key", ErrKey, len(key))
 	}
 	public, ok := key.Public().(ed25519.PublicKey)
 	if !ok {
-		return nil, fmt.Errorf("%w: no Ed25519 public key", ErrKey)
+		return nil, fmt.Errorf("%w: not an Ed25519 public key", ErrKey)
 	}
 	return &Authority{
 		key: key, public: public, now: now, seen: newCache(cacheEntries, cacheTime),
@@ -151,7 +151,7 @@ func newParser(audience string, now func() time.Time) *jwt.Parser {
 // Issue makes a token. Errors are [ErrGrant].
 func (a *Authority) Issue(g Grant) (Token, error) {
 	if !(gateway.Principal{Tenant: g.Tenant, Subject: g.Subject}).Valid() {
-		return "", fmt.Errorf("%w: tenant %q or subject %q", ErrGrant, g.Tenant, g.Subject)
+		return "", fmt.Errorf("%w: invalid tenant %q or subject %q", ErrGrant, g.Tenant, g.Subject)
 	}
 	for _, r := range g.Roles {
 		if r != gateway.RoleViewer && r != gateway.RoleEditor && r != gateway.RoleAdmin {
@@ -167,7 +167,7 @@ func (a *Authority) sign(c claims, audience, subject string, life time.Duration)
 		life = DefaultLife
 	}
 	if life < 0 || life > MaxLife {
-		return "", fmt.Errorf("%w: life %v is not in (0, %v]", ErrGrant, life, MaxLife)
+		return "", fmt.Errorf("%w: lifetime %v must be positive and at most %v", ErrGrant, life, MaxLife)
 	}
 	now := a.now()
 	c.RegisteredClaims = jwt.RegisteredClaims{
@@ -180,7 +180,7 @@ func (a *Authority) sign(c claims, audience, subject string, life time.Duration)
 		return "", fmt.Errorf("auth: sign: %w", err)
 	}
 	if len(signed) > maxTokenBytes {
-		return "", fmt.Errorf("%w: the token would have %d bytes", ErrGrant, len(signed))
+		return "", fmt.Errorf("%w: the token is too large (%d bytes)", ErrGrant, len(signed))
 	}
 	return Token(signed), nil
 }
@@ -229,7 +229,7 @@ func (a *Authority) keyFor(t *jwt.Token) (any, error) {
 		case name == "alg":
 		case name == "typ" && value == "JWT":
 		default:
-			return nil, fmt.Errorf("%w: header %q", ErrToken, name)
+			return nil, fmt.Errorf("%w: unsupported header %q", ErrToken, name)
 		}
 	}
 	if len(a.others) == 0 {

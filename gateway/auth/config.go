@@ -94,17 +94,17 @@ func (c *IssuerConfig) checkTrust() error {
 	case c.Issuer == "":
 		return errors.New("issuer is not set")
 	case c.Issuer == Issuer:
-		return errors.New("the name is that of this server's own tokens")
+		return errors.New("this issuer name is reserved for the server's own tokens")
 	case len(c.Audiences) == 0 || slices.Contains(c.Audiences, ""):
-		return errors.New("audiences: name at least one; a token for anybody would be one for nobody")
+		return errors.New("audiences: at least one audience is required")
 	case len(c.Algorithms) == 0:
-		return errors.New("algorithms: name at least one")
+		return errors.New("algorithms: at least one algorithm is required")
 	case *c.Leeway < 0 || *c.Leeway > MaxLeeway:
-		return fmt.Errorf("leeway is not in 0..%v", MaxLeeway)
+		return fmt.Errorf("leeway must be between 0 and %v", MaxLeeway)
 	}
 	for _, a := range c.Algorithms {
 		if methods[a] == nil {
-			return fmt.Errorf("algorithms: %q is none of RS, PS, ES with 256, 384, 512, or EdDSA", a)
+			return fmt.Errorf("algorithms: %q is not supported; use RS, PS or ES with 256, 384 or 512, or EdDSA", a)
 		}
 	}
 	return nil
@@ -119,7 +119,7 @@ func (c *IssuerConfig) checkSource() error {
 	}
 	switch {
 	case named != 1:
-		return errors.New("set one of jwks_url, jwks_file and discovery")
+		return errors.New("set exactly one of jwks_url, jwks_file and discovery")
 	case c.URL != "":
 		return checkURL(c.URL)
 	case c.Discovery:
@@ -131,27 +131,27 @@ func (c *IssuerConfig) checkSource() error {
 func (c *IssuerConfig) checkMeaning() error {
 	for name, role := range c.Roles {
 		if ok := kb.ValidRole(kb.Role(role)); c.Operator && role != gateway.RoleOperator || !c.Operator && !ok {
-			return fmt.Errorf("roles: %q cannot mean %q", name, role)
+			return fmt.Errorf("roles: cannot map %q to %q", name, role)
 		}
 	}
 	if c.Tenant != "" && (len(c.Tenants) > 0 || c.Operator) || c.Operator && len(c.Tenants) > 0 {
-		return errors.New("tenant, tenants and operator exclude each other")
+		return errors.New("tenant, tenants and operator are mutually exclusive")
 	}
 	if c.TenantNames != nil && (c.Tenant != "" || c.Operator) {
-		return errors.New("tenant_names means nothing with tenant or operator")
+		return errors.New("tenant_names cannot be combined with tenant or operator")
 	}
 	for name, t := range c.TenantNames {
 		if !gateway.ValidTenant(t) {
-			return fmt.Errorf("tenant_names: %q cannot mean %q, which is not a tenant", name, t)
+			return fmt.Errorf("tenant_names: cannot map %q to %q, which is not a valid tenant id", name, t)
 		}
 	}
 	for _, t := range append(slices.Clone(c.Tenants), c.Tenant) {
 		if t != "" && !gateway.ValidTenant(t) || t == "" && slices.Contains(c.Tenants, "") {
-			return fmt.Errorf("%q is not a tenant", t)
+			return fmt.Errorf("%q is not a valid tenant id", t)
 		}
 	}
 	if p := c.SubjectPrefix; p != "" && (!(gateway.Operator{Subject: p}).Valid() || strings.HasPrefix(p, "key:") || len(p) > 64) {
-		return fmt.Errorf("subject_prefix: %q cannot begin a subject", p)
+		return fmt.Errorf("subject_prefix: %q is not a valid subject prefix", p)
 	}
 	return checkScopes(c.Scopes)
 }
@@ -159,7 +159,7 @@ func (c *IssuerConfig) checkMeaning() error {
 func checkScopes(scopes []string) error {
 	for _, scope := range scopes { // they stand in a header
 		if scope == "" || strings.ContainsFunc(scope, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '"' || r == '\\' }) {
-			return fmt.Errorf("scopes: %q is not a scope", scope)
+			return fmt.Errorf("scopes: %q is not a valid scope", scope)
 		}
 	}
 	return nil
@@ -183,12 +183,12 @@ func completeAll(list []IssuerConfig) ([]IssuerConfig, error) {
 			errs = append(errs, err)
 		}
 		if names[c.Issuer] {
-			errs = append(errs, fmt.Errorf("%w %q is there twice", ErrIssuer, c.Issuer))
+			errs = append(errs, fmt.Errorf("%w %q is configured twice", ErrIssuer, c.Issuer))
 		}
 		names[c.Issuer] = true
 		for _, a := range c.Audiences {
 			if operator, taken := audiences[a]; taken && operator != c.Operator {
-				errs = append(errs, fmt.Errorf("%w %q: the audience %q would be both tenants' and operators'", ErrIssuer, c.Issuer, a))
+				errs = append(errs, fmt.Errorf("%w %q: audience %q cannot be used for both tenants and operators", ErrIssuer, c.Issuer, a))
 			}
 			audiences[a] = c.Operator
 		}

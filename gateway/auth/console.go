@@ -29,14 +29,14 @@ func (c *IssuerConfig) checkConsole() error {
 	case client.ClientID == "":
 		return errors.New("console.client_id is not set")
 	case client.IDToken && !slices.Contains(c.Audiences, client.ClientID):
-		return errors.New("console.id_token: ID tokens are made for the client, so its id has to be among the audiences")
+		return errors.New("console.id_token: audiences must include the client id, because ID tokens are issued to the client")
 	}
 	for name := range client.Parameters {
 		switch name {
 		case "client_secret":
-			return errors.New("console.parameters are told to anybody: register the console as a public client, without client_secret")
+			return errors.New("console.parameters are public: register the console as a public client and remove client_secret")
 		case "client_id", "redirect_uri", "response_type", "response_mode", "scope", "state", "nonce", "code_challenge", "code_challenge_method":
-			return fmt.Errorf("console.parameters: the console sets %q by itself", name)
+			return fmt.Errorf("console.parameters: %q is reserved; the console sets it", name)
 		}
 	}
 	if err := errors.Join(checkURL(c.Issuer), checkScopes(client.Scopes)); err != nil {
@@ -67,7 +67,7 @@ func DiscoverEndpoints(ctx context.Context, issuer string) (Endpoints, error) {
 		return Endpoints{}, err
 	}
 	if doc.Authorization == "" || doc.Token == "" {
-		return Endpoints{}, errors.New("discovery lacks authorization_endpoint or token_endpoint")
+		return Endpoints{}, errors.New("the OIDC discovery document lacks authorization_endpoint or token_endpoint")
 	}
 	for _, address := range []string{doc.Authorization, doc.Token, doc.Revocation, doc.EndSession} {
 		if err := checkURL(address); address != "" && err != nil {

@@ -10,12 +10,12 @@ import (
 
 func TestConsoleClientIsChecked_J1(t *testing.T) {
 	for want, client := range map[string]ConsoleClient{
-		"<nil>":                {ClientID: "granary", IDToken: true, Parameters: map[string]string{"audience": "granary"}},
-		"client_id is not set": {},
-		"among the audiences":  {ClientID: "console", IDToken: true},
-		"is not a scope":       {ClientID: "console", Scopes: []string{"two words"}},
-		`sets "state"`:         {ClientID: "console", Parameters: map[string]string{"state": "fixed"}},
-		"public client":        {ClientID: "console", Parameters: map[string]string{"client_secret": "s3cret"}},
+		"<nil>":                  {ClientID: "granary", IDToken: true, Parameters: map[string]string{"audience": "granary"}},
+		"client_id is not set":   {},
+		"audiences must include": {ClientID: "console", IDToken: true},
+		"is not a valid scope":   {ClientID: "console", Scopes: []string{"two words"}},
+		`"state" is reserved`:    {ClientID: "console", Parameters: map[string]string{"state": "fixed"}},
+		"public client":          {ClientID: "console", Parameters: map[string]string{"client_secret": "s3cret"}},
 	} {
 		err := CheckIssuers([]IssuerConfig{{Issuer: "https://login.example", Audiences: []string{"granary"},
 			Algorithms: []string{"RS256"}, Discovery: true, Console: &client}})

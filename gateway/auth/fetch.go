@@ -51,11 +51,11 @@ func get(ctx context.Context, c *http.Client, from string, limit int64) ([]byte,
 	}
 	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %d", from, res.StatusCode)
+		return nil, fmt.Errorf("%s returned HTTP %d", from, res.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(res.Body, limit+1))
 	if err == nil && int64(len(body)) > limit {
-		err = fmt.Errorf("%s answers more than %d bytes", from, limit)
+		err = fmt.Errorf("%s returned more than %d bytes", from, limit)
 	}
 	return body, err
 }
@@ -75,10 +75,10 @@ func discover(ctx context.Context, c *http.Client, issuer string) (discovery, er
 	}
 	var doc discovery
 	if err := json.Unmarshal(body, &doc); err != nil {
-		return discovery{}, fmt.Errorf("%w: discovery answers no JSON", ErrKeySet)
+		return discovery{}, fmt.Errorf("%w: the OIDC discovery document is not valid JSON", ErrKeySet)
 	}
 	if doc.Issuer != issuer {
-		return discovery{}, fmt.Errorf("%w: discovery answers for the issuer %.256q", ErrKeySet, doc.Issuer)
+		return discovery{}, fmt.Errorf("%w: the OIDC discovery document names a different issuer, %.256q", ErrKeySet, doc.Issuer)
 	}
 	return doc, nil
 }
@@ -87,10 +87,10 @@ func discover(ctx context.Context, c *http.Client, issuer string) (discovery, er
 func checkURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" {
-		return fmt.Errorf("%.256q is not an address of the web without user and fragment", text)
+		return fmt.Errorf("%.256q must be an absolute URL without credentials or fragment", text)
 	}
 	if u.Scheme != "https" && (u.Scheme != "http" || !local(u.Hostname())) {
-		return fmt.Errorf("%.256q is not https", text)
+		return fmt.Errorf("%.256q must use https", text)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func readSet(path string) ([]byte, error) {
 	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxSetBytes+1))
 	if err == nil && len(text) > maxSetBytes {
-		err = fmt.Errorf("%s has more than %d bytes", path, maxSetBytes)
+		err = fmt.Errorf("%s is larger than %d bytes", path, maxSetBytes)
 	}
 	return text, err
 }

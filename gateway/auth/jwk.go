@@ -86,10 +86,10 @@ func parseSet(text []byte) (keys []publicKey, skipped []error, err error) {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if err := json.Unmarshal(text, &set); err != nil {
-		return nil, nil, fmt.Errorf("%w: it is not JSON", ErrKeySet)
+		return nil, nil, fmt.Errorf("%w: invalid JSON", ErrKeySet)
 	}
 	if len(set.Keys) > maxKeys {
-		return nil, nil, fmt.Errorf("%w: it has %d keys, more than %d", ErrKeySet, len(set.Keys), maxKeys)
+		return nil, nil, fmt.Errorf("%w: %d keys exceed the limit of %d", ErrKeySet, len(set.Keys), maxKeys)
 	}
 	for i, raw := range set.Keys {
 		var j jwk
@@ -105,7 +105,7 @@ func parseSet(text []byte) (keys []publicKey, skipped []error, err error) {
 		keys = append(keys, k)
 	}
 	if len(keys) == 0 {
-		return nil, skipped, fmt.Errorf("%w: it has no key that is good for checking tokens: %w", ErrKeySet, errors.Join(skipped...))
+		return nil, skipped, fmt.Errorf("%w: no usable verification key: %w", ErrKeySet, errors.Join(skipped...))
 	}
 	return keys, skipped, nil
 }
@@ -113,18 +113,18 @@ func parseSet(text []byte) (keys []publicKey, skipped []error, err error) {
 func (j jwk) public() (publicKey, error) {
 	switch {
 	case j.D != "":
-		return publicKey{}, errors.New("it is a private key: whoever reads the set can sign")
+		return publicKey{}, errors.New("private key in the JWKS: anyone who can read it can sign tokens")
 	case j.Use != "" && j.Use != "sig":
-		return publicKey{}, fmt.Errorf("its use is %.16q", j.Use)
+		return publicKey{}, fmt.Errorf("unsupported use %.16q", j.Use)
 	case j.KeyOps != nil && !slices.Contains(j.KeyOps, "verify"):
-		return publicKey{}, errors.New("its key_ops have no verify")
+		return publicKey{}, errors.New("key_ops does not include verify")
 	}
 	out := publicKey{kid: j.Kid, alg: j.Alg}
 	if out.alg == "Ed25519" { // the fully specified name of RFC 9864
 		out.alg = "EdDSA"
 	}
 	if out.alg != "" && methods[out.alg] == nil {
-		return publicKey{}, fmt.Errorf("its algorithm is %.16q", j.Alg)
+		return publicKey{}, fmt.Errorf("unsupported algorithm %.16q", j.Alg)
 	}
 	var err error
 	switch j.Kty {
@@ -135,14 +135,14 @@ func (j jwk) public() (publicKey, error) {
 	case "OKP":
 		out.key, err = j.ed25519()
 	default:
-		err = fmt.Errorf("its type is %.16q", j.Kty)
+		err = fmt.Errorf("unsupported key type %.16q", j.Kty)
 	}
 	if err != nil {
 		return publicKey{}, err
 	}
 	out.text = strings.Join([]string{j.Kid, j.Alg, j.Kty, j.Crv, j.X, j.Y, j.N, j.E}, "|")
 	if out.alg != "" && !out.fits(out.alg) {
-		return publicKey{}, fmt.Errorf("its type is not that of its algorithm %s", out.alg)
+		return publicKey{}, fmt.Errorf("the key type does not match algorithm %s", out.alg)
 	}
 	return out, nil
 }
@@ -156,13 +156,13 @@ func (j jwk) rsa() (*rsa.PublicKey, error) {
 	n, ok := number(j.N)
 	e, ok2 := number(j.E)
 	if !ok || !ok2 || n.Bit(0) == 0 {
-		return nil, errors.New("it is no RSA key")
+		return nil, errors.New("invalid RSA key")
 	}
 	if bits := n.BitLen(); bits < minRSABits || bits > maxRSABits {
-		return nil, fmt.Errorf("it has %d bits, not %d to %d", bits, minRSABits, maxRSABits)
+		return nil, fmt.Errorf("the RSA key has %d bits; it must have %d to %d", bits, minRSABits, maxRSABits)
 	}
 	if e.BitLen() > 31 || e.Int64() < 3 || e.Bit(0) == 0 {
-		return nil, errors.New("its exponent is not an odd number of 3 to 2^31")
+		return nil, errors.New("the RSA exponent must be an odd number between 3 and 2^31")
 	}
 	return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
 }
@@ -175,17 +175,17 @@ func (j jwk) ec() (*ecdsa.PublicKey, error) {
 		}
 	}
 	if curve == nil {
-		return nil, fmt.Errorf("its curve is %.16q", j.Crv)
+		return nil, fmt.Errorf("unsupported curve %.16q", j.Crv)
 	}
 	size := (curve.Params().BitSize + 7) / 8
 	x, err := base64.RawURLEncoding.DecodeString(j.X)
 	y, err2 := base64.RawURLEncoding.DecodeString(j.Y)
 	if err != nil || err2 != nil || len(x) != size || len(y) != size {
-		return nil, errors.New("its coordinates have another size")
+		return nil, errors.New("the coordinates have the wrong size for the curve")
 	}
 	key, err := ecdsa.ParseUncompressedPublicKey(curve, slices.Concat([]byte{4}, x, y))
 	if err != nil {
-		return nil, errors.New("it is no point of its curve")
+		return nil, errors.New("the point is not on the curve")
 	}
 	return key, nil
 }
@@ -193,10 +193,10 @@ func (j jwk) ec() (*ecdsa.PublicKey, error) {
 func (j jwk) ed25519() (ed25519.PublicKey, error) {
 	x, err := base64.RawURLEncoding.DecodeString(j.X)
 	if j.Crv != "Ed25519" || err != nil || len(x) != ed25519.PublicKeySize {
-		return nil, errors.New("it is no Ed25519 key")
+		return nil, errors.New("invalid Ed25519 key")
 	}
 	if smallOrder(x) {
-		return nil, errors.New("it is a point of small order: anybody can sign for it")
+		return nil, errors.New("the key is a small-order point, so anyone can forge signatures")
 	}
 	return x, nil
 }

@@ -39,7 +39,7 @@ func readKey(path string) (ed25519.PrivateKey, error) {
 		return nil, fmt.Errorf("%w: %w", ErrKeyFile, err)
 	}
 	if mode := info.Mode().Perm(); exposed(mode, ownerOf(info), os.Geteuid()) {
-		return nil, fmt.Errorf("%w: %s has mode %04o; others than its owner may use it (want 0600, or 0640 if it is root's)", ErrKeyFile, path, mode)
+		return nil, fmt.Errorf("%w: %s has mode %04o and is accessible to other users (use 0600, or 0640 if root owns it)", ErrKeyFile, path, mode)
 	}
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -68,15 +68,15 @@ func exposed(mode fs.FileMode, owner, user int) bool {
 func parseKey(text []byte) (ed25519.PrivateKey, error) {
 	block, _ := pem.Decode(text)
 	if block == nil || block.Type != pemType {
-		return nil, fmt.Errorf("%w: there is no PEM block %q", ErrKey, pemType)
+		return nil, fmt.Errorf("%w: no PEM block %q found", ErrKey, pemType)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("%w: it is no PKCS #8 key", ErrKey)
+		return nil, fmt.Errorf("%w: not a PKCS #8 key", ErrKey)
 	}
 	key, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("%w: it is a %T, not an Ed25519 key", ErrKey, parsed)
+		return nil, fmt.Errorf("%w: got %T, expected an Ed25519 key", ErrKey, parsed)
 	}
 	return key, nil
 }

@@ -29,7 +29,7 @@ const (
 	mostWaiting = 256
 )
 
-var errNoKey = errors.New("auth: no key of the issuer is the token's")
+var errNoKey = errors.New("auth: no key in the issuer's JWKS matches the token")
 
 // keySet is the keys of one issuer, read when they are needed. Safe for concurrent use.
 type keySet struct {
@@ -125,7 +125,7 @@ func (s *keySet) find(alg, kid string, now time.Time) []publicKey {
 // missing tells a key that does not exist from keys that cannot be had.
 func (s *keySet) missing(now time.Time) error {
 	if s.failed || len(s.keys) == 0 || now.Sub(s.fresh) >= staleAfter {
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The issuer's keys cannot be read now; try again.").After(refetchAfter)
+		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The token issuer's signing keys (JWKS) are unavailable. Retry later.").After(refetchAfter)
 	}
 	return errNoKey
 }
@@ -181,7 +181,7 @@ func (s *keySet) took(text []byte, err error, at time.Time) {
 	defer s.mu.Unlock()
 	s.reading, s.failed = nil, err != nil
 	if err != nil {
-		s.log.Warn("the keys of an issuer cannot be read", slog.String("issuer", s.name),
+		s.log.Warn("failed to load the issuer's JWKS", slog.String("issuer", s.name),
 			slog.Int("keys", len(s.keys)), slog.Time("since", s.fresh), slog.Any("error", err))
 		return
 	}
@@ -191,9 +191,9 @@ func (s *keySet) took(text []byte, err error, at time.Time) {
 	}
 	s.keys = keys
 	s.generation++
-	s.log.Info("keys of an issuer", slog.String("issuer", s.name), slog.Int("keys", len(keys)))
+	s.log.Info("loaded the issuer's JWKS", slog.String("issuer", s.name), slog.Int("keys", len(keys)))
 	for _, why := range skipped {
-		s.log.Warn("a key of an issuer is not used", slog.String("issuer", s.name), slog.Any("error", why))
+		s.log.Warn("ignoring an unusable key in the issuer's JWKS", slog.String("issuer", s.name), slog.Any("error", why))
 	}
 }
 

@@ -19,7 +19,7 @@ type OperatorGrant struct {
 // Errors are [ErrGrant].
 func (a *Authority) IssueOperator(g OperatorGrant) (Token, error) {
 	if !(gateway.Operator{Subject: g.Subject}).Valid() {
-		return "", fmt.Errorf("%w: subject %q", ErrGrant, g.Subject)
+		return "", fmt.Errorf("%w: invalid subject %q", ErrGrant, g.Subject)
 	}
 	return a.sign(claims{Roles: []string{gateway.RoleOperator}}, OperatorAudience, g.Subject, g.Life)
 }

@@ -86,13 +86,13 @@ func (m mistake) Error() string { return string(m) }
 func read(w http.ResponseWriter, r *http.Request) (in request, filter string, err error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
-		return in, "", mistake("The request cannot be read, or has more than 1 MiB.")
+		return in, "", mistake("The request body is unreadable or larger than 1 MiB.")
 	}
 	if len(body) == 0 {
 		return in, "", nil
 	}
 	if err := json.Unmarshal(body, &in); err != nil {
-		return in, "", mistake("The request is not the JSON that Dify's External Knowledge API describes: " + err.Error() + ".")
+		return in, "", mistake("The request body does not match Dify's External Knowledge API: " + err.Error() + ".")
 	}
 	if in.Condition != nil {
 		filter, err = in.Condition.filter()
@@ -116,15 +116,15 @@ func refuse(w http.ResponseWriter, r *http.Request, p inside.Problem) {
 	case p.Status == http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", `Bearer realm="granary"`)
 		if scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " "); !strings.EqualFold(scheme, "Bearer") {
-			tell(w, p.Status, codeHeader, "Authorization has to be: Bearer, a space, and an API key of Granary.")
+			tell(w, p.Status, codeHeader, "The Authorization header must have the form: Bearer API_KEY.")
 			return
 		}
 		tell(w, p.Status, codeCredential, "The API key is not valid.")
 	case p.Status == http.StatusForbidden:
 		tell(w, p.Status, codeCredential, p.Message)
 	case p.Reason == kb.ReasonKnowledgeBaseNotFound, p.Field == "knowledge_base":
-		tell(w, http.StatusNotFound, codeNoKnowledge, "There is no such knowledge base, or the API key may not see it. "+
-			"The external knowledge ID is an id that `granary kb list` shows.")
+		tell(w, http.StatusNotFound, codeNoKnowledge, "The knowledge base does not exist, or the API key has no access to it. Use an id from `granary kb list` as "+
+			"the external knowledge ID.")
 	default:
 		tell(w, p.Status, p.Status, p.Message)
 	}

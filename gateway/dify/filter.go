@@ -44,7 +44,7 @@ func (c *conditions) filter() (string, error) {
 	case "or":
 		word = " OR "
 	default:
-		return "", mistake(fmt.Sprintf("logical_operator is and or or, not %q.", c.Operator))
+		return "", mistake(fmt.Sprintf(`logical_operator must be "and" or "or", not %q.`, c.Operator))
 	}
 	var parts []string
 	for _, one := range c.Conditions {
@@ -61,12 +61,12 @@ func (c *conditions) filter() (string, error) {
 
 func (c condition) filter() (string, error) {
 	if len(c.Name) == 0 {
-		return "", mistake("A metadata condition has no name.")
+		return "", mistake("Each metadata condition requires a name.")
 	}
 	parts := make([]string, 0, len(c.Name))
 	for _, name := range c.Name {
 		if name == "" {
-			return "", mistake("A metadata condition has an empty name.")
+			return "", mistake("A metadata condition must not have an empty name.")
 		}
 		part, err := c.compare("metadata." + inside.Quote(name))
 		if err != nil {
@@ -93,7 +93,7 @@ func (c condition) compare(key string) (string, error) {
 	case nil:
 		return "", nil
 	case map[string]any:
-		return "", mistake("The value of a metadata condition is a text, a number, a boolean or a list.")
+		return "", mistake("The value of a metadata condition must be a string, number, boolean or list.")
 	}
 	text := textOf(c.Value)
 	switch c.Operator {
@@ -116,7 +116,7 @@ func (c condition) compare(key string) (string, error) {
 	}
 	sign, ok := signs[c.Operator]
 	if !ok {
-		return "", mistake(fmt.Sprintf("There is no comparison_operator %q.", c.Operator))
+		return "", mistake(fmt.Sprintf("Unknown comparison_operator %q.", c.Operator))
 	}
 	return key + " " + sign + " " + inside.Quote(text), nil
 }
@@ -127,7 +127,7 @@ var signs = map[string]string{"is": "=", "is not": "!=", "=": "=", "≠": "!=", 
 // edge compares the beginning or the end, which a star of the text itself would hide.
 func edge(key, text, pattern string, hidden bool) (string, error) {
 	if hidden {
-		return "", mistake(fmt.Sprintf("Granary cannot look for a beginning or end that is a star, as in %q: take contains.", text))
+		return "", mistake(fmt.Sprintf("Prefix and suffix matches cannot start or end with an asterisk, as in %q. Use contains instead.", text))
 	}
 	if text == "" {
 		return key + ` : "*"`, nil

@@ -91,7 +91,7 @@ func serve(next http.Handler, protocol string, log *slog.Logger, id func([]strin
 			log.ErrorContext(r.Context(), "internal error", slog.String("protocol", protocol), slog.String("request_id", c.id),
 				slog.String("error", fmt.Sprintf("panic: %v\n%s", v, debug.Stack())))
 			if !out.begun {
-				http.Error(out, "Internal error; the server's log has it under request id "+c.id+".", http.StatusInternalServerError)
+				http.Error(out, "Internal error. The server log has details under request id "+c.id+".", http.StatusInternalServerError)
 			}
 		}()
 		next.ServeHTTP(out, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))

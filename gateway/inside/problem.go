@@ -33,7 +33,7 @@ func ProblemOf(err error) Problem {
 		p.Code, p.Message = e.Code(), e.Message()
 		p.read(e)
 	case errors.Is(err, context.DeadlineExceeded):
-		p.Code, p.Reason, p.Message = connect.CodeDeadlineExceeded, "DEADLINE_EXCEEDED", "The deadline passed before the request was done."
+		p.Code, p.Reason, p.Message = connect.CodeDeadlineExceeded, "DEADLINE_EXCEEDED", "The deadline was exceeded before the request completed."
 	case errors.Is(err, context.Canceled):
 		p.Code, p.Reason, p.Message = connect.CodeCanceled, "", "The request was cancelled."
 	}

@@ -63,12 +63,12 @@ func Door(cfg Config) inside.Door {
 // ServeHTTP implements http.Handler.
 func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if origin := r.Header.Get("Origin"); origin != "" && origin != d.PublicURL && !d.OriginAllowed(origin) {
-		http.Error(w, "Pages of "+origin+" may not call this server: allowed_origins in its configuration lacks it.", http.StatusForbidden)
+		http.Error(w, "The origin "+origin+" is not allowed (CORS). Add it to allowed_origins in the server configuration.", http.StatusForbidden)
 		return
 	}
 	if r.URL.Query().Has("access_token") {
 		d.challenge(w, r, `error="invalid_request"`)
-		http.Error(w, "A token in the address ends up in logs. Send it in the header Authorization, after Bearer and a space.", http.StatusBadRequest)
+		http.Error(w, "Do not send tokens in the URL, where they end up in logs. Use the header Authorization: Bearer TOKEN.", http.StatusBadRequest)
 		return
 	}
 	if _, err := d.access.WhoAmI(r.Context(), &v1.WhoAmIRequest{}); err != nil {

@@ -128,7 +128,7 @@ func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
 		}
 	}
 	alone := start(t, mcp.Config{})
-	if res, body := ask(t, "GET", alone+"/.well-known/oauth-protected-resource/mcp", ""); res.StatusCode != 404 || !strings.Contains(body, "API keys") {
+	if res, body := ask(t, "GET", alone+"/.well-known/oauth-protected-resource/mcp", ""); res.StatusCode != 404 || !strings.Contains(body, "API key") {
 		t.Errorf("without issuers: %d %s", res.StatusCode, body)
 	}
 }

@@ -22,7 +22,7 @@ type resource struct {
 // metadata serves what is said of /mcp, or of /mcp/ID, to anybody.
 func (c Config) metadata(w http.ResponseWriter, r *http.Request) {
 	if len(c.Issuers) == 0 {
-		http.Error(w, "This server takes API keys and tokens that `granary token issue` makes. There is nobody to log in to.", http.StatusNotFound)
+		http.Error(w, "OAuth login is not configured on this server. Use an API key or a token from `granary token issue`.", http.StatusNotFound)
 		return
 	}
 	path := strings.TrimPrefix(r.URL.Path, wellKnown)

@@ -31,11 +31,11 @@ func (b *newBatchRequest) documents() ([]*v1.FileDocument, error) {
 	}
 	switch {
 	case len(b.Files) > 0 && len(b.FileIDs) > 0:
-		return nil, wire.Invalid("files", "A batch has file_ids or files, not both.")
+		return nil, wire.Invalid("files", "Set either 'file_ids' or 'files', not both.")
 	case len(files) == 0:
-		return nil, wire.Invalid("file_ids", "A batch needs file_ids or files.")
+		return nil, wire.Invalid("file_ids", "Either 'file_ids' or 'files' is required.")
 	case len(files) > batchMost:
-		return nil, wire.Invalid(at, fmt.Sprintf("A batch has at most %d files.", batchMost))
+		return nil, wire.Invalid(at, fmt.Sprintf("A batch can contain at most %d files.", batchMost))
 	}
 	out := make([]*v1.FileDocument, len(files))
 	for i := range files {

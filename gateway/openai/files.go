@@ -35,9 +35,9 @@ func (e *fileExpiry) put(spec *v1.FileSpec) error {
 	ttl := time.Duration(e.Seconds) * time.Second
 	switch {
 	case e.Anchor != "created_at":
-		return wire.Invalid("expires_after.anchor", "The anchor of a file's end is created_at.")
+		return wire.Invalid("expires_after.anchor", "The expiration anchor of a file must be 'created_at'.")
 	case e.Seconds < int64(fileLeast/time.Second) || e.Seconds > int64(fileMost/time.Second):
-		return wire.Invalid("expires_after.seconds", fmt.Sprintf("A file ends after %d to %d seconds.", int64(fileLeast/time.Second), int64(fileMost/time.Second)))
+		return wire.Invalid("expires_after.seconds", fmt.Sprintf("A file must expire after %d to %d seconds.", int64(fileLeast/time.Second), int64(fileMost/time.Second)))
 	}
 	spec.Expiration = &v1.FileSpec_Ttl{Ttl: durationpb.New(ttl)}
 	return nil
@@ -51,7 +51,7 @@ func (f *form) expiry() (*fileExpiry, error) {
 	}
 	n, err := strconv.ParseInt(seconds, 10, 64)
 	if err != nil {
-		return nil, wire.Invalid("expires_after.seconds", "The end of a file is a number of seconds.")
+		return nil, wire.Invalid("expires_after.seconds", "The expiration of a file must be a number of seconds.")
 	}
 	return &fileExpiry{Anchor: anchor, Seconds: n}, nil
 }

@@ -32,7 +32,7 @@ var (
 // text is the filter in the language of the API. at is where it stands in the request.
 func (f *filter) text(at string, depth int) (string, error) {
 	if depth > maxFilterDepth {
-		return "", wire.Invalid(at, fmt.Sprintf("Filters nest deeper than %d levels.", maxFilterDepth))
+		return "", wire.Invalid(at, fmt.Sprintf("Filters can be nested at most %d levels deep.", maxFilterDepth))
 	}
 	if f.Type == "and" || f.Type == "or" {
 		return f.joined(at, depth)
@@ -41,20 +41,20 @@ func (f *filter) text(at string, depth int) (string, error) {
 	f.Key = cmp.Or(f.Key, f.Same)
 	switch {
 	case !known:
-		return "", wire.Invalid(at+".type", "A filter's type is eq, ne, gt, gte, lt, lte, in, nin, and or or.")
+		return "", wire.Invalid(at+".type", "The filter type must be one of: eq, ne, gt, gte, lt, lte, in, nin, and, or.")
 	case f.Key == "":
-		return "", wire.Invalid(at+".key", "A comparison needs the key of an attribute.")
+		return "", wire.Invalid(at+".key", "A comparison filter requires an attribute key.")
 	case f.Value == nil:
-		return "", wire.Invalid(at+".value", "A comparison needs a value.")
+		return "", wire.Invalid(at+".value", "A comparison filter requires a value.")
 	case f.Filters != nil:
-		return "", wire.Invalid(at+".filters", "Only filters of the types and, or have filters.")
+		return "", wire.Invalid(at+".filters", "Only 'and' and 'or' filters can contain nested filters.")
 	}
 	value, many, err := operand(at+".value", *f.Value)
 	if err != nil {
 		return "", err
 	}
 	if many != (op == "IN") {
-		return "", wire.Invalid(at+".value", "The types in and nin take a list of values, all others take one.")
+		return "", wire.Invalid(at+".value", "'in' and 'nin' filters require a list of values. Other types require a single value.")
 	}
 	out := inside.Nothing
 	if value != "" { // an empty list
@@ -74,7 +74,7 @@ func (f *filter) text(at string, depth int) (string, error) {
 
 func (f *filter) joined(at string, depth int) (string, error) {
 	if len(f.Filters) == 0 || f.Key != "" || f.Value != nil {
-		return "", wire.Invalid(at+".filters", "The types and, or take a list of filters.")
+		return "", wire.Invalid(at+".filters", "'and' and 'or' filters require a list of filters.")
 	}
 	parts := make([]string, len(f.Filters))
 	for i := range f.Filters {
@@ -113,7 +113,7 @@ func operand(at string, raw json.RawMessage) (text string, many bool, err error)
 		case bool:
 			parts[i] = inside.Quote(fmt.Sprint(v))
 		default:
-			return "", false, wire.Invalid(at, "A value is a text, a number or a boolean.")
+			return "", false, wire.Invalid(at, "A filter value must be a string, number or boolean.")
 		}
 	}
 	return strings.Join(parts, ", "), many, nil

@@ -33,7 +33,7 @@ type form struct {
 func (s *server) receive(r *http.Request, field string) (*form, error) {
 	reader, err := r.MultipartReader()
 	if err != nil {
-		return nil, wire.Invalid(field, "This call takes a form (multipart/form-data) with a file in the field '"+field+"'.")
+		return nil, wire.Invalid(field, "This endpoint requires multipart/form-data with a file in the field '"+field+"'.")
 	}
 	out := &form{fields: map[string]string{}}
 	for n := 0; ; n++ {
@@ -53,7 +53,7 @@ func (s *server) receive(r *http.Request, field string) (*form, error) {
 			continue
 		}
 		if out.token != "" {
-			return nil, wire.Invalid(field, "The form has more than one file.")
+			return nil, wire.Invalid(field, "The form must contain exactly one file.")
 		}
 		if err := out.take(r.Context(), s, part); err != nil {
 			return nil, err
@@ -67,9 +67,9 @@ func (s *server) receive(r *http.Request, field string) (*form, error) {
 
 func brokenForm(err error) *wire.Error {
 	if err == nil {
-		return wire.Invalid("", "The form has too many fields, or one that is too long.")
+		return wire.Invalid("", "The form has too many fields, or a field is too long.")
 	}
-	return wire.Invalid("", "The form broke off, or is malformed.")
+	return wire.Invalid("", "The form is truncated or malformed.")
 }
 
 func (f *form) take(ctx context.Context, s *server, part *multipart.Part) error {

@@ -47,7 +47,7 @@ func TestL1_FormsThatBreakOffMakeNoFile(t *testing.T) {
 		fields("purpose", "assistants"):                                              "'file'",
 		fields("file|a.txt", "x"):                                                    "'purpose'",
 		fields("purpose", strings.Repeat("x", 5000)):                                 "too long",
-		fields("file|a", "x", "file|b", "y"):                                         "more than one file",
+		fields("file|a", "x", "file|b", "y"):                                         "exactly one file",
 		fields("file|a", "x", "purpose", "p", "expires_after[anchor]", "created_at"): "number of seconds",
 	} {
 		if status, _, body := call("POST", "/v1/files", formType, form); status != 400 || !strings.Contains(body, want) {

@@ -33,7 +33,7 @@ func pageOf(q url.Values, most, usual int) (p page, err error) {
 	p = page{limit: usual, order: v1.ListOrder_LIST_ORDER_NEWEST_FIRST, after: q.Get("after")}
 	if text := q.Get("limit"); text != "" {
 		if p.limit, err = strconv.Atoi(text); err != nil || p.limit < 1 || p.limit > most {
-			return p, wire.Invalid("limit", fmt.Sprintf("The limit is a number from 1 to %d.", most))
+			return p, wire.Invalid("limit", fmt.Sprintf("'limit' must be between 1 and %d.", most))
 		}
 	}
 	switch q.Get("order") {
@@ -41,13 +41,13 @@ func pageOf(q url.Values, most, usual int) (p page, err error) {
 	case "asc":
 		p.order = v1.ListOrder_LIST_ORDER_OLDEST_FIRST
 	default:
-		return p, wire.Invalid("order", "The order is asc or desc.")
+		return p, wire.Invalid("order", "'order' must be 'asc' or 'desc'.")
 	}
 	before := q.Get("before")
 	switch {
 	case before == "":
 	case p.after != "":
-		return p, wire.Invalid("before", "A page stands after one element or before one, not both.")
+		return p, wire.Invalid("before", "Set either 'after' or 'before', not both.")
 	default:
 		p.after, p.back = before, true
 		p.order = v1.ListOrder_LIST_ORDER_OLDEST_FIRST + v1.ListOrder_LIST_ORDER_NEWEST_FIRST - p.order
@@ -70,7 +70,7 @@ func (s *server) listStores(_ http.ResponseWriter, r *http.Request) (any, error)
 	}
 	after := strings.TrimPrefix(p.after, storePrefix)
 	if after != "" && !baseID.MatchString(after) {
-		return nil, wire.Invalid("after", "This is no id of a vector store.")
+		return nil, wire.Invalid("after", "Invalid vector store id.")
 	}
 	got, err := s.bases.ListKnowledgeBases(r.Context(), &v1.ListKnowledgeBasesRequest{PageSize: int32(p.limit), Order: p.order, After: after, Full: true})
 	if err != nil {
@@ -123,7 +123,7 @@ func (s *server) listStoreFiles(_ http.ResponseWriter, r *http.Request) (any, er
 	case inProgress, completed, failed, cancelled:
 		in.States = statesOf(status)
 	default:
-		return nil, wire.Invalid("filter", "The filter is in_progress, completed, failed or cancelled.")
+		return nil, wire.Invalid("filter", "'filter' must be one of: in_progress, completed, failed, cancelled.")
 	}
 	if r.PathValue("batch") != "" {
 		if in.Batch, err = batchOfPath(r); err != nil {

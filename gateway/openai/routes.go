@@ -131,5 +131,5 @@ func (s *server) unknown(_ http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	there = append(there, elsewhere...)
 	slices.Sort(there)
-	return nil, notFound("UNKNOWN_OPERATION", "", "Unknown request: %s %.200s. There are %s, and what is below them.", r.Method, r.URL.Path, strings.Join(there, ", "))
+	return nil, notFound("UNKNOWN_OPERATION", "", "Unknown request: %s %.200s. Supported endpoints are under %s.", r.Method, r.URL.Path, strings.Join(there, ", "))
 }

@@ -31,7 +31,7 @@ func (t *texts) UnmarshalJSON(data []byte) error {
 		return nil
 	}
 	if json.Unmarshal(data, (*[]string)(t)) != nil {
-		return wire.Invalid("query", "The query is a text, or a list of texts.")
+		return wire.Invalid("query", "'query' must be a string or a list of strings.")
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (q *searchRequest) retrieval() (*v1.RetrievalConfig, error) {
 	out := &v1.RetrievalConfig{Fusion: v1.Fusion_FUSION_CONVEX.Enum(), TopN: proto.Int32(hitsUsual)}
 	if q.Most != nil {
 		if *q.Most < 1 || *q.Most > hitsMost {
-			return nil, wire.Invalid("max_num_results", fmt.Sprintf("There are 1 to %d results.", hitsMost))
+			return nil, wire.Invalid("max_num_results", fmt.Sprintf("'max_num_results' must be between 1 and %d.", hitsMost))
 		}
 		out.TopN = q.Most
 	}
@@ -65,16 +65,16 @@ func (q *searchRequest) retrieval() (*v1.RetrievalConfig, error) {
 	case o.Ranker == "none":
 		out.Rerank = proto.Bool(false)
 	case o.Ranker != "" && o.Ranker != "auto" && !strings.HasPrefix(o.Ranker, "default"):
-		return nil, wire.Invalid("ranking_options.ranker", "The ranker is none, auto or default-2024-11-15.")
+		return nil, wire.Invalid("ranking_options.ranker", "'ranker' must be one of: none, auto, default-2024-11-15.")
 	}
 	if t := q.Ranking.Threshold; t < 0 || t > 1 {
-		return nil, wire.Invalid("ranking_options.score_threshold", "The threshold is a number from 0 to 1.")
+		return nil, wire.Invalid("ranking_options.score_threshold", "'score_threshold' must be between 0 and 1.")
 	} else if t > 0 {
 		out.MinScore = &t
 	}
 	if h := q.Ranking.Hybrid; h != nil {
 		if h.Embedding < 0 || h.Text < 0 || h.Embedding+h.Text == 0 {
-			return nil, wire.Invalid("ranking_options.hybrid_search", "One of the two weights is above 0, and none below.")
+			return nil, wire.Invalid("ranking_options.hybrid_search", "Weights must not be negative, and at least one must be greater than 0.")
 		}
 		out.KeywordWeight = proto.Float64(h.Text / (h.Embedding + h.Text))
 	}
@@ -84,7 +84,7 @@ func (q *searchRequest) retrieval() (*v1.RetrievalConfig, error) {
 // request makes the search of the API, without a query.
 func (q *searchRequest) request(store string) (*v1.SearchRequest, error) {
 	if len(q.Query) == 0 || len(q.Query) > queriesMost || slices.Contains(q.Query, "") {
-		return nil, wire.Invalid("query", fmt.Sprintf("A search needs a query, or a list of up to %d, none of which is empty.", queriesMost))
+		return nil, wire.Invalid("query", fmt.Sprintf("'query' must be a non-empty string, or a list of up to %d non-empty strings.", queriesMost))
 	}
 	out := &v1.SearchRequest{KnowledgeBase: store}
 	var err error

@@ -24,7 +24,7 @@ func typedOf(at string, attributes map[string]any) (map[string]*v1.MetadataValue
 		case bool:
 			out[key] = &v1.MetadataValue{Value: &v1.MetadataValue_Boolean{Boolean: v}}
 		default:
-			return nil, wire.Invalid(at, fmt.Sprintf("The value of '%.64s' is no text, number or boolean.", key))
+			return nil, wire.Invalid(at, fmt.Sprintf("The value of '%.64s' must be a string, number or boolean.", key))
 		}
 	}
 	return out, nil

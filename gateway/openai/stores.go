@@ -33,9 +33,9 @@ func (e *expiresAfter) idle() (*durationpb.Duration, error) {
 	case e == nil:
 		return nil, nil
 	case e.Anchor != lastActive:
-		return nil, wire.Invalid("expires_after.anchor", "The anchor of a vector store's end is last_active_at.")
+		return nil, wire.Invalid("expires_after.anchor", "The expiration anchor of a vector store must be 'last_active_at'.")
 	case e.Days < 1 || e.Days > 36_500:
-		return nil, wire.Invalid("expires_after.days", "A vector store ends after 1 to 36500 days.")
+		return nil, wire.Invalid("expires_after.days", "A vector store must expire after 1 to 36500 days.")
 	}
 	return durationpb.New(time.Duration(e.Days) * day), nil
 }
@@ -90,7 +90,7 @@ func (s *server) undo(r *http.Request, store *v1.KnowledgeBase, cause error) err
 		return cause
 	}
 	e := *wire.ErrorOf(cause)
-	e.Message += fmt.Sprintf(" The vector store '%s' was made, without files.", storeOf(store).ID)
+	e.Message += fmt.Sprintf(" The vector store '%s' was created without files.", storeOf(store).ID)
 	return &e
 }
 

@@ -48,7 +48,7 @@ func (s *server) uploadOfPath(r *http.Request) (*upload, error) {
 		return nil, notFound("UPLOAD_INVALID", "upload_id", "No upload found with this id.")
 	}
 	if s.now().After(u.end()) {
-		return nil, wire.Invalid("upload_id", "The upload is older than 24 hours.")
+		return nil, wire.Invalid("upload_id", "The upload expired after 24 hours. Start a new upload.")
 	}
 	return &u, nil
 }
@@ -89,9 +89,9 @@ func (s *server) createUpload(w http.ResponseWriter, r *http.Request) (any, erro
 	}
 	switch {
 	case in.Filename == "" || in.Purpose == "":
-		return nil, wire.Invalid("filename", "An upload needs bytes, filename, mime_type and purpose.")
+		return nil, wire.Invalid("filename", "An upload requires 'bytes', 'filename', 'mime_type' and 'purpose'.")
 	case in.Bytes < 1 || in.Bytes > uploadMost:
-		return nil, wire.Invalid("bytes", fmt.Sprintf("An upload has 1 to %d bytes.", uploadMost))
+		return nil, wire.Invalid("bytes", fmt.Sprintf("The upload size must be between 1 and %d bytes.", uploadMost))
 	}
 	u := &upload{Bytes: in.Bytes, Filename: in.Filename, Type: mediaTypeOf(in.Filename, in.MimeType), Purpose: in.Purpose, Expires: in.Expires, Created: s.now().Unix()}
 	return s.checked(r, u.object("pending", nil))
@@ -132,12 +132,12 @@ func (u *upload) tokens(parts []string) ([]string, error) {
 		size, token, ok := strings.Cut(strings.TrimPrefix(id, partPrefix), ".")
 		n, err := strconv.ParseInt(size, 10, 64)
 		if !ok || err != nil || n < 0 {
-			return nil, wire.Invalid(fmt.Sprintf("part_ids[%d]", i), "This is no id of a part.")
+			return nil, wire.Invalid(fmt.Sprintf("part_ids[%d]", i), "Invalid part id.")
 		}
 		out[i], sum = token, sum+n
 	}
 	if sum != u.Bytes {
-		return nil, wire.Invalid("part_ids", fmt.Sprintf("The parts have %d bytes, and the upload was to have %d.", sum, u.Bytes))
+		return nil, wire.Invalid("part_ids", fmt.Sprintf("The parts total %d bytes, but the upload declared %d.", sum, u.Bytes))
 	}
 	return out, nil
 }
@@ -189,7 +189,7 @@ func (s *server) compare(r *http.Request, f *v1.File, want string) error {
 	if _, err := s.files.DeleteFile(r.Context(), &v1.DeleteFileRequest{Name: f.GetName()}); err != nil {
 		return err
 	}
-	return wire.Invalid("md5", "The parts have another MD5 sum: something changed on the way, or their order is wrong.")
+	return wire.Invalid("md5", "The MD5 checksum does not match. A part is corrupt, or the parts are in the wrong order.")
 }
 
 // cancelUpload says that an upload is given up. Its parts are gone within a day.

@@ -74,13 +74,13 @@ func (v values) put(fields protoreflect.FieldDescriptors, name string, steps []s
 	f := named(fields, steps[0])
 	switch {
 	case f == nil:
-		return wrong("There is no field %.100q. A form has the fields of DocumentSpec, such as knowledgeBase, and files.", name)
+		return wrong("Unknown form field %.100q. The form accepts files and the fields of DocumentSpec, such as knowledgeBase.", name)
 	case len(steps) == 1 && f.Kind() == protoreflect.StringKind && !f.IsList() && !f.IsMap():
 		v[f.JSONName()] = value
 	case len(steps) == 1 && f.Message() != nil && strings.HasPrefix(strings.TrimSpace(value), "{"):
 		var object values
 		if err := json.Unmarshal([]byte(value), &object); err != nil {
-			return wrong("The field %.100q is no JSON object: %v.", name, err)
+			return wrong("The field %.100q must be a JSON object: %v.", name, err)
 		}
 		for k, inner := range object {
 			v.in(f.JSONName())[k] = inner
@@ -94,7 +94,7 @@ func (v values) put(fields protoreflect.FieldDescriptors, name string, steps []s
 	case f.Message() != nil:
 		return v.in(f.JSONName()).put(f.Message().Fields(), name, path(steps[1]), value)
 	default:
-		return wrong("There is nothing inside of the field %.100q.", steps[0])
+		return wrong("The field %.100q has no subfields.", steps[0])
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (v values) request() (*v1.CreateDocumentRequest, error) {
 	request := &v1.CreateDocumentRequest{Spec: &v1.DocumentSpec{}}
 	if err := protojson.Unmarshal(text, request); err != nil {
 		reason := strings.TrimLeftFunc(strings.TrimPrefix(err.Error(), "proto:"), unicode.IsSpace)
-		return nil, wrong("The form's fields cannot be read: %.300s.", reason)
+		return nil, wrong("Invalid form fields: %.300s.", reason)
 	}
 	if request.Spec == nil {
 		request.Spec = &v1.DocumentSpec{}

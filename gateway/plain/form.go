@@ -89,7 +89,7 @@ func (f *forms) fail(w http.ResponseWriter, r *http.Request, err error, added in
 	if e, ok := errors.AsType[*connect.Error](err); !ok { // the time is over
 		err = connect.NewError(p.Code, p.Message)
 	} else if added > 0 {
-		more := connect.NewError(e.Code(), fmt.Sprintf("%s (Of the files, the first %d are added.)", e.Message(), added))
+		more := connect.NewError(e.Code(), fmt.Sprintf("%s (The first %d files were added.)", e.Message(), added))
 		for _, d := range e.Details() {
 			more = more.WithDetail(d)
 		}
@@ -121,7 +121,7 @@ func (f *forms) add(ctx context.Context, r *http.Request) ([][]byte, error) {
 	r.Body = &patient{ctx, r.Body, f.cfg.Reading}
 	parts, err := r.MultipartReader()
 	if err != nil {
-		return nil, wrong("This is no form with files: %v.", err)
+		return nil, wrong("The request is not a valid multipart form: %v.", err)
 	}
 	values, files, err := f.read(ctx, parts)
 	if err != nil {
@@ -132,7 +132,7 @@ func (f *forms) add(ctx context.Context, r *http.Request) ([][]byte, error) {
 		return nil, err
 	}
 	if request.GetSpec().GetKnowledgeBase() == "" {
-		return nil, wrong("The form does not say where its files belong: add -F knowledgeBase=handbook.")
+		return nil, wrong("The form must name a knowledge base: add -F knowledgeBase=handbook.")
 	}
 	if key := r.Header.Get("Idempotency-Key"); request.GetSpec().GetRequestId() == "" {
 		request.Spec.RequestId = key
@@ -157,7 +157,7 @@ func (f *forms) read(ctx context.Context, parts *multipart.Reader) (values, []*u
 		case err != nil:
 			return nil, nil, broken(ctx, err)
 		case n == maxFiles+maxFields, len(files) == maxFiles:
-			return nil, nil, wrong("A form has %d files at most.", maxFiles)
+			return nil, nil, wrong("A form can contain at most %d files.", maxFiles)
 		}
 		if !isFile(part) {
 			text, err := io.ReadAll(io.LimitReader(part, int64(left)+1))
@@ -165,7 +165,7 @@ func (f *forms) read(ctx context.Context, parts *multipart.Reader) (values, []*u
 				return nil, nil, broken(ctx, err)
 			}
 			if left -= len(text); left < 0 {
-				return nil, nil, wrong("With %.100q the fields are too long. Send a long text as a file.", part.FormName())
+				return nil, nil, wrong("The form fields exceed the size limit at %.100q. Send long text as a file.", part.FormName())
 			}
 			if err := fields.set(part.FormName(), string(text)); err != nil {
 				return nil, nil, err
@@ -230,7 +230,7 @@ func (f *forms) create(ctx context.Context, request *v1.CreateDocumentRequest, f
 	for i, file := range files {
 		one, ok := proto.Clone(request).(*v1.CreateDocumentRequest)
 		if !ok {
-			return nil, errors.New("a clone has another type")
+			return nil, errors.New("cloned message has an unexpected type")
 		}
 		if key != "" && i > 0 { // a key is good for one change
 			one.Spec.RequestId = fmt.Sprintf("%s.%d", key, i+1)
@@ -270,7 +270,7 @@ func broken(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return wrong("The form is broken off or not written as forms are: %v.", err)
+	return wrong("The form is truncated or malformed: %v.", err)
 }
 
 // patient gives a client that sends a long form the time for it.

@@ -91,7 +91,7 @@ func (m *Mux) post(w http.ResponseWriter, r *http.Request, spec connect.Spec, ne
 	case taken(kind, stream) || spec.Procedure == "" && taken(kind, true):
 		next.ServeHTTP(w, r)
 	case spec.StreamType == connect.StreamTypeBidi && r.ProtoMajor < 2:
-		m.refuse(w, r, http.StatusHTTPVersionNotSupported, "This method needs HTTP/2.")
+		m.refuse(w, r, http.StatusHTTPVersionNotSupported, "This method requires HTTP/2.")
 	case kind == "multipart/form-data" && takesForms(spec.Procedure):
 		m.Forms.ServeHTTP(w, r)
 	case !maybeJSON(kind):
@@ -145,22 +145,22 @@ func (m *Mux) wrongMethod(w http.ResponseWriter, r *http.Request, spec connect.S
 	address := m.base(r) + spec.Procedure
 	if r.Method != http.MethodGet || spec.IdempotencyLevel != connect.IdempotencyNoSideEffects || spec.StreamType != connect.StreamTypeUnary {
 		w.Header().Set("Allow", http.MethodPost)
-		m.refuse(w, r, http.StatusMethodNotAllowed, "Methods are called by POST, not by %s: curl -d '{…}' %s.%s", r.Method, address, m.Help(r, spec.Procedure))
+		m.refuse(w, r, http.StatusMethodNotAllowed, "This method requires POST, not %s: curl -d '{…}' %s.%s", r.Method, address, m.Help(r, spec.Procedure))
 		return
 	}
 	status := http.StatusBadRequest
 	if r.URL.Query().Has("encoding") && r.URL.Query().Has("message") {
 		status = http.StatusUnsupportedMediaType
 	}
-	m.refuse(w, r, status, "A GET has its message in the address: curl -G -d encoding=json --data-urlencode 'message={…}' %s. "+
-		"Or send it by POST: curl -d '{…}' %s.%s", address, address, m.Help(r, spec.Procedure))
+	m.refuse(w, r, status, "A GET request must carry its message in the query string: curl -G -d encoding=json --data-urlencode "+
+		"'message={…}' %s. Or use POST: curl -d '{…}' %s.%s", address, address, m.Help(r, spec.Procedure))
 }
 
 func (m *Mux) wrongType(w http.ResponseWriter, r *http.Request, kind string, spec connect.Spec) {
 	w.Header().Set("Accept-Post", "application/json")
-	text := fmt.Sprintf("This method takes JSON, not %.100q: curl -H 'Content-Type: application/json' -d '{…}' %s.", kind, m.base(r)+r.URL.Path)
+	text := fmt.Sprintf("This method requires JSON, not %.100q: curl -H 'Content-Type: application/json' -d '{…}' %s.", kind, m.base(r)+r.URL.Path)
 	if spec.Procedure == "" || spec.Procedure == filesGoTo || takesForms(spec.Procedure) || kind == "multipart/form-data" {
-		text += fmt.Sprintf(" Files are sent as a form: curl -F knowledgeBase=… -F file=@… %s.", m.base(r)+filesGoTo)
+		text += fmt.Sprintf(" Upload files as a multipart form: curl -F knowledgeBase=… -F file=@… %s.", m.base(r)+filesGoTo)
 	}
 	m.refuse(w, r, http.StatusUnsupportedMediaType, "%s%s", text, m.Help(r, spec.Procedure))
 }
@@ -176,11 +176,11 @@ func (m *Mux) nothing(w http.ResponseWriter, r *http.Request) {
 	}
 	if len(allowed) > 0 {
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
-		m.refuse(w, r, http.StatusMethodNotAllowed, "This address takes %s, not %s.", strings.Join(allowed, " and "), r.Method)
+		m.refuse(w, r, http.StatusMethodNotAllowed, "This endpoint accepts %s, not %s.", strings.Join(allowed, " and "), r.Method)
 		return
 	}
 	// Without the address: it may have a credential that somebody put into it.
-	e := kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "There is nothing at this address.%s", m.Suggest(r, r.URL.Path))
+	e := kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Endpoint not found.%s", m.Suggest(r, r.URL.Path))
 	m.write(w, r, http.StatusNotFound, e)
 }
 
@@ -190,7 +190,7 @@ func (m *Mux) Suggest(r *http.Request, path string) string {
 	if near := nearest(m.paths, path); near != "" {
 		meant = fmt.Sprintf(" Did you mean %s%s?", m.base(r), near)
 	}
-	return fmt.Sprintf("%s All methods are described at %s/docs.", meant, m.base(r))
+	return fmt.Sprintf("%s See %s/docs for the API reference.", meant, m.base(r))
 }
 
 // Help says where a method is described.
@@ -199,7 +199,7 @@ func (m *Mux) Help(r *http.Request, procedure string) string {
 	if !ok {
 		return ""
 	}
-	return fmt.Sprintf(" %s/docs/%s has an example.", m.base(r), strings.Replace(rest, "/", "#", 1))
+	return fmt.Sprintf(" See %s/docs/%s for an example.", m.base(r), strings.Replace(rest, "/", "#", 1))
 }
 
 func (m *Mux) base(r *http.Request) string { return inside.BaseURL(m.cfg.PublicURL, r) }

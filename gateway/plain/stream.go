@@ -85,7 +85,7 @@ func (f *frames) next() ([]byte, error) {
 	return io.ReadAll(f.texts.Buffered())
 }
 
-var errLong = errors.New("a message is too long")
+var errLong = errors.New("message too large")
 
 // limited reads so much, and then fails.
 type limited struct {

@@ -60,7 +60,7 @@ func show(f *zip.File, public string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, err := read(f)
 		if err != nil {
-			http.Error(w, "This page cannot be read.", http.StatusInternalServerError)
+			http.Error(w, "Failed to load this page.", http.StatusInternalServerError)
 			return
 		}
 		if base := inside.BaseURL(public, r); plain(base) {

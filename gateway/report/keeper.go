@@ -140,7 +140,7 @@ func (k *Keeper) tell(ctx context.Context, most time.Duration) {
 		k.unsent = k.unsent[1:]
 	}
 	if err := k.cfg.Store.PutLife(ctx, k.day); err != nil {
-		k.cfg.Logger.Debug("the store does not take what this node tells of its day", "error", err)
+		k.cfg.Logger.Debug("failed to store this node's daily usage", "error", err)
 		return
 	}
 	k.told = k.cfg.Now()
@@ -158,7 +158,7 @@ func (k *Keeper) look(ctx context.Context) {
 	h, err := k.read(ctx, "", today-month+1, today)
 	k.next = k.cfg.Now().Add(max(tellEvery, costly*time.Since(start)))
 	if err != nil {
-		k.cfg.Logger.Debug("the usage of the service cannot be read", "error", err)
+		k.cfg.Logger.Debug("failed to read service usage", "error", err)
 		return
 	}
 	k.mu.Lock()

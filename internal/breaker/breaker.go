@@ -23,9 +23,9 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string {
 	if e.Reason == ReasonFull {
-		return fmt.Sprintf("%s: %s:%s has too many calls under way", e.Reason, e.Service, e.Operation)
+		return fmt.Sprintf("%s: %s:%s has too many requests in flight", e.Reason, e.Service, e.Operation)
 	}
-	return fmt.Sprintf("%s: %s:%s failed and is not asked before %s", e.Reason, e.Service, e.Operation, e.Again.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s: the circuit breaker for %s:%s is open until %s", e.Reason, e.Service, e.Operation, e.Again.UTC().Format(time.RFC3339))
 }
 
 // Refused reports whether err is, or came of, a call that was not made.

@@ -205,13 +205,13 @@ func (c *circuit) follow() {
 	name := c.now.Service + ":" + c.now.Operation
 	switch {
 	case c.now.Phase == Closed:
-		c.set.log.Info("breaker closed: the service is back", "breaker", name, "open_for", time.Since(c.now.Since).Round(time.Millisecond))
+		c.set.log.Info("circuit breaker closed: the service has recovered", "breaker", name, "open_for", time.Since(c.now.Since).Round(time.Millisecond))
 		c.now.Since, c.now.Unseen = time.Time{}, 0
 		c.endProbe()
 	case before == Closed:
 		c.now.Since = time.Now()
 		c.now.Opened++
-		c.set.log.Warn("breaker opened: the service is left alone for a while", "breaker", name, "failure", c.now.Kind)
+		c.set.log.Warn("circuit breaker opened: requests to the service are paused", "breaker", name, "failure", c.now.Kind)
 		c.startProbe()
 	}
 }

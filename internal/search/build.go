@@ -24,7 +24,7 @@ func BuildSegment(docs []SegmentDoc) (*Segment, error) {
 	s := b.finish()
 	s.countLanguages()
 	if !s.orderByID() {
-		return nil, fmt.Errorf("%w: two documents with one id", ErrInvalidDocument)
+		return nil, fmt.Errorf("%w: duplicate document id", ErrInvalidDocument)
 	}
 	s.measure()
 	return s, nil

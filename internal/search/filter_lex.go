@@ -72,7 +72,7 @@ func (l *lexer) next() (lexeme, error) {
 		l.pos += size
 	}
 	if l.pos == tok.at {
-		return tok, &FilterError{FilterSyntax, tok.at, "an unexpected character"}
+		return tok, &FilterError{FilterSyntax, tok.at, "unexpected character"}
 	}
 	tok.kind, tok.text = tokWord, l.text[tok.at:l.pos]
 	return tok, nil
@@ -95,7 +95,7 @@ func (l *lexer) operator() (lexeme, error) {
 	}
 	tok.text = l.text[l.pos : l.pos+n]
 	if tok.text == "!" {
-		return tok, &FilterError{FilterSyntax, tok.at, `"!=" expected`}
+		return tok, &FilterError{FilterSyntax, tok.at, `expected "!="`}
 	}
 	l.pos += n
 	l.value = true
@@ -123,5 +123,5 @@ func (l *lexer) quoted(quote byte) (lexeme, error) {
 			b.WriteByte(c)
 		}
 	}
-	return tok, &FilterError{FilterSyntax, tok.at, "a quote is not closed"}
+	return tok, &FilterError{FilterSyntax, tok.at, "unclosed quote"}
 }

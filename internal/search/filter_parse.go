@@ -134,7 +134,7 @@ func (p *parser) term() (node, error) {
 		return nil, err
 	}
 	if p.tok.kind != tokClose {
-		return nil, p.fail(FilterSyntax, `")" expected`)
+		return nil, p.fail(FilterSyntax, `expected ")"`)
 	}
 	return n, p.advance()
 }
@@ -143,7 +143,7 @@ func (p *parser) term() (node, error) {
 func (p *parser) comparison() (node, error) {
 	name := p.tok
 	if name.kind != tokWord || isReserved(name.text) {
-		return nil, p.fail(FilterSyntax, "a field name expected")
+		return nil, p.fail(FilterSyntax, "expected a field name")
 	}
 	f, key, ok := fieldOf(name.text)
 	if name.text == anyKey && p.atQuote() {
@@ -153,7 +153,7 @@ func (p *parser) comparison() (node, error) {
 		f, key, ok = fieldMetadata, p.tok.text, p.tok.text != ""
 	}
 	if !ok {
-		return nil, p.fail(FilterUnknownField, fmt.Sprintf("no field %q", name.text))
+		return nil, p.fail(FilterUnknownField, fmt.Sprintf("unknown field %q", name.text))
 	}
 	p.paged = p.paged || f == fieldPage
 	if err := p.advance(); err != nil {
@@ -161,7 +161,7 @@ func (p *parser) comparison() (node, error) {
 	}
 	op := p.tok
 	if op.kind != tokOperator && (op.kind != tokWord || op.text != "IN") {
-		return nil, p.fail(FilterSyntax, "an operator expected")
+		return nil, p.fail(FilterSyntax, "expected an operator")
 	}
 	if err := p.advance(); err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func (p *parser) value(f field, key string, op lexeme) (node, error) {
 		return nil, p.fail(FilterTooManyTerms, fmt.Sprintf("more than %d terms", MaxFilterTerms))
 	}
 	if p.tok.kind != tokString && (p.tok.kind != tokWord || isReserved(p.tok.text)) {
-		return nil, p.fail(FilterSyntax, "a value expected")
+		return nil, p.fail(FilterSyntax, "expected a value")
 	}
 	n, err := p.compare(f, key, op)
 	if err != nil {
@@ -198,7 +198,7 @@ func (p *parser) value(f field, key string, op lexeme) (node, error) {
 func (p *parser) list(f field, key string, op lexeme) (node, error) {
 	op.text = "="
 	if p.tok.kind != tokOpenList {
-		return nil, p.fail(FilterSyntax, `"[" expected`)
+		return nil, p.fail(FilterSyntax, `expected "["`)
 	}
 	var nodes anyOf
 	for {
@@ -215,7 +215,7 @@ func (p *parser) list(f field, key string, op lexeme) (node, error) {
 		case tokCloseList:
 			return nodes, p.advance()
 		default:
-			return nil, p.fail(FilterSyntax, `"," or "]" expected`)
+			return nil, p.fail(FilterSyntax, `expected "," or "]"`)
 		}
 	}
 }
@@ -225,7 +225,7 @@ func (p *parser) compare(f field, key string, op lexeme) (node, error) {
 	value := p.tok.text
 	if f == fieldMetadata && key == "" {
 		if op.text != ":" {
-			return nil, &FilterError{FilterBadOperator, op.at, `metadata takes only ":"; use metadata.KEY`}
+			return nil, &FilterError{FilterBadOperator, op.at, `metadata supports only ":"; use metadata.KEY`}
 		}
 		return hasKey(value), nil
 	}
@@ -237,7 +237,7 @@ func (p *parser) compare(f field, key string, op lexeme) (node, error) {
 	case f < fieldVersion:
 		n = &textIs{field: f, op: o, value: value, like: newPattern(value)}
 	case o == opHas:
-		return nil, &FilterError{FilterBadOperator, op.at, `":" is for text`}
+		return nil, &FilterError{FilterBadOperator, op.at, `":" applies only to text fields`}
 	default:
 		from, to, err := p.number(f, value)
 		if err != nil {
@@ -255,13 +255,13 @@ func (p *parser) number(f field, value string) (from, to int64, err error) {
 	if f == fieldCreated {
 		from, to, ok := parseMoment(value)
 		if !ok {
-			return 0, 0, p.fail(FilterBadValue, `a time such as "2026-01-31T12:00:00Z" or a date expected`)
+			return 0, 0, p.fail(FilterBadValue, `expected a date or a timestamp such as "2026-01-31T12:00:00Z"`)
 		}
 		return nanos(from), nanos(to), nil
 	}
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
-		return 0, 0, p.fail(FilterBadValue, "a whole number expected")
+		return 0, 0, p.fail(FilterBadValue, "expected an integer")
 	}
 	return n, n, nil
 }

@@ -149,7 +149,7 @@ func (d *decoder) take(n int) []byte {
 // fill reads len(p) bytes, and tells whether they came.
 func (d *decoder) fill(p []byte) bool {
 	if uint64(len(p)) > d.left {
-		d.fail("cut short")
+		d.fail("truncated")
 	}
 	if d.err != nil {
 		return false
@@ -157,7 +157,7 @@ func (d *decoder) fill(p []byte) bool {
 	switch err := d.read(p); {
 	case err == nil:
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		d.fail("cut short")
+		d.fail("truncated")
 	default:
 		d.err = fmt.Errorf("search: read snapshot: %w", err)
 	}

@@ -46,7 +46,7 @@ func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 				above = 0
 			}
 			if above == warnAfter {
-				m.scratch.log.Warn("the indexes in use need more than memory.indexes", "bytes", m.held.Load(), "limit", m.limit)
+				m.scratch.log.Warn("the active indexes exceed memory.indexes", "bytes", m.held.Load(), "limit", m.limit)
 			}
 			if changes == m.changes.Load() {
 				m.giveBack(ctx, shrink)

@@ -48,7 +48,7 @@ type Near struct {
 type OutsideError struct{ Err error }
 
 // Error implements error.
-func (e *OutsideError) Error() string { return "vectors outside of the index: " + e.Err.Error() }
+func (e *OutsideError) Error() string { return "external vector search: " + e.Err.Error() }
 
 // Unwrap gives the cause.
 func (e *OutsideError) Unwrap() error { return e.Err }

@@ -102,7 +102,7 @@ func (s *scratch) nameless() (*os.File, error) {
 // refused notes that the disk has taken nothing.
 func (s *scratch) refused(err error) error {
 	s.failed.Store(time.Now().UnixNano())
-	s.log.Warn("vectors cannot be moved to disk and stay in memory", "error", err)
+	s.log.Warn("failed to move vectors to disk; they stay in memory", "error", err)
 	return err
 }
 

@@ -30,7 +30,7 @@ func openBlobFiles(dir string) (*blobFiles, error) {
 	}
 	for _, d := range []string{b.blobs, b.tmp} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
-			return nil, fmt.Errorf("embedded: make blob folder: %w", err)
+			return nil, fmt.Errorf("embedded: create blob directory: %w", err)
 		}
 	}
 	return b, nil

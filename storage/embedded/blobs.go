@@ -181,7 +181,7 @@ func (w *blobWriter) Abort() {
 	w.ended = true
 	if w.file != nil {
 		if err := w.s.files.discard(w.file); err != nil {
-			w.s.log.Warn("temporary file of an aborted blob remains until the next collection", "err", err)
+			w.s.log.Warn("failed to remove the temporary file of an aborted blob; garbage collection will remove it", "err", err)
 		}
 	}
 	w.s.files.end(w.id)
@@ -304,7 +304,7 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 // leaves it to the collection.
 func (s *Store) removeFile(id string) {
 	if err := s.files.remove(id); err != nil {
-		s.log.Warn("file of a deleted blob remains until the next collection", "blob", id, "err", err)
+		s.log.Warn("failed to remove the file of a deleted blob; garbage collection will remove it", "blob", id, "err", err)
 	}
 }
 

@@ -74,7 +74,7 @@ func (c *checkpointer) loop() {
 		pages, err := c.foldBy(c.db)
 		if err != nil {
 			// Nothing is lost, the log only grows; the next commits meet the same disk.
-			c.log.Warn("the write-ahead log could not be folded back", "err", err)
+			c.log.Warn("WAL checkpoint failed", "err", err)
 			continue
 		}
 		c.rest.Store(pages >= logPages)
@@ -115,7 +115,7 @@ func fold(db rowReader) (pages int, err error) {
 func (w *writer) foldRest(group []*op) {
 	if w.conn != nil && !w.reserve.held.Load() {
 		if err := w.shorten(); err != nil {
-			w.log.Warn("the write-ahead log could not be folded back", "err", err)
+			w.log.Warn("WAL checkpoint failed", "err", err)
 		}
 		return
 	}
@@ -136,6 +136,6 @@ func (w *writer) foldRest(group []*op) {
 		_, err = fold(w.conn)
 	}
 	if err != nil {
-		w.log.Warn("the write-ahead log could not be folded back", "err", err)
+		w.log.Warn("WAL checkpoint failed", "err", err)
 	}
 }

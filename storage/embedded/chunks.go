@@ -78,7 +78,7 @@ func checkWriter(f journal.Fence, sc journal.Scope) error {
 		return err
 	}
 	if f.Identity.Tenant != sc.Tenant {
-		return errors.New("embedded: the fence is of another tenant than the scope")
+		return errors.New("embedded: the fence and the scope belong to different tenants")
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func checkAttempt(a journal.Attempt, chunks []journal.Chunk) error {
 	seen := make(map[int]struct{}, len(chunks))
 	for _, c := range chunks {
 		if _, twice := seen[c.Ordinal]; twice || c.Ordinal < 0 {
-			return fmt.Errorf("embedded: ordinal %d of attempt %s is negative or there twice", c.Ordinal, a.ID)
+			return fmt.Errorf("embedded: ordinal %d of attempt %s is negative or duplicated", c.Ordinal, a.ID)
 		}
 		seen[c.Ordinal] = struct{}{}
 	}
@@ -197,7 +197,7 @@ func (p *chunkPut) stillMine(t *txn) error {
 	mine, err := t.row(`SELECT 1 FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3 AND pending = ?4`,
 		[]any{a.Tenant, a.UID, a.ID, p.gen}, &one)
 	if err == nil && !mine {
-		err = fmt.Errorf("%w: attempt %s was written again or deleted meanwhile", journal.ErrUnavailable, a.ID)
+		err = fmt.Errorf("%w: attempt %s was rewritten or deleted concurrently", journal.ErrUnavailable, a.ID)
 	}
 	return err
 }

@@ -22,13 +22,13 @@ const (
 func (s *Store) collectLoop(ctx context.Context, every time.Duration) {
 	defer close(s.collected)
 	if err := s.finishInterrupted(ctx); err != nil && ctx.Err() == nil {
-		s.log.Error("leftovers of the last run remain", "err", err)
+		s.log.Error("failed to clean up after the previous run", "err", err)
 	}
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
 		if err := s.Collect(ctx); err != nil && ctx.Err() == nil {
-			s.log.Error("collection failed", "err", err)
+			s.log.Error("garbage collection failed", "err", err)
 		}
 		if !s.restUntil(ctx, tick.C) {
 			return
@@ -53,7 +53,7 @@ func (s *Store) restUntil(ctx context.Context, tick <-chan time.Time) bool {
 			continue
 		}
 		if err := s.rest(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("room that was freed cannot be given back", "error", err)
+			s.log.Warn("failed to return free space to the file system", "error", err)
 		} else if !s.Full() && !s.longLog() {
 			rested = now
 		}
@@ -110,7 +110,7 @@ func (s *Store) collectBlobs(ctx context.Context) error {
 		}
 	}
 	if total > 0 {
-		s.log.Info("unclaimed blobs collected", "count", total)
+		s.log.Info("removed unclaimed blobs", "count", total)
 	}
 	return nil
 }
@@ -136,9 +136,9 @@ func (s *Store) collectFiles(ctx context.Context) error {
 			}
 		}
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("embedded: remove stray file: %w", err)
+			return fmt.Errorf("embedded: remove orphaned file: %w", err)
 		}
-		s.log.Info("stray blob file removed", "blob", id)
+		s.log.Info("removed orphaned blob file", "blob", id)
 		return nil
 	})
 }

@@ -41,7 +41,7 @@ func (w *writer) transact(group []*op) (committing time.Time, err error) {
 	w.secure()
 	t := &txn{w: w}
 	if err := t.exec("BEGIN IMMEDIATE"); err != nil {
-		w.log.Error("begin failed", "err", err)
+		w.log.Error("failed to begin transaction", "err", err)
 		w.dropConn()
 		return committing, err
 	}

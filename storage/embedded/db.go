@@ -82,10 +82,10 @@ func prepareDB(ctx context.Context, db *sql.DB, path string) error {
 		return fmt.Errorf("embedded: switch to write-ahead log: %w", classify(err))
 	}
 	if mode != "wal" {
-		return fmt.Errorf("embedded: the file system does not allow a write-ahead log (journal mode %q)", mode)
+		return fmt.Errorf("embedded: the file system does not support a write-ahead log (journal mode %q)", mode)
 	}
 	if _, err := fold(db); err != nil {
-		return fmt.Errorf("embedded: fold the write-ahead log back: %w", err)
+		return fmt.Errorf("embedded: checkpoint the write-ahead log: %w", err)
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func (r *indexRow) save(t *txn, f journal.Fence, erasures int64) error {
 // collection at the next start removes them.
 func (s *Store) purgeLogged(ctx context.Context, id journal.Identity, from, below int64) {
 	if err := s.purgeParts(context.WithoutCancel(ctx), id, from, below); err != nil {
-		s.log.Warn("unused parts of an index remain until the next start", "grain", id.String(), "err", err)
+		s.log.Warn("failed to delete unused index parts; the next start will remove them", "grain", id.String(), "err", err)
 	}
 }
 
@@ -199,7 +199,7 @@ func (s *Store) indexData(ctx context.Context, id journal.Identity, row indexRow
 			return nil, err
 		}
 		if next.gen == row.gen {
-			return nil, fmt.Errorf("%w: search index of %s lacks parts", journal.ErrCorrupt, id)
+			return nil, fmt.Errorf("%w: search index of %s has missing parts", journal.ErrCorrupt, id)
 		}
 		row = next
 	}

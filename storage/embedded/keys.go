@@ -134,7 +134,7 @@ func (s *Store) emptyLog(ctx context.Context) error {
 		return classify(err)
 	}
 	if busy != 0 {
-		s.log.Warn("the database is in use: destroyed keys, wrapped as they were, stay in its log until the next checkpoint")
+		s.log.Warn("the database is busy: wrapped copies of destroyed keys remain in the WAL until the next checkpoint")
 	}
 	return nil
 }

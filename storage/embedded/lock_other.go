@@ -9,7 +9,7 @@ import (
 
 // lockFolder refuses: without flock nothing would keep a second process away.
 func lockFolder(string) (*os.File, error) {
-	return nil, errors.New("embedded: the embedded store needs a unix system (flock)")
+	return nil, errors.New("embedded: the embedded store requires a Unix system (flock)")
 }
 
 func unlockFolder(f *os.File) error { return f.Close() }

@@ -30,7 +30,7 @@ func lockFolder(dir string) (*os.File, error) {
 		holder := readHolder(f)
 		_ = f.Close()
 		if held {
-			return nil, fmt.Errorf("%w: %s is held by process %s; stop it or choose another folder",
+			return nil, fmt.Errorf("%w: %s is locked by process %s; stop it or use a different data directory",
 				journal.ErrLocked, dir, holder)
 		}
 		return nil, fmt.Errorf("embedded: lock %s: %w", path, err)

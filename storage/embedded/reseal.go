@@ -78,7 +78,7 @@ func (t sealedTable) params(n int) string {
 func sealedTableOf(kind string, key []string, may bool) (sealedTable, error) {
 	t, ok := sealedTables[kind]
 	if !ok || len(key) != len(t.key) && (!may || key != nil) {
-		return t, fmt.Errorf("embedded: no kind of sealed rows: %q with a key of %d", kind, len(key))
+		return t, fmt.Errorf("embedded: unknown kind of encrypted row %q with a key of %d columns", kind, len(key))
 	}
 	return t, nil
 }

@@ -87,9 +87,9 @@ func (r *reserve) full() bool {
 	switch {
 	case full == r.told.Swap(full):
 	case full:
-		r.log.Error("the disk is full: nothing can be added until there is room; reading and deleting work", "folder", r.dir)
+		r.log.Error("the disk is full: writes are rejected until space is freed; reads and deletes still work", "folder", r.dir)
 	default:
-		r.log.Info("there is room on the disk again", "folder", r.dir)
+		r.log.Info("disk space is available again", "folder", r.dir)
 	}
 	return full
 }
@@ -100,7 +100,7 @@ func (r *reserve) take() bool {
 		return false
 	}
 	if err := r.allocate(r.size); err != nil {
-		r.log.Warn("room for a full disk cannot be reserved", "error", err)
+		r.log.Warn("failed to reserve emergency disk space", "error", err)
 		return false
 	}
 	r.held.Store(true)
@@ -132,7 +132,7 @@ func (r *reserve) save() {
 
 func (r *reserve) remove() {
 	if err := os.Remove(r.path()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.log.Warn("reserved room cannot be given up", "error", err)
+		r.log.Warn("failed to release reserved disk space", "error", err)
 	}
 }
 
@@ -178,7 +178,7 @@ func (s *Store) regainLoop(ctx context.Context) {
 		}
 		for !r.held.Load() {
 			if err := s.regain(ctx); err != nil && ctx.Err() == nil {
-				s.log.Warn("room that was freed cannot be given back", "error", err)
+				s.log.Warn("failed to return free space to the file system", "error", err)
 			}
 			select {
 			case <-ctx.Done():
@@ -246,7 +246,7 @@ func (w *writer) secure() {
 		err = w.claim()
 	}
 	if err != nil {
-		r.log.Warn("not all of the reserved room could be kept", "error", err)
+		r.log.Warn("failed to keep all reserved disk space", "error", err)
 	}
 }
 

@@ -19,7 +19,7 @@ var migrations embed.FS
 
 // ErrNewerSchema says that a newer version of Granary has written the folder.
 // Going back is refused: old statements would misread new tables.
-var ErrNewerSchema = errors.New("embedded: the data folder was written by a newer version of granary")
+var ErrNewerSchema = errors.New("embedded: the data directory was written by a newer version of granary")
 
 // migrate brings the schema forward to the version this binary knows: it runs what the
 // schema lacks, whatever it has of later numbers. One process has the folder, so that
@@ -58,7 +58,7 @@ func migrateTo(ctx context.Context, db *sql.DB, files fs.FS, log *slog.Logger) e
 		_, err := db.ExecContext(ctx, `INSERT INTO schema_sums (version, name, sum) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING`,
 			x.Version, x.Name, x.Sum)
 		if err != nil {
-			return fmt.Errorf("embedded: note migration %d: %w", x.Version, classify(err))
+			return fmt.Errorf("embedded: record migration %d: %w", x.Version, classify(err))
 		}
 	}
 	return nil
@@ -88,7 +88,7 @@ func compare(ctx context.Context, db *sql.DB, known schema.Migrations) error {
 		delete(ran, x.Version)
 	}
 	for version := range ran {
-		return fmt.Errorf("%w: it has run schema migration %d, this binary knows up to %d", ErrNewerSchema, version, known.Target())
+		return fmt.Errorf("%w: its schema version is %d, and this binary supports up to %d", ErrNewerSchema, version, known.Target())
 	}
 	if err := known.Check(noted); err != nil {
 		return fmt.Errorf("embedded: %w", err)

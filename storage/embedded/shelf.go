@@ -16,7 +16,7 @@ func (s *Store) PutShelf(ctx context.Context, tenant, key string, value []byte, 
 		return err
 	}
 	if ttl <= 0 {
-		return fmt.Errorf("embedded: a value to be kept for %s", ttl)
+		return fmt.Errorf("embedded: invalid TTL %s", ttl)
 	}
 	expires := micros(s.now().Add(ttl))
 	return s.write(ctx, tenant, 256+len(value), func(t *txn) error {
@@ -35,7 +35,7 @@ func (s *Store) GetShelf(ctx context.Context, tenant, key string) (value []byte,
 	err = s.read.row(ctx, `SELECT value FROM shelf WHERE tenant = ?1 AND key = ?2 AND expires > ?3`,
 		[]any{tenant, key, micros(s.now())}, &value)
 	if errors.Is(err, sql.ErrNoRows) {
-		return nil, fmt.Errorf("%w: value on the shelf", journal.ErrNotFound)
+		return nil, fmt.Errorf("%w: cached value", journal.ErrNotFound)
 	}
 	return value, err
 }

@@ -69,6 +69,6 @@ func (s *Store) shrinkLast() {
 	ctx, cancel := context.WithTimeout(context.Background(), lastShrink)
 	defer cancel()
 	if err := s.shrink(ctx); err != nil {
-		s.log.Debug("free pages stay until the next start", "err", err)
+		s.log.Debug("free pages will be reclaimed at the next start", "err", err)
 	}
 }

@@ -67,7 +67,7 @@ var (
 // the database is not readable. Close the store when done.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.Dir == "" {
-		return nil, errors.New("embedded: no data folder given")
+		return nil, errors.New("embedded: a data directory is required")
 	}
 	s := &Store{dir: cfg.Dir, log: cfg.Logger, now: cfg.Clock, collected: make(chan struct{}), watched: make(chan struct{})}
 	if s.log == nil {
@@ -88,7 +88,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if !s.writer.reserve.held.Load() {
 		// The first of what comes claims what a full disk has left, before others do.
 		if err := s.write(ctx, "", 0, func(*txn) error { return nil }); err != nil {
-			s.log.Warn("the store opens for reading only: the disk is full", "error", err)
+			s.log.Warn("the disk is full: opening the store read-only", "error", err)
 		}
 	}
 	collectCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -213,11 +213,11 @@ func (s *Store) write(ctx context.Context, tenant string, cost int, run func(*tx
 // privateDir makes a folder that only our user can enter, or closes an existing one to others.
 func privateDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("embedded: make data folder: %w", err)
+		return fmt.Errorf("embedded: create data directory: %w", err)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
-		return fmt.Errorf("embedded: data folder: %w", err)
+		return fmt.Errorf("embedded: data directory: %w", err)
 	}
 	if info.Mode().Perm()&0o077 == 0 {
 		return nil
@@ -229,7 +229,7 @@ func privateDir(dir string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("embedded: close data folder to others: %w", err)
+		return fmt.Errorf("embedded: restrict data directory permissions: %w", err)
 	}
 	return nil
 }
@@ -245,6 +245,6 @@ func (s *Store) Shrink(ctx context.Context) {
 	s.read.db.SetMaxIdleConns(0)
 	s.read.db.SetMaxIdleConns(readers)
 	if err := s.write(ctx, "", 256, func(t *txn) error { return t.exec(`PRAGMA shrink_memory`) }); err != nil && ctx.Err() == nil {
-		s.log.Warn("the cache of pages was not emptied", "err", err)
+		s.log.Warn("failed to clear the page cache", "err", err)
 	}
 }

@@ -46,7 +46,7 @@ func (s *Store) Acquire(ctx context.Context, id journal.Identity, c journal.Clai
 		case sqlState(err) == codeLockWait && time.Now().Before(deadline):
 			// A stopped process holds the row; its session ends within idleTimeout.
 		case errors.Is(err, journal.ErrInDoubt):
-			return journal.Fence{}, 0, fmt.Errorf("%w: acquisition of %s without an answer: %s", journal.ErrUnavailable, id, err.Error())
+			return journal.Fence{}, 0, fmt.Errorf("%w: no response when acquiring %s: %s", journal.ErrUnavailable, id, err.Error())
 		default:
 			return journal.Fence{}, 0, err
 		}
@@ -82,5 +82,5 @@ func acquireOn(ctx context.Context, q querier, f *journal.Fence, head *int64, c 
 	case holder != nil && wait != nil:
 		return &journal.HeldError{By: *holder, RetryAfter: *wait}
 	}
-	return fmt.Errorf("%w: acquisition of %s without an outcome", journal.ErrUnavailable, id)
+	return fmt.Errorf("%w: unknown outcome of acquiring %s", journal.ErrUnavailable, id)
 }

@@ -14,8 +14,8 @@ import (
 // ErrPooler says that a connection pooler answers at the address of the database, and
 // keeps the settings of sessions to itself: their role above all, without which nothing
 // would keep tenants apart.
-var ErrPooler = errors.New("postgres: the address of the database leads to a connection pooler (such as PgBouncer) " +
-	"that does not pass on the settings of sessions; name the PostgreSQL server itself")
+var ErrPooler = errors.New("postgres: the database URL points to a connection pooler (such as PgBouncer) that does not forward session " +
+	"settings; connect directly to PostgreSQL")
 
 // checkSession tells whether sessions get the settings that the address is sent. db must
 // ask for row_security = off. A pooler refuses them, or is told to ignore them.

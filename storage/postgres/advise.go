@@ -119,15 +119,15 @@ func adviseIndexes(ctx context.Context, q querier, tables []string, missing map[
 		delete(missing, x.name)
 		switch {
 		case !x.valid:
-			out = append(out, Advice{AdviceIndexMissing, x.name, "not valid", "It was not finished and serves no read of " + x.table + ": make it again.",
+			out = append(out, Advice{AdviceIndexMissing, x.name, "invalid", "The index build did not finish, so queries on " + x.table + " cannot use it. Rebuild it.",
 				"REINDEX INDEX CONCURRENTLY " + name})
 		case !ours && !x.enforces && x.reads == 0 && x.writes >= manyWrites:
 			out = append(out, Advice{AdviceIndexUnused, x.name, fmt.Sprintf("0 reads, %s, %d writes to %s", size(x.bytes), x.writes, x.table),
-				"Somebody added it, and each write keeps it up to date for nobody: drop it.", "DROP INDEX CONCURRENTLY " + name})
+				"This index is not part of Granary's schema, is never read, and slows down writes. Drop it.", "DROP INDEX CONCURRENTLY " + name})
 		}
 	}
 	for name, definition := range missing {
-		out = append(out, Advice{AdviceIndexMissing, name, "not there", "Somebody dropped it, so that reads go through the whole table: make it again.",
+		out = append(out, Advice{AdviceIndexMissing, name, "missing", "The index was dropped, so queries scan the whole table. Recreate it.",
 			"CREATE INDEX CONCURRENTLY " + name + " " + definition})
 	}
 	slices.SortFunc(out, func(a, b Advice) int { return strings.Compare(a.Subject, b.Subject) })
@@ -165,12 +165,12 @@ func (t tableRow) advise() (out []Advice) {
 		if t.vacuumed != nil {
 			last = t.vacuumed.UTC().Format(time.RFC3339)
 		}
-		out = append(out, Advice{AdviceBloated, t.name, fmt.Sprintf("%d %% of %d rows are dead, %s, last vacuumed by itself: %s", 100*t.dead/total, total, size(t.bytes), last),
-			"Vacuum it. If it comes back, autovacuum is off or too slow, or a transaction that somebody left open holds it up.", "VACUUM (ANALYZE) " + t.name})
+		out = append(out, Advice{AdviceBloated, t.name, fmt.Sprintf("%d %% of %d rows are dead, %s, last autovacuum: %s", 100*t.dead/total, total, size(t.bytes), last),
+			"Vacuum the table. If the bloat returns, autovacuum is disabled, too slow, or blocked by a long-running transaction.", "VACUUM (ANALYZE) " + t.name})
 	}
 	if t.live >= manyRows && t.scans >= manyScans && float64(t.scans) > scanShare*float64(t.scans+t.byIndex) && t.scanned/t.scans > t.live/2 {
-		out = append(out, Advice{AdviceScanned, t.name, fmt.Sprintf("read as a whole %d times, %d rows each", t.scans, t.scanned/t.scans),
-			"The planner takes the table for smaller than it is, or an index is missing: bring its statistics up to date.", "ANALYZE " + t.name})
+		out = append(out, Advice{AdviceScanned, t.name, fmt.Sprintf("%d sequential scans of %d rows each", t.scans, t.scanned/t.scans),
+			"The planner's statistics are stale, or an index is missing. Analyze the table.", "ANALYZE " + t.name})
 	}
 	return out
 }

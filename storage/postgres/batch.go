@@ -189,7 +189,7 @@ func checkKeysOnce(recs []journal.Idempotency) error {
 	seen := make(map[journal.IdempotencyKey]struct{}, len(recs))
 	for _, r := range recs {
 		if _, twice := seen[r.IdempotencyKey]; twice {
-			return fmt.Errorf("%w: one idempotency key twice in a batch", ErrInvalid)
+			return fmt.Errorf("%w: duplicate idempotency key in a batch", ErrInvalid)
 		}
 		seen[r.IdempotencyKey] = struct{}{}
 		err := checkText("principal", r.Principal, "method", r.Method, "idempotency key", r.Key, "request hash", r.RequestHash)

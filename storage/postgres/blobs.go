@@ -135,7 +135,7 @@ func (w *blobWriter) flush() error {
 }
 
 func (w *blobWriter) collected() error {
-	return fmt.Errorf("%w: the blob took too long to write and was collected", journal.ErrUnavailable)
+	return fmt.Errorf("%w: the blob took too long to write and was garbage collected", journal.ErrUnavailable)
 }
 
 // Commit implements journal.BlobWriter.
@@ -208,7 +208,7 @@ func (w *blobWriter) discard() {
 		return
 	}
 	if err := w.s.DeleteBlob(w.ctx, w.tenant, w.id); err != nil {
-		w.s.log.Warn("parts of an aborted blob remain until they are collected", "blob", w.id, "err", err)
+		w.s.log.Warn("failed to remove the parts of an aborted blob; garbage collection will remove them", "blob", w.id, "err", err)
 	}
 }
 
@@ -288,7 +288,7 @@ func (s *Store) purgeBlobs(ctx context.Context) error {
 		total += n
 	}
 	if total > 0 {
-		s.log.Info("unclaimed and deleted blobs collected", "count", total, "took", time.Since(start))
+		s.log.Info("removed unclaimed and deleted blobs", "count", total, "took", time.Since(start))
 	}
 	return nil
 }

@@ -177,7 +177,7 @@ func checkAttempt(f journal.Fence, a journal.Attempt, chunks []journal.Chunk) ([
 	for i := range chunks {
 		c := &chunks[i]
 		if _, twice := seen[c.Ordinal]; twice || c.Ordinal < 0 {
-			return nil, fmt.Errorf("%w: ordinal %d of attempt %s is negative or there twice", ErrInvalid, c.Ordinal, a.ID)
+			return nil, fmt.Errorf("%w: ordinal %d of attempt %s is negative or duplicated", ErrInvalid, c.Ordinal, a.ID)
 		}
 		seen[c.Ordinal] = struct{}{}
 		if err := checkText("chunk hash", c.Hash, "model", c.Model, "language", c.Language); err != nil {

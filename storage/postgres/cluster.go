@@ -144,7 +144,7 @@ func (s *Store) Secret(ctx context.Context, name string, made func() ([]byte, er
 	}
 	fresh, err := made()
 	if err != nil {
-		return nil, fmt.Errorf("postgres: make secret %s: %w", name, err)
+		return nil, fmt.Errorf("postgres: create secret %s: %w", name, err)
 	}
 	err = s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
 		_, err := q.Exec(ctx, `INSERT INTO cluster_secret (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`, name, blob(fresh))

@@ -34,7 +34,7 @@ func (s *Store) collectLoop(ctx context.Context, every time.Duration) {
 	defer tick.Stop()
 	for {
 		if _, err := s.Collect(ctx); err != nil && ctx.Err() == nil {
-			s.log.Error("collection failed", "err", err)
+			s.log.Error("garbage collection failed", "err", err)
 		}
 		select {
 		case <-ctx.Done():

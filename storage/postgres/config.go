@@ -82,11 +82,11 @@ func millis(d time.Duration) string { return fmt.Sprintf("%dms", d.Milliseconds(
 // be redacted with certainty either.
 func (c Config) parse() (*pgxpool.Config, error) {
 	if c.URL == "" {
-		return nil, fmt.Errorf("%w: no database address given", ErrInvalid)
+		return nil, fmt.Errorf("%w: a database URL is required", ErrInvalid)
 	}
 	pc, err := pgxpool.ParseConfig(string(c.URL))
 	if err != nil {
-		return nil, fmt.Errorf("%w: the database address cannot be parsed (it is not shown, as it may hold a password)", ErrInvalid)
+		return nil, fmt.Errorf("%w: the database URL is malformed (not shown, because it may contain a password)", ErrInvalid)
 	}
 	pc.ConnConfig.ConnectTimeout = cmp.Or(pc.ConnConfig.ConnectTimeout, connectTimeout)
 	if pc.ConnConfig.ValidateConnect == nil { // after a failover the old primary may still answer

@@ -189,7 +189,7 @@ func checkWriter(f journal.Fence, sc journal.Scope) error {
 		return err
 	}
 	if f.Identity.Tenant != sc.Tenant {
-		return fmt.Errorf("%w: the fence is of another tenant than the scope", ErrInvalid)
+		return fmt.Errorf("%w: the fence and the scope belong to different tenants", ErrInvalid)
 	}
 	return nil
 }

@@ -147,7 +147,7 @@ func (save *indexSave) publishOn(ctx context.Context, q querier) error {
 	case save.began != nil && *save.began != erasures:
 		return fmt.Errorf("%w: %s was erased while its index was being written", journal.ErrFenced, save.fence.Identity)
 	case !complete:
-		return fmt.Errorf("%w: parts of the index of %s were collected before it was whole", journal.ErrUnavailable, save.fence.Identity)
+		return fmt.Errorf("%w: parts of the index of %s were garbage collected before it was complete", journal.ErrUnavailable, save.fence.Identity)
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (save *indexSave) publishOn(ctx context.Context, q querier) error {
 // collection removes them.
 func (s *Store) purgeLogged(ctx context.Context, id journal.Identity, from, below int64) {
 	if err := s.purgeParts(context.WithoutCancel(ctx), id, from, below); err != nil {
-		s.log.Warn("unused parts of an index remain until they are collected", "grain", id.String(), "err", err)
+		s.log.Warn("failed to delete unused index parts; garbage collection will remove them", "grain", id.String(), "err", err)
 	}
 }
 
@@ -212,7 +212,7 @@ func (s *Store) LoadIndex(ctx context.Context, id journal.Identity) ([]byte, err
 	case !found:
 		return nil, fmt.Errorf("%w: search index of %s", journal.ErrNotFound, id)
 	case read != parts:
-		return nil, fmt.Errorf("%w: search index of %s lacks parts", journal.ErrCorrupt, id)
+		return nil, fmt.Errorf("%w: search index of %s has missing parts", journal.ErrCorrupt, id)
 	case int64(s.codec.Sum(data)) != sum:
 		return nil, fmt.Errorf("%w: search index of %s", journal.ErrCorrupt, id)
 	}

@@ -292,7 +292,7 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 		openAt(t, url)
 	}
 	do("postgres", `ALTER ROLE app_tenant BYPASSRLS`)
-	if _, err := Open(t.Context(), Config{URL: Secret(url)}); err == nil || !strings.Contains(err.Error(), "bypasses") {
+	if _, err := Open(t.Context(), Config{URL: Secret(url)}); err == nil || !strings.Contains(err.Error(), "BYPASSRLS") {
 		t.Errorf("with a role that sees everything: %v", err)
 	}
 	do("postgres", `ALTER ROLE app_tenant NOBYPASSRLS; ALTER ROLE app CREATEROLE`)

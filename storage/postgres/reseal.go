@@ -49,7 +49,7 @@ func (t sealedTable) keyColumns(n int) (names, params string) {
 func sealedTableOf(kind string, key []string, may bool) (sealedTable, error) {
 	t, ok := sealedTables[kind]
 	if !ok || len(key) != len(t.key) && (!may || key != nil) {
-		return t, fmt.Errorf("%w: no kind of sealed rows: %q with a key of %d", ErrInvalid, kind, len(key))
+		return t, fmt.Errorf("%w: unknown kind of encrypted row %q with a key of %d columns", ErrInvalid, kind, len(key))
 	}
 	return t, nil
 }
@@ -116,7 +116,7 @@ func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int
 }
 
 // errBlobChanged ends the transaction of a blob that is not what it was.
-var errBlobChanged = errors.New("postgres: the blob is gone or another by now")
+var errBlobChanged = errors.New("postgres: the blob was deleted or replaced")
 
 // PutSealedBlob implements journal.ResealStore. All parts change in one transaction.
 func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.SealedBlob, r io.Reader, note []byte) (bool, error) {

@@ -28,9 +28,9 @@ type RolesError struct {
 // Error implements error. It prints what has to be run.
 func (e *RolesError) Error() string {
 	if e.SQL == "" {
-		return "postgres: row-level security does not hold for the roles of " + e.Login + ": " + e.cause.Error()
+		return "postgres: row-level security is not enforced for the roles of " + e.Login + ": " + e.cause.Error()
 	}
-	return fmt.Sprintf("postgres: the login %s may not make the roles that keep tenants apart (%s); an administrator of the server has to run: %s",
+	return fmt.Sprintf("postgres: the login %s lacks permission to create the tenant isolation roles (%s); ask a database administrator to run: %s",
 		e.Login, e.cause, e.SQL)
 }
 
@@ -77,16 +77,16 @@ func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
 		switch sqlState(err) {
 		case "":
 			if err != nil {
-				return as, fmt.Errorf("postgres: make roles: %w", readError(ctx, err))
+				return as, fmt.Errorf("postgres: create roles: %w", readError(ctx, err))
 			}
 		case codeDuplicate, codeUnique, codeInternal: // another node is at it
 		case codeNoPrivilege:
 			return as, &RolesError{Login: login, SQL: strings.Join(missing, "; ") + ";", cause: err}
 		default:
-			return as, fmt.Errorf("postgres: make roles: %w", readError(ctx, err))
+			return as, fmt.Errorf("postgres: create roles: %w", readError(ctx, err))
 		}
 		if try == rolesTries {
-			return as, fmt.Errorf("%w: the roles %s and %s cannot be made: %w", journal.ErrUnavailable, as.tenant, as.system, err)
+			return as, fmt.Errorf("%w: cannot create the roles %s and %s: %w", journal.ErrUnavailable, as.tenant, as.system, err)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (m *migrator) isolate(ctx context.Context, as roles) error {
 	if _, err := m.db.ExecContext(ctx, `SELECT granary_isolate_v2($1, $2)`, as.tenant, as.system); err != nil {
 		return err
 	}
-	m.log.Info("tables put behind row-level security", "tables", n, "role", as.tenant)
+	m.log.Info("enabled row-level security on tables", "tables", n, "role", as.tenant)
 	return nil
 }
 
@@ -158,11 +158,11 @@ func (s *Store) checkIsolation(ctx context.Context) error {
 				(SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = session_user)`).Scan(&holds, &role, &login, &free)
 	})
 	if err == nil && free {
-		s.log.Warn("the database's login is a superuser or bypasses row-level security: who has its password sees all tenants' rows; "+
-			"a login that owns nothing but the database is enough", "login", login)
+		s.log.Warn("the database login is a superuser or bypasses row-level security, so its password exposes all tenants' rows; "+
+			"use a login that only owns the database", "login", login)
 	}
 	if err == nil && !holds {
-		err = &RolesError{Login: role, cause: errors.New("the role is a superuser or bypasses it")}
+		err = &RolesError{Login: role, cause: errors.New("the role is a superuser or has BYPASSRLS")}
 	}
 	return err
 }

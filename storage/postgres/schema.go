@@ -23,7 +23,7 @@ var migrations embed.FS
 
 // ErrNewerSchema says that the schema has moved on beyond what this binary can
 // work with: schema_floor names a version it does not know.
-var ErrNewerSchema = errors.New("postgres: the database was migrated by a newer version of granary, which this one does not fit")
+var ErrNewerSchema = errors.New("postgres: the database was migrated by a newer version of granary and is incompatible with this one")
 
 const (
 	schemaTable = "schema_version"
@@ -100,7 +100,7 @@ func (m *migrator) run(ctx context.Context) error {
 		}
 		whole, err := m.compare(ctx, known)
 		if err == nil && !whole {
-			err = errors.New("postgres: the schema lacks migrations that were just run")
+			err = errors.New("postgres: migrations that were just applied are missing from the schema")
 		}
 		return err
 	})
@@ -114,7 +114,7 @@ func (m *migrator) compare(ctx context.Context, known schema.Migrations) (whole 
 		return false, fmt.Errorf("postgres: read schema version: %w", readError(ctx, err))
 	}
 	if target := known.Target(); state.floor > target {
-		return false, fmt.Errorf("%w: the schema needs version %d, this binary knows %d", ErrNewerSchema, state.floor, target)
+		return false, fmt.Errorf("%w: the schema requires version %d, and this binary supports up to %d", ErrNewerSchema, state.floor, target)
 	}
 	if err := known.Check(state.noted); err != nil {
 		return false, fmt.Errorf("postgres: %w", err)
@@ -224,7 +224,7 @@ func (m *migrator) patiently(ctx context.Context, what string, do func() error) 
 			}
 			return fmt.Errorf("postgres: %s: %w", what, err)
 		}
-		m.log.Info("schema migration waits for a table in use", "try", try)
+		m.log.Info("schema migration is waiting for a table lock", "try", try)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

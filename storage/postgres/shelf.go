@@ -15,7 +15,7 @@ func (s *Store) PutShelf(ctx context.Context, tenant, key string, value []byte, 
 		return err
 	}
 	if ttl <= 0 {
-		return fmt.Errorf("%w: a value to be kept for %s", ErrInvalid, ttl)
+		return fmt.Errorf("%w: invalid TTL %s", ErrInvalid, ttl)
 	}
 	return s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
 		_, err := q.Exec(ctx, `
@@ -33,7 +33,7 @@ func (s *Store) GetShelf(ctx context.Context, tenant, key string) (value []byte,
 	}
 	err = s.row(ctx, tenant, `SELECT value FROM shelf WHERE tenant = $1 AND key = $2 AND expires > clock_timestamp()`, []any{tenant, key}, &value)
 	if isNoRows(err) {
-		return nil, fmt.Errorf("%w: value on the shelf", journal.ErrNotFound)
+		return nil, fmt.Errorf("%w: cached value", journal.ErrNotFound)
 	}
 	return value, err
 }

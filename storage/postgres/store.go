@@ -103,7 +103,7 @@ func (s *Store) checkEncoding(ctx context.Context) error {
 		return q.QueryRow(ctx, "SHOW server_encoding").Scan(&encoding)
 	})
 	if err == nil && encoding != "UTF8" {
-		err = fmt.Errorf("%w: the database has encoding %s, need UTF8", ErrInvalid, encoding)
+		err = fmt.Errorf("%w: the database encoding is %s; it must be UTF8", ErrInvalid, encoding)
 	}
 	return err
 }

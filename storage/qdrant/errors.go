@@ -23,18 +23,18 @@ func failure(ctx context.Context, err error) error {
 	switch s, _ := status.FromError(err); s.Code() {
 	case codes.Unauthenticated, codes.PermissionDenied:
 		out.Reason = journal.ReasonVectorsUnauthorized
-		out.Message = "The vector store refuses the key. An operator must put qdrant.api_key_file or GRANARY_QDRANT_API_KEY right."
+		out.Message = "The vector store rejected the API key. Check qdrant.api_key_file or GRANARY_QDRANT_API_KEY on the server."
 	case codes.DeadlineExceeded, codes.Canceled:
-		out.Reason, out.Message = journal.ReasonVectorsTimeout, "The vector store did not answer in time."
+		out.Reason, out.Message = journal.ReasonVectorsTimeout, "The vector store timed out."
 	case codes.Unavailable:
 		out.Reason = journal.ReasonVectorsUnavailable
-		out.Message = "The vector store cannot be reached. An operator must see whether Qdrant runs, and whether qdrant.url leads to its gRPC port."
+		out.Message = "The vector store is unreachable. Check that Qdrant is running and that qdrant.url points to its gRPC port."
 		if strings.Contains(s.Message(), "tls: ") || strings.Contains(s.Message(), "x509: ") {
-			out.Message = "The vector store cannot be reached by TLS. An operator must see whether qdrant.url and qdrant.ca_file are right."
+			out.Message = "The TLS connection to the vector store failed. Check qdrant.url and qdrant.ca_file."
 		}
 	default:
 		out.Reason = journal.ReasonVectorsRejected
-		out.Message = "The vector store refuses a request. An operator must see what Qdrant's own log says, and whether qdrant.url leads to its gRPC port."
+		out.Message = "The vector store rejected a request. Check Qdrant's logs, and that qdrant.url points to its gRPC port."
 	}
 	return out
 }

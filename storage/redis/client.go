@@ -91,17 +91,17 @@ func (c *Client) Reach(ctx context.Context) error {
 // hint names the setting that an operator has to look at when TLS is what fails.
 func (c *Client) hint(err error) string {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return "its certificate is not trusted, see redis.ca_file: "
+		return "the server's certificate is not trusted (check redis.ca_file): "
 	}
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" { // as crypto/tls has it
-		return "it refuses TLS with this node, see redis.cert_file: "
+		return "the server rejected the TLS handshake (check redis.cert_file): "
 	}
 	late, ok := errors.AsType[net.Error](err)
 	switch {
 	case c.config.TLS != nil && ok && late.Timeout(): // Redis waits for the end of a line
-		return "it is away, or does not speak TLS at this address, see redis.tls: "
+		return "the server is unavailable or does not use TLS at this address (check redis.tls): "
 	case c.config.TLS == nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
-		return "it ends the connection, as one does that wants TLS, see redis.tls: "
+		return "the server closed the connection and may require TLS (check redis.tls): "
 	}
 	return ""
 }
@@ -158,7 +158,7 @@ func (c *Client) Forget(ctx context.Context, p journal.CachePattern) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("redis: forget: %w", err)
+		return fmt.Errorf("redis: invalidate: %w", err)
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func (c *Client) eachServer(ctx context.Context, f func(context.Context, *driver
 	case *driver.Client:
 		return f(ctx, db)
 	}
-	return errors.New("an unknown client")
+	return errors.New("unknown client type")
 }
 
 // Stats tells how connections are used.

@@ -227,13 +227,13 @@ func TestAGuardDecidesOverEachCall_E1(t *testing.T) {
 func TestWrongSettingsAreNamed(t *testing.T) {
 	one, two := []string{"a:1"}, []string{"a:1", "b:1"}
 	for want, c := range map[string]Config{
-		"addresses are missing":   {},
-		`"a" is not host:port`:    {Addresses: []string{"a"}},
-		"need master":             {Addresses: two},
-		"a cluster does not have": {Addresses: two, Master: "m", Cluster: true},
-		"none but 0":              {Addresses: one, Cluster: true, Database: 1},
-		"not negative":            {Addresses: one, PoolSize: -1},
-		`prefix: "a*"`:            {Addresses: one, Prefix: "a*"},
+		"addresses is required":  {},
+		`"a" is not host:port`:   {Addresses: []string{"a"}},
+		"require master":         {Addresses: two},
+		"cannot be combined":     {Addresses: two, Master: "m", Cluster: true},
+		"must be 0 with cluster": {Addresses: one, Cluster: true, Database: 1},
+		"must not be negative":   {Addresses: one, PoolSize: -1},
+		`prefix: "a*"`:           {Addresses: one, Prefix: "a*"},
 	} {
 		if _, err := Open(c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %s", c, err, want)

@@ -62,17 +62,17 @@ func (c Config) Check() error {
 	}
 	switch {
 	case len(c.Addresses) == 0:
-		return errors.New("addresses are missing")
+		return errors.New("addresses is required")
 	case c.Master != "" && c.Cluster:
-		return errors.New("master is for Sentinels, which a cluster does not have")
+		return errors.New("master (Sentinel) cannot be combined with cluster: true")
 	case c.Master == "" && !c.Cluster && len(c.Addresses) > 1:
-		return errors.New("several addresses are of Sentinels, which need master, or of a cluster, which needs cluster: true")
+		return errors.New("multiple addresses require master (for Sentinel) or cluster: true")
 	case c.Database < 0 || c.Database != 0 && c.Cluster:
-		return errors.New("database is 0 or above, and a cluster has none but 0")
+		return errors.New("database must not be negative, and must be 0 with cluster: true")
 	case c.PoolSize < 0 || c.Timeout < 0:
-		return errors.New("pool_size and timeout are not negative")
+		return errors.New("pool_size and timeout must not be negative")
 	case c.Prefix != "" && !plainPrefix.MatchString(c.Prefix):
-		return fmt.Errorf("prefix: %q is not 1 to 64 of a-z, A-Z, 0-9, ':', '.', '_' and '-'", c.Prefix)
+		return fmt.Errorf("prefix: %q must be 1 to 64 characters from a-z, A-Z, 0-9, ':', '.', '_' and '-'", c.Prefix)
 	}
 	return nil
 }

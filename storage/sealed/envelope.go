@@ -25,10 +25,10 @@ const (
 
 // Why a value does not open.
 var (
-	errUnknownKey = errors.New("sealed with a key that is not among the tenant's")
-	errTampered   = errors.New("it was changed, or belongs elsewhere")
-	errUnsealed   = errors.New("it is not sealed")
-	errDestroyed  = errors.New("the tenant's keys are destroyed")
+	errUnknownKey = errors.New("encrypted with a key that the tenant does not have")
+	errTampered   = errors.New("decryption failed: the value was modified or moved")
+	errUnsealed   = errors.New("the value is not encrypted")
+	errDestroyed  = errors.New("the tenant's keys were destroyed")
 	errNoKeys     = errors.New("the tenant has no keys")
 )
 

@@ -126,7 +126,7 @@ func (r *frameReader) frame() ([]byte, error) {
 	case err == nil:
 		return plain, nil
 	case cutOff(err):
-		return nil, r.s.unreadable(r.tenant, whatOf(r.thing), fmt.Errorf("%w: it is cut off", errTampered))
+		return nil, r.s.unreadable(r.tenant, whatOf(r.thing), fmt.Errorf("%w: truncated", errTampered))
 	case errors.Is(err, errRead):
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (r *frameReader) end() error {
 	case errors.Is(err, io.EOF):
 		return io.EOF
 	case err == nil:
-		return r.s.unreadable(r.tenant, whatOf(r.thing), fmt.Errorf("%w: more follows", errTampered))
+		return r.s.unreadable(r.tenant, whatOf(r.thing), fmt.Errorf("%w: unexpected trailing data", errTampered))
 	}
 	return err
 }
@@ -194,4 +194,4 @@ func isNoKeys(err error) bool { return errors.Is(err, errNoKeys) || errors.Is(er
 var _ io.Reader = (*frameReader)(nil)
 
 // errForm says that a value opens and holds what nobody wrote.
-var errForm = fmt.Errorf("%w: unknown form", journal.ErrCorrupt)
+var errForm = fmt.Errorf("%w: unknown format", journal.ErrCorrupt)

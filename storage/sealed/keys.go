@@ -114,11 +114,11 @@ func (k *keys) encode() ([]byte, error) {
 func decodeKeys(tenant string, data []byte) (*keys, error) {
 	var b bundle
 	if err := json.Unmarshal(data, &b); err != nil || len(b.Hash) != hashKeyLen {
-		return nil, fmt.Errorf("sealed: keys of %s have an unknown form", tenant) // never the data
+		return nil, fmt.Errorf("sealed: keys of %s have an unknown format", tenant) // never the data
 	}
 	h, err := insecurecleartextkeyset.Read(keyset.NewBinaryReader(bytes.NewReader(b.Keyset)))
 	if err != nil {
-		return nil, fmt.Errorf("sealed: keyset of %s has an unknown form", tenant)
+		return nil, fmt.Errorf("sealed: keyset of %s has an unknown format", tenant)
 	}
 	return useKeys(tenant, h, b.Hash)
 }

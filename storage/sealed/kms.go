@@ -32,7 +32,7 @@ func KMSMaster(ctx context.Context, store journal.KeyStore, kms KMS, name string
 			return nil, err
 		}
 		if there {
-			return nil, fmt.Errorf("%w: the store was encrypted without a key service", ErrMasterKey)
+			return nil, fmt.Errorf("%w: the store was encrypted without a KMS", ErrMasterKey)
 		}
 		if err := k.add(ctx); err != nil {
 			return nil, err
@@ -66,7 +66,7 @@ func (k *kmsKeys) load(ctx context.Context) (Secret, error) {
 	}
 	text, err := k.kms.Unwrap(ctx, rec.Wrapped, kmsBind)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s does not unwrap it (it was wrapped by %s): %w", ErrMasterKey, k.name, rec.Master, err)
+		return nil, fmt.Errorf("%w: %s cannot unwrap it (it was wrapped by %s): %w", ErrMasterKey, k.name, rec.Master, err)
 	}
 	return text, nil
 }
@@ -93,7 +93,7 @@ func (k *kmsKeys) add(ctx context.Context) error {
 			return err
 		}
 		if next.Wrapped, err = k.kms.Wrap(ctx, text, kmsBind); err != nil {
-			return fmt.Errorf("sealed: %s does not wrap the master key: %w", k.name, err)
+			return fmt.Errorf("sealed: %s cannot wrap the master key: %w", k.name, err)
 		}
 		err = k.store.PutKeys(ctx, next)
 		if next.Version == 1 && errors.Is(err, journal.ErrKeysChanged) {

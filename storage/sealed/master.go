@@ -97,7 +97,7 @@ func (m *Master) set(text Secret) error {
 		}
 		raw, err := base64.StdEncoding.DecodeString(l)
 		if err != nil || len(raw) != masterKeyLen {
-			return fmt.Errorf("%w: line %d is not %d bytes in base64", ErrMasterKey, line, masterKeyLen)
+			return fmt.Errorf("%w: line %d must be %d bytes in base64", ErrMasterKey, line, masterKeyLen)
 		}
 		id, err := addMasterKey(manager, raw, len(ids) == 0)
 		if err != nil {
@@ -106,7 +106,7 @@ func (m *Master) set(text Secret) error {
 		ids = append(ids, id)
 	}
 	if len(ids) == 0 {
-		return fmt.Errorf("%w: no key is given", ErrMasterKey)
+		return fmt.Errorf("%w: no key was provided", ErrMasterKey)
 	}
 	h, err := manager.Handle()
 	if err != nil {
@@ -137,7 +137,7 @@ func addMasterKey(manager *keyset.Manager, raw []byte, first bool) (uint32, erro
 		return 0, err
 	}
 	if _, err := manager.AddKey(key); err != nil {
-		return 0, errors.New("the same key twice")
+		return 0, errors.New("duplicate key")
 	}
 	if first {
 		err = manager.SetPrimary(id)
@@ -174,7 +174,7 @@ func (m *Master) unwrap(ctx context.Context, id string, wrapped, at []byte) ([]b
 			return nil, err
 		}
 		if known := m.IDs(); !slices.Contains(known, id) {
-			return nil, fmt.Errorf("%w: it is %s, given are %s", ErrMasterKey, id, strings.Join(known, ", "))
+			return nil, fmt.Errorf("%w: need key %s, have %s", ErrMasterKey, id, strings.Join(known, ", "))
 		}
 	}
 	m.mu.RLock()

@@ -26,7 +26,7 @@ import (
 // is nothing left under the earlier keys, and they are destroyed.
 
 // ErrPosition says that a position is none of [Store.Reencrypt].
-var ErrPosition = errors.New("sealed: no position of a re-encryption")
+var ErrPosition = errors.New("sealed: invalid re-encryption cursor")
 
 // Reencryption is what a call of Reencrypt has done.
 type Reencryption struct {
@@ -128,7 +128,7 @@ func (s *Store) finish(ctx context.Context, tenant string, p pass, out *Reencryp
 		return rec, data, err
 	})
 	if err == nil && out.Dropped > 0 {
-		s.log.Info("earlier keys of a tenant destroyed: all it stored is sealed with the last one", "tenant", tenant, "key", p.Primary, "destroyed", out.Dropped)
+		s.log.Info("destroyed a tenant's old keys: all its data is encrypted with the current key", "tenant", tenant, "key", p.Primary, "destroyed", out.Dropped)
 	}
 	return err
 }

@@ -195,7 +195,7 @@ func (r *ring) wrapData(data []byte, rec journal.KeyRecord) (journal.KeyRecord, 
 // nodes that do so at once one succeeds, and the others take what it made.
 func (r *ring) ofWriter(ctx context.Context, tenant string) (*keys, error) {
 	if strings.HasPrefix(tenant, "#") {
-		return nil, fmt.Errorf("sealed: %q is no tenant", tenant)
+		return nil, fmt.Errorf("sealed: invalid tenant id %q", tenant)
 	}
 	for {
 		k, err := r.of(ctx, tenant)

@@ -32,7 +32,7 @@ func (s *Store) Rotate(ctx context.Context, tenant string) (KeyInfo, error) {
 	if err != nil {
 		return KeyInfo{}, err
 	}
-	s.log.Info("key of a tenant rotated", "tenant", tenant, "version", rec.Version, "key", rec.Primary)
+	s.log.Info("rotated a tenant's key", "tenant", tenant, "version", rec.Version, "key", rec.Primary)
 	return info(rec), nil
 }
 
@@ -118,7 +118,7 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 		out.Complete = false
 	}
 	if out.Wrapped > 0 {
-		s.log.Info("keys wrapped under the first master key", "master", out.Master, "wrapped", out.Wrapped, "complete", out.Complete)
+		s.log.Info("rewrapped keys with the primary master key", "master", out.Master, "wrapped", out.Wrapped, "complete", out.Complete)
 	}
 	return out, err
 }

@@ -57,7 +57,7 @@ func (h sealedShelf) GetShelf(ctx context.Context, tenant, key string) ([]byte, 
 	plain, err := h.s.openValue(ctx, tenant, value, at)
 	switch {
 	case errors.Is(err, errUnknownKey) || isNoKeys(err):
-		return nil, fmt.Errorf("%w: value on the shelf", journal.ErrNotFound)
+		return nil, fmt.Errorf("%w: cached value", journal.ErrNotFound)
 	case err != nil:
 		return nil, h.s.unreadable(tenant, whatOf(at), err)
 	}

@@ -139,7 +139,7 @@ func (s *Store) Close() error {
 }
 
 // ErrUnencrypted says that a store has content and no keys.
-var ErrUnencrypted = errors.New("the store has data and no keys: it was written before the first release (commit 4e08b37), or a part of it is missing")
+var ErrUnencrypted = errors.New("the store has data but no encryption keys: it was written before the first release (commit 4e08b37), or is incomplete")
 
 // own reads the store's own keys, which prove the master key, or makes them.
 func (r *ring) own(ctx context.Context) (*keys, error) {
@@ -187,9 +187,9 @@ func (r *ring) unwrapOwn(ctx context.Context, rec journal.KeyRecord) (*keys, err
 	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, wrapPlace(rec.Tenant, rec.Version))
 	switch {
 	case errors.Is(err, ErrMasterKey):
-		return nil, fmt.Errorf("the store was encrypted under another master key than the one given: %w", err)
+		return nil, fmt.Errorf("the store was encrypted with a different master key: %w", err)
 	case errors.Is(err, errTampered):
-		return nil, fmt.Errorf("%w: the store's own keys do not open under master key %s: %w", journal.ErrCorrupt, rec.Master, err)
+		return nil, fmt.Errorf("%w: the store's own keys cannot be decrypted with master key %s: %w", journal.ErrCorrupt, rec.Master, err)
 	case err != nil:
 		return nil, err
 	}
@@ -294,7 +294,7 @@ func whatOf(at []byte) string {
 // the head of its journal before.
 func (s *Store) Destroy(ctx context.Context, tenant string) error {
 	if strings.HasPrefix(tenant, "#") || tenant == "" {
-		return fmt.Errorf("sealed: %q is no tenant", tenant)
+		return fmt.Errorf("sealed: invalid tenant id %q", tenant)
 	}
 	if err := s.DestroyKeys(ctx, tenant); err != nil {
 		return s.failed(failKeys, tenant, "keys", err)
@@ -308,7 +308,7 @@ func (s *Store) Destroy(ctx context.Context, tenant string) error {
 	default:
 		return err
 	}
-	s.log.Info("keys of a tenant destroyed", "tenant", tenant)
+	s.log.Info("destroyed a tenant's keys", "tenant", tenant)
 	return s.ring.waitOut(ctx, tenant)
 }
 

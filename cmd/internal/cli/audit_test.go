@@ -186,7 +186,7 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	write(lines.Bytes())
 	r = granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key, "--expect", "2:abcd")
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stdout, "set back")
+	wantContains(t, r.stdout, "rolled back")
 	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export), ExitUsage)
 	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", export), ExitFailed)
 }

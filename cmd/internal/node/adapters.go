@@ -74,15 +74,15 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 	}
 	switch e.Reason {
 	case cluster.ReasonBusy:
-		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "too many requests for this object at once").
+		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "too many concurrent requests for this resource; retry with backoff").
 			After(max(e.RetryAfter, 50*time.Millisecond))
 	case cluster.ReasonDeadLetter:
 		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt,
-			"the object moved while it handled the request; repeat it with the same idempotency key").After(100 * time.Millisecond)
+			"the resource moved to another node during the request; retry with the same idempotency key").After(100 * time.Millisecond)
 	case cluster.ReasonPanicked, cluster.ReasonUnknownKind:
 		return nil, kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "internal error")
 	}
-	return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the object cannot be reached now; try again").After(200 * time.Millisecond)
+	return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the resource is temporarily unavailable; retry later").After(200 * time.Millisecond)
 }
 
 // inMemory is up to which size a source is handed to a parser in memory.

@@ -17,9 +17,9 @@ func TestNodesAdviseByWhatTheyCounted_D3_D4(t *testing.T) {
 		return adviseReranking(&nodev1.NodeReranking{Tenant: "acme", Grain: "handbook", Searches: searches, Changed: changed, Seconds: .2 * float64(searches)})
 	}
 	for want, got := range map[string][]gateway.ClusterAdvice{
-		"20 % of operations waited 50ms for one of 11 connections (commits)":          pool(5000, 1000, 50),
-		"reranking took 200ms in each of 500 searches and changed the first hit of 3": reranking(500, 3),
-		"9 nodes may open 20 connections each, PostgreSQL lets 97 in":                 adviseConnections(9, 0, 97),
+		"20 % of operations waited 50ms for one of 11 connections (commits)":                pool(5000, 1000, 50),
+		"reranking took 200ms on average over 500 searches and changed the top result in 3": reranking(500, 3),
+		"9 nodes can open 20 connections each, but PostgreSQL allows 97":                    adviseConnections(9, 0, 97),
 	} {
 		if len(got) != 1 || got[0].Figure != want || got[0].Reason == "" || got[0].Message == "" || got[0].Command == "" {
 			t.Errorf("%q: %+v", want, got)

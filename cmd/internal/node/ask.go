@@ -59,11 +59,11 @@ func (c *Completed) defaultAnswers() {
 func (c *Completed) checkAnswers() (err error) {
 	a := c.Answers
 	if a.AtOnce < 0 || a.PerTenant < 0 {
-		return configErrorf("answers: negative numbers mean nothing")
+		return configErrorf("answers: values must not be negative")
 	}
 	if a.Provider == "" {
 		if a.URL != "" || a.Model != "" {
-			return configErrorf("answers.provider is missing: it is one of %s", namesOf(answer.Providers()))
+			return configErrorf("answers.provider is required: use one of %s", namesOf(answer.Providers()))
 		}
 		return nil
 	}
@@ -129,7 +129,7 @@ func (a answers) Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit,
 	if err != nil {
 		if failed, ok := errors.AsType[*pipeline.Error](err); ok {
 			a.count.Ended(metrics.AnswerFailed, time.Since(began), 0, 0)
-			a.log.WarnContext(ctx, "no answer was written", "error", failed)
+			a.log.WarnContext(ctx, "failed to generate an answer", "error", failed)
 		}
 		return nil, answerError(err)
 	}
@@ -139,10 +139,10 @@ func (a answers) Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit,
 	switch {
 	case end.Refused || end.Cited+end.Uncited == 0:
 		outcome = metrics.AnswerNotFound
-		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "What was found does not answer this."
+		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "The retrieved passages do not answer the question."
 	case end.Cited == 0:
 		outcome = metrics.AnswerUncited
-		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED, "The model names no source for any of this. It may be made up."
+		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED, "The answer cites no sources and may be hallucinated."
 	}
 	a.count.Ended(outcome, time.Since(began), end.Input, end.Output)
 	return out, nil
@@ -152,9 +152,9 @@ func (a answers) Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit,
 func answerError(err error) error {
 	if refused, ok := errors.AsType[*breaker.Error](err); ok {
 		if refused.Reason == breaker.ReasonFull {
-			return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "Too many answers are being written on this node.").After(time.Second)
+			return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
 		}
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "The language model failed several times, and is left alone for a while.").
+		return kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "The language model failed repeatedly, so its circuit breaker is open. Retry later.").
 			With("cause", refused.Reason).After(max(time.Until(refused.Again), time.Second))
 	}
 	failed, ok := errors.AsType[*pipeline.Error](err)

@@ -158,7 +158,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 	if p := inside.ProblemOf(err); p.Code != connect.CodeUnavailable || p.Reason != kb.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" || len(got.said) != 1 {
 		t.Errorf("%v after %v", err, got.said)
 	}
-	if !s.Logged("no answer was written", "ANSWERS_UNAVAILABLE") || s.Logged(answertest.Key) {
+	if !s.Logged("failed to generate an answer", "ANSWERS_UNAVAILABLE") || s.Logged(answertest.Key) {
 		t.Error("the log does not say why, or has the key")
 	}
 }
@@ -263,7 +263,7 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 		t.Errorf("the source is told as %+v", events[1])
 	}
 	model.Say("NO_ANSWER")
-	if all, _ := stream(""); !strings.HasPrefix(all, "What was found does not answer this. These passages come nearest.") || !strings.Contains(all, "- [1] [hours.md") {
+	if all, _ := stream(""); !strings.HasPrefix(all, "The retrieved passages do not answer the question. These are the closest passages.") || !strings.Contains(all, "- [1] [hours.md") {
 		t.Errorf("without an answer: %q", all)
 	}
 	model.Behave(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {

@@ -27,13 +27,13 @@ func (c *Completed) checkAudit() error {
 		c.proxies = append(c.proxies, p)
 	}
 	if c.Audit.CheckpointEvery < 0 {
-		return configErrorf("audit.checkpoint_every: negative values mean nothing")
+		return configErrorf("audit.checkpoint_every must not be negative")
 	}
 	if n := c.Audit.MaxBacklogBytes; n != 0 && n < audit.MinMaxBytes {
-		return configErrorf("audit.max_backlog_bytes: at least %d", audit.MinMaxBytes)
+		return configErrorf("audit.max_backlog_bytes must be at least %d", audit.MinMaxBytes)
 	}
 	if k := c.Audit.Keep; k != 0 && k < 24*time.Hour {
-		return configErrorf("audit.keep: at least 24h, or 0 for ever")
+		return configErrorf("audit.keep must be at least 24h, or 0 to keep records forever")
 	}
 	return nil
 }
@@ -76,8 +76,8 @@ func (n *Node) auditSigner(ctx context.Context) (*trail.Signer, error) {
 			return nil, err
 		}
 		if n.cfg.shared() && !n.cfg.Dev {
-			n.log.Warn("checkpoints of the audit are signed with a key in the database: who can write there and has the master key can sign; " +
-				"set audit.key_file")
+			n.log.Warn("audit log checkpoints are signed with a key stored in the database, so anyone with write access and the " +
+				"master key can forge them; set audit.key_file")
 		}
 		return trail.ParseSigner(text)
 	}

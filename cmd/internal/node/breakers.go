@@ -33,10 +33,10 @@ func (c *Completed) checkBreakers() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Breakers)) {
 		service, operation, one := strings.Cut(name, ":")
 		if !slices.Contains(breaker.Services(), service) || one && operation == "" {
-			return configErrorf("breakers: %q is not one of %s, alone or with an operation behind a colon", name, strings.Join(breaker.Services(), ", "))
+			return configErrorf("breakers: %q must be one of %s, optionally followed by :OPERATION", name, strings.Join(breaker.Services(), ", "))
 		}
 		if b := c.Breakers[name]; b.Failures < 0 || b.Pause < 0 || b.Successes < 0 || b.AtOnce < 0 || b.Wait < 0 {
-			return configErrorf("breakers.%s: negative values mean nothing", name)
+			return configErrorf("breakers.%s: values must not be negative", name)
 		}
 	}
 	return nil

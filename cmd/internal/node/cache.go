@@ -22,7 +22,7 @@ const (
 
 func (c *Completed) checkCache() error {
 	if c.Cache.Keep < 0 || c.Cache.MaxBytes < noCache {
-		return configErrorf("cache: keep is not negative, and max_bytes only to keep nothing, as %d", noCache)
+		return configErrorf("cache: keep must not be negative; max_bytes must not be negative, except %d to disable the cache", noCache)
 	}
 	return nil
 }

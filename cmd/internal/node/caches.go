@@ -36,7 +36,7 @@ func (c caches) Drop(ctx context.Context, p journal.CachePattern) (gateway.Cache
 	defer cancel()
 	err := c.n.redis.Forget(within, p)
 	if err != nil {
-		c.n.log.Warn("what Redis has cached was not dropped", "error", err)
+		c.n.log.Warn("failed to invalidate the Redis cache", "error", err)
 	}
 	again := c.round(ctx, p)
 	again.Values += out.Values

@@ -18,7 +18,7 @@ func clientTLS(setting, caFile string) (*tls.Config, error) {
 		return nil, configErrorf("%s: %w", setting, err)
 	}
 	if out.RootCAs = x509.NewCertPool(); !out.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, configErrorf("%s: %s has no certificate", setting, caFile)
+		return nil, configErrorf("%s: no certificate found in %s", setting, caFile)
 	}
 	return out, nil
 }
@@ -30,7 +30,7 @@ func presents(c *tls.Config, settings, certFile, keyFile string) error {
 		return nil
 	}
 	if certFile == "" || keyFile == "" {
-		return configErrorf("%[1]s.cert_file and %[1]s.key_file belong together", settings)
+		return configErrorf("%[1]s.cert_file and %[1]s.key_file must be set together", settings)
 	}
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		own, err := tls.LoadX509KeyPair(certFile, keyFile)

@@ -65,10 +65,10 @@ func TestRedisIsTrustedByItsAuthority_I2(t *testing.T) {
 		want string
 	}{
 		"trusted":                {func(*RedisConfig) {}, ""},
-		"another authority":      {func(c *RedisConfig) { c.CAFile = other }, "see redis.ca_file"},
-		"no certificate to show": {func(c *RedisConfig) { c.CertFile, c.KeyFile = "", "" }, "see redis.cert_file"},
-		"TLS to a plain port":    {func(c *RedisConfig) { c.Addresses = []string{server.Addr()} }, "see redis.tls"},
-		"in plain to a TLS port": {func(c *RedisConfig) { c.TLS, c.CAFile, c.CertFile, c.KeyFile = false, "", "", "" }, "see redis.tls"},
+		"another authority":      {func(c *RedisConfig) { c.CAFile = other }, "check redis.ca_file"},
+		"no certificate to show": {func(c *RedisConfig) { c.CertFile, c.KeyFile = "", "" }, "check redis.cert_file"},
+		"TLS to a plain port":    {func(c *RedisConfig) { c.Addresses = []string{server.Addr()} }, "check redis.tls"},
+		"in plain to a TLS port": {func(c *RedisConfig) { c.TLS, c.CAFile, c.CertFile, c.KeyFile = false, "", "", "" }, "check redis.tls"},
 	} {
 		r := RedisConfig{Addresses: []string{server.TLSAddr()}, PasswordFile: password, TLS: true, CAFile: ca, CertFile: cert, KeyFile: key}
 		c.edit(&r)
@@ -101,7 +101,7 @@ func TestQdrantIsTrustedByItsAuthority_I2(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := qdranttest.NewTLS(t, "", &tls.Config{Certificates: []tls.Certificate{own}})
-	for want, file := range map[string]string{"": ca, "see whether qdrant.url and qdrant.ca_file are right": other} {
+	for want, file := range map[string]string{"": ca, "Check qdrant.url and qdrant.ca_file": other} {
 		full, err := Config{Dev: true, Qdrant: QdrantConfig{URL: "https://" + server.Addr(), CAFile: file, Timeout: time.Minute}}.Complete()
 		if err != nil {
 			t.Fatal(err)
@@ -119,9 +119,9 @@ func TestQdrantIsTrustedByItsAuthority_I2(t *testing.T) {
 
 func TestHalfACertificateIsNamed(t *testing.T) {
 	for want, r := range map[string]RedisConfig{
-		"belong together":   {TLS: true, CertFile: "cert.pem"},
-		"redis.cert_file":   {TLS: true, CertFile: "/none", KeyFile: "/none"},
-		"are for tls: true": {CertFile: "cert.pem", KeyFile: "key.pem"},
+		"must be set together": {TLS: true, CertFile: "cert.pem"},
+		"redis.cert_file":      {TLS: true, CertFile: "/none", KeyFile: "/none"},
+		"require tls: true":    {CertFile: "cert.pem", KeyFile: "key.pem"},
 	} {
 		r.Addresses = []string{"127.0.0.1:1"}
 		if _, err := (Config{Dev: true, Redis: r}).Complete(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), want) {

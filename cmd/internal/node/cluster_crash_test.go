@@ -205,7 +205,7 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	if got := readAnswered(t, n2.Clients, kb); got != "after" {
 		t.Errorf("%q", got)
 	}
-	if !n2.Logged("WARN", "gave this node up") {
+	if !n2.Logged("WARN", "this node was evicted") {
 		t.Error("n2 did not say what happened to it")
 	}
 }
@@ -258,7 +258,7 @@ func stopsWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	if took := time.Since(began); took > 2*lease+14*time.Second {
 		t.Errorf("it took %v", took)
 	}
-	if !n2.Logged("WARN", "without having left") {
+	if !n2.Logged("WARN", "without leaving the cluster") {
 		t.Error("it does not say that it did not leave")
 	}
 	c.Settle(others(c, n2)...)
@@ -302,7 +302,7 @@ func withoutPeers(t *testing.T, c *nodetest.Cluster) {
 	late.Actors.Cut()
 	joined := make(chan error, 1)
 	go func() { joined <- late.Begin(t.Context()) }()
-	nodetest.Await(t, "a node that nobody reaches is refused", func() bool { return late.Logged("may not join", "cannot be reached") })
+	nodetest.Await(t, "a node that nobody reaches is refused", func() bool { return late.Logged("cannot join", "is unreachable") })
 	health, err := n1.Operator.Cluster.GetClusterHealth(t.Context(), &granaryv1.GetClusterHealthRequest{})
 	if err != nil || health.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_UNAVAILABLE || !hasProblem(health, "NODE_UNREACHABLE", "nodes/n2") {
 		t.Errorf("health: %v, %v", health, err)

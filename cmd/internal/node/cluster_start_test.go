@@ -50,7 +50,7 @@ func secondProcess(t *testing.T, c *nodetest.Cluster, m *nodetest.Member) {
 	second := c.Make(func(cfg *node.Config) { cfg.Node = m.Name })
 	started := make(chan error, 1)
 	go func() { started <- second.Begin(t.Context()) }()
-	nodetest.Await(t, "the second says why it waits", func() bool { return second.Logged("may not join", "another process with this node name") })
+	nodetest.Await(t, "the second says why it waits", func() bool { return second.Logged("cannot join", "another process with this node name") })
 	first := m.ID()
 	if v := c.Nodes[0].View(); v.Gone(first) {
 		t.Error("the first was pushed out")
@@ -178,12 +178,12 @@ func TestOnlyNodesOfTheAuthorityTakePart_A2(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		begun := make(chan error, 1)
 		go func() { begun <- stranger.Begin(ctx) }()
-		nodetest.Await(t, name+": says why it may not join", func() bool { return stranger.Logged("may not join", "cannot be reached") })
+		nodetest.Await(t, name+": says why it may not join", func() bool { return stranger.Logged("cannot join", "is unreachable") })
 		cancel()
 		if err := <-begun; err == nil {
 			t.Errorf("%s: a member", name)
 		}
-		if n1.Logged("gossip: a member's state", "member=n3#") {
+		if n1.Logged("gossip: member state changed", "member=n3#") {
 			t.Errorf("%s: heard in gossip", name)
 		}
 	}
@@ -240,7 +240,7 @@ func TestNodesSpeakPlainTextOnLoopbackOnly_A2(t *testing.T) {
 		"gossip off loopback":    {func(k *node.ClusterConfig) { k.Gossip = "0.0.0.0:7946" }, "granary cert dev"},
 		"everything secured":     {func(k *node.ClusterConfig) { all(k); k.Actors, k.Gossip = ":7947", ":7946" }, ""},
 		"gossip not encrypted":   {func(k *node.ClusterConfig) { all(k); k.Gossip, k.GossipKeyFile = ":7946", "" }, "gossip_key_file"},
-		"a certificate, no key":  {func(k *node.ClusterConfig) { all(k); k.KeyFile = "" }, "belong together"},
+		"a certificate, no key":  {func(k *node.ClusterConfig) { all(k); k.KeyFile = "" }, "must be set together"},
 		"no such gossip key":     {func(k *node.ClusterConfig) { k.GossipKeyFile = filepath.Join(dir, "none") }, "gossip_key_file"},
 		"a gossip key of no use": {func(k *node.ClusterConfig) { k.GossipKeyFile = filepath.Join(dir, "ca.pem") }, "line"},
 		"unknown role":           {func(k *node.ClusterConfig) { k.Roles = []string{"boss"} }, "boss"},

@@ -106,29 +106,29 @@ func (c *Completed) checkCluster() error {
 	k := &c.Cluster
 	if !c.shared() {
 		if c.StoreConnections != 0 {
-			return configErrorf("store_connections: there is no database; name it with --store")
+			return configErrorf("store_connections requires a PostgreSQL database; set --store")
 		}
 		if k.Gossip != "" || k.Actors != "" || len(k.Join) > 0 || len(k.Roles) > 0 || k.Advertise != "" {
-			return configErrorf("cluster: nodes share a database; name it with --store")
+			return configErrorf("cluster settings require a shared PostgreSQL database; set --store")
 		}
 		return nil
 	}
 	if n := c.StoreConnections; n != 0 && (n < postgres.MinConns || n > mostConnections) {
-		return configErrorf("store_connections: %d is not %d to %d", n, postgres.MinConns, mostConnections)
+		return configErrorf("store_connections: %d must be between %d and %d", n, postgres.MinConns, mostConnections)
 	}
 	if _, err := protocol.NewTable(protocol.DefaultTableConfig(), []string{c.Node}); err != nil {
-		return configErrorf("node: %q is not 1 to 128 of a-z, A-Z, 0-9, '.', '_' and '-'", c.Node)
+		return configErrorf("node: %q must be 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'", c.Node)
 	}
 	for _, r := range k.Roles {
 		if r != roleGateway && r != roleHost {
-			return configErrorf("cluster.roles: %q is not gateway or host", r)
+			return configErrorf("cluster.roles: %q must be gateway or host", r)
 		}
 	}
 	if k.Lease < time.Second || k.Lease > time.Minute {
-		return configErrorf("cluster.lease: %v is not 1s to 1m", k.Lease)
+		return configErrorf("cluster.lease: %v must be between 1s and 1m", k.Lease)
 	}
 	if k.WayBack < 0 {
-		return configErrorf("cluster.way_back: %v is below 0", k.WayBack)
+		return configErrorf("cluster.way_back: %v must not be negative", k.WayBack)
 	}
 	for name, addr := range map[string]string{"gossip": k.Gossip, "actors": k.Actors} {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
@@ -153,7 +153,7 @@ func (c *Completed) checkClusterSecrets() error {
 		}
 	}
 	if files != 0 && files != 3 {
-		return configErrorf("cluster: ca_file, cert_file and key_file belong together")
+		return configErrorf("cluster: ca_file, cert_file and key_file must be set together")
 	}
 	if k.GossipKeyFile != "" {
 		keys, err := readKeys(k.GossipKeyFile)
@@ -166,8 +166,8 @@ func (c *Completed) checkClusterSecrets() error {
 		return nil
 	}
 	if files == 0 || len(c.gossip) == 0 {
-		return configErrorf("cluster: without TLS and a gossip key nodes speak on loopback addresses only; "+
-			"set ca_file, cert_file, key_file and gossip_key_file (%q makes them)", "granary cert dev")
+		return configErrorf("cluster: non-loopback addresses require TLS and a gossip key; set ca_file, cert_file, key_file and "+
+			"gossip_key_file (%q generates them)", "granary cert dev")
 	}
 	return nil
 }
@@ -186,12 +186,12 @@ func readKeys(path string) ([][]byte, error) {
 		}
 		key, err := base64.StdEncoding.DecodeString(line)
 		if err != nil || len(key) != 16 && len(key) != 24 && len(key) != 32 {
-			return nil, configErrorf("cluster.gossip_key_file: line %d is not 16, 24 or 32 bytes in base64", len(keys)+1)
+			return nil, configErrorf("cluster.gossip_key_file: line %d must be 16, 24 or 32 bytes in base64", len(keys)+1)
 		}
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, configErrorf("cluster.gossip_key_file: %s holds no key", path)
+		return nil, configErrorf("cluster.gossip_key_file: no key found in %s", path)
 	}
 	return keys, nil
 }
@@ -219,7 +219,7 @@ func (c *Completed) advertised(addr string) (string, error) {
 func ownAddress() (string, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
-		return "", fmt.Errorf("addresses of this machine: %w", err)
+		return "", fmt.Errorf("list local addresses: %w", err)
 	}
 	for _, a := range all {
 		if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() {

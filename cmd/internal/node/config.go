@@ -301,34 +301,34 @@ func configErrorf(format string, args ...any) error {
 func (c *Completed) checkBasics() error {
 	var errs []error
 	if _, ok := kb.LimitsOf(kb.Tier(c.Tier)); !ok || kb.Tier(c.Tier) == kb.TierUnlimited && !c.Dev {
-		errs = append(errs, configErrorf("tier: %q is not starter, professional or enterprise", c.Tier))
+		errs = append(errs, configErrorf("tier: %q must be starter, professional or enterprise", c.Tier))
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		errs = append(errs, configErrorf("listen: %w", err))
 	} else if !loopback(c.Listen) && !c.encrypted() {
-		errs = append(errs, configErrorf("listen: without TLS only on a loopback address, not on %q; set tls.cert_file and "+
-			"tls.key_file, or tls.upstream if something in front of this server does TLS", c.Listen))
+		errs = append(errs, configErrorf("listen: the non-loopback address %q requires TLS; set tls.cert_file and tls.key_file, or tls.upstream if a "+
+			"proxy terminates TLS", c.Listen))
 	}
 	if (c.TLS.CertFile == "") != (c.TLS.KeyFile == "") {
-		errs = append(errs, configErrorf("tls: cert_file and key_file belong together"))
+		errs = append(errs, configErrorf("tls: cert_file and key_file must be set together"))
 	}
 	errs = append(errs, c.checkAuth())
 	if _, err := logLevel(c.LogLevel); err != nil {
 		errs = append(errs, configErrorf("log_level: %w", err))
 	}
 	if c.LogFormat != "text" && c.LogFormat != "json" {
-		errs = append(errs, configErrorf("log_format: %q is not text or json", c.LogFormat))
+		errs = append(errs, configErrorf("log_format: %q must be text or json", c.LogFormat))
 	}
 	if !validPublicURL(c.PublicURL) {
-		errs = append(errs, configErrorf("public_url: %q is not like https://kb.example.com", c.PublicURL))
+		errs = append(errs, configErrorf("public_url: %q must be a URL such as https://kb.example.com", c.PublicURL))
 	}
 	c.PublicURL = strings.TrimSuffix(c.PublicURL, "/")
 	if w := c.StopWait; w != nil && (*w < 0 || *w > mostStopWait) {
-		errs = append(errs, configErrorf("stop_wait: %v is not 0s to %v", *w, mostStopWait))
+		errs = append(errs, configErrorf("stop_wait: %v must be between 0s and %v", *w, mostStopWait))
 	}
 	if c.Parse.Workers < 0 || c.Parse.MemoryBytes < 0 || c.Parse.CPUTime < 0 || c.Parse.WallTime < 0 ||
 		c.Memory.TrimAfter < 0 || c.Memory.PassivateAfter < 0 {
-		errs = append(errs, configErrorf("parse, memory: negative values mean nothing"))
+		errs = append(errs, configErrorf("parse, memory: values must not be negative"))
 	}
 	return errors.Join(errs...)
 }
@@ -373,20 +373,20 @@ func (c *Completed) checkFetch() error {
 	for _, s := range c.Fetch.NAT64Prefixes {
 		p, err := netip.ParsePrefix(s)
 		if err != nil || !fetch.ValidNAT64(p) {
-			return configErrorf("fetch.nat64_prefixes: %q is no IPv6 range of 32, 40, 48, 56, 64 or 96 bits", s)
+			return configErrorf("fetch.nat64_prefixes: %q must be an IPv6 prefix of 32, 40, 48, 56, 64 or 96 bits", s)
 		}
 		c.nat64 = append(c.nat64, p)
 	}
 	for _, p := range c.Fetch.Ports {
 		if p == 0 {
-			return configErrorf("fetch.ports: %d is not a port", p)
+			return configErrorf("fetch.ports: %d is not a valid port", p)
 		}
 	}
 	if len(c.Fetch.Contact) > 200 || strings.ContainsFunc(c.Fetch.Contact, func(r rune) bool { return r <= ' ' || r > '~' || r == '(' || r == ')' }) {
-		return configErrorf("fetch.contact: %q is no address or URL", c.Fetch.Contact)
+		return configErrorf("fetch.contact: %q must be an email address or a URL", c.Fetch.Contact)
 	}
 	if c.Fetch.MaxBytes < 0 || c.Fetch.MaxBytes > maxSource || c.Fetch.Timeout < 0 {
-		return configErrorf("fetch: max_bytes is at most %d, and timeout not negative", maxSource)
+		return configErrorf("fetch: max_bytes must be at most %d, and timeout must not be negative", maxSource)
 	}
 	return nil
 }

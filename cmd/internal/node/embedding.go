@@ -49,7 +49,7 @@ const noModel = "none"
 func (c *Completed) checkEmbedding() (err error) {
 	e := c.Embedding
 	if e.SecondModel != builtin && e.SecondModel != noModel {
-		return configErrorf("embedding.second_model: %q is neither builtin nor none", e.SecondModel)
+		return configErrorf("embedding.second_model: %q must be builtin or none", e.SecondModel)
 	}
 	if e.Provider == builtin {
 		return nil
@@ -58,7 +58,7 @@ func (c *Completed) checkEmbedding() (err error) {
 		return configErrorf("embedding.provider: %q is not one of builtin, %s", e.Provider, namesOf(embed.Services()))
 	}
 	if e.Model == "" || e.Dims <= 0 {
-		return configErrorf("embedding: %s needs model and dims", e.Provider)
+		return configErrorf("embedding: %s requires model and dims", e.Provider)
 	}
 	if c.apiKey, err = secretOf("embedding.api_key_file", e.APIKeyFile, "GRANARY_EMBEDDING_API_KEY"); err != nil {
 		return err

@@ -45,10 +45,10 @@ func (c *Completed) checkEncryption() error {
 	}
 	switch {
 	case given > 1:
-		return configErrorf("encryption: master_key_file, kms_uri and %s exclude each other", masterKeyEnv)
+		return configErrorf("encryption: master_key_file, kms_uri and %s are mutually exclusive", masterKeyEnv)
 	case given == 0 && c.shared() && !c.Dev:
-		return configErrorf("encryption: nodes that share a database share a master key: set encryption.master_key_file, "+
-			"encryption.kms_uri or %s (%q makes a key)", masterKeyEnv, "granary master-key new")
+		return configErrorf("encryption: all nodes of a cluster need the same master key; set encryption.master_key_file, "+
+			"encryption.kms_uri or %s (%q generates a key)", masterKeyEnv, "granary master-key new")
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func masterKeyFile(path string) func(context.Context) (sealed.Secret, error) {
 	return func(context.Context) (sealed.Secret, error) {
 		text, err := os.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%w: there is no file %s", sealed.ErrMasterKey, path)
+			return nil, fmt.Errorf("%w: %s does not exist", sealed.ErrMasterKey, path)
 		}
 		return text, err
 	}
@@ -120,7 +120,7 @@ func (n *Node) makeMasterKey(ctx context.Context, store journal.KeyStore, path s
 		return err
 	}
 	if there {
-		return fmt.Errorf("%w: what is stored here was encrypted, and there is no file %s", sealed.ErrMasterKey, path)
+		return fmt.Errorf("%w: the stored data is encrypted, but %s does not exist; restore it from your backup", sealed.ErrMasterKey, path)
 	}
 	text, err := sealed.NewMasterKey()
 	if err != nil {
@@ -129,8 +129,9 @@ func (n *Node) makeMasterKey(ctx context.Context, store journal.KeyStore, path s
 	if err := writeDurable(path, text); err != nil {
 		return fmt.Errorf("write the master key: %w", err)
 	}
-	n.log.Warn("a master key was made: without it nothing that is stored can be read. Back it up apart from the data, or better keep it elsewhere "+
-		"(encryption.master_key_file, GRANARY_MASTER_KEY or encryption.kms_uri)", "file", path)
+	n.log.Warn("generated a master key; stored data cannot be decrypted without it. Back it up separately from the data, or "+
+		"preferably keep it outside the data directory (encryption.master_key_file, GRANARY_MASTER_KEY or "+
+		"encryption.kms_uri)", "file", path)
 	return nil
 }
 

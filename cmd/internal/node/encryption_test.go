@@ -62,7 +62,7 @@ func inFiles(t *testing.T, dir string, texts ...string) []string {
 // tenants in plain; without the key, or with another, it does not start.
 func TestI2_NodeKeepsNothingInPlainAndNeedsItsMasterKey(t *testing.T) {
 	s := nodetest.Start(t)
-	if !s.Logged("master key was made", "Back it up") {
+	if !s.Logged("generated a master key", "Back it up") {
 		t.Error("nobody was told of the master key")
 	}
 	key := filepath.Join(s.Data, "master-key")

@@ -37,7 +37,7 @@ func (n *Node) followFormat() {
 	if n.writesNewest() {
 		return
 	}
-	n.log.Info("the release before can still be started on this database, so what is new in this one waits; granary cluster upgrade tells how long")
+	n.log.Info("rollback to the previous release is still possible, so new features are disabled; run granary cluster upgrade to see the rollback window")
 	n.beside("format", func(ctx context.Context) {
 		for n.writes() < kb.FormatNewest {
 			select {
@@ -46,7 +46,7 @@ func (n *Node) followFormat() {
 			case <-time.After(formatLook):
 			}
 			if _, err := n.stepFormat(ctx, n.cfg.Cluster.WayBack); err != nil && ctx.Err() == nil {
-				n.log.Debug("the format of the database is not known now", "error", err)
+				n.log.Debug("failed to read the database format", "error", err)
 			}
 		}
 	})
@@ -56,7 +56,7 @@ func (n *Node) followFormat() {
 func (n *Node) stepFormat(ctx context.Context, keep time.Duration) (postgres.Format, error) {
 	f, err := n.database.StepFormat(ctx, kb.FormatNewest, len(n.older()) == 0, keep)
 	if err == nil && n.format.Swap(int64(f.Version)) < int64(f.Version) {
-		n.log.Info("the upgrade is finished: all that this release can do works, and the one before cannot be started any more")
+		n.log.Info("upgrade finished: all features are enabled, and rollback to the previous release is no longer possible")
 	}
 	return f, err
 }
@@ -89,7 +89,7 @@ func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (gateway.Clu
 			return gateway.ClusterUpgrade{Finished: err == nil}, err
 		}
 		if older := o.n.older(); len(older) > 0 {
-			return gateway.ClusterUpgrade{}, nodeState("Nodes of the release before still run: %s. Replace them first.", strings.Join(older, ", "))
+			return gateway.ClusterUpgrade{}, nodeState("Some nodes still run the previous release: %s. Upgrade them first.", strings.Join(older, ", "))
 		}
 		select {
 		case <-ctx.Done():

@@ -63,11 +63,11 @@ func (k keys) Reencrypt(ctx context.Context, tenant, from string) (gateway.Reenc
 func keysError(err error) error {
 	switch {
 	case errors.Is(err, sealed.ErrPosition):
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "The page token is none of a re-encryption.")
+		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "The page token is invalid for re-encryption. Start again without a page token.")
 	case errors.Is(err, sealed.ErrUnknownTenant):
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonKeysNotFound, "The tenant has no keys: it never stored anything, or they are destroyed.")
+		return kb.Errorf(kb.CodeNotFound, kb.ReasonKeysNotFound, "The tenant has no encryption keys: it has never stored data, or its keys were destroyed.")
 	case errors.Is(err, sealed.ErrMasterKey):
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonMasterKeyMissing, "This node does not have the master key that some keys are wrapped by.")
+		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonMasterKeyMissing, "Some keys are wrapped with a master key that this node does not have. Add it to the node's configuration.")
 	}
 	return err
 }

@@ -53,7 +53,7 @@ func (n *Node) leave(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, leaveStop)
 		defer cancel()
 		if err := n.cluster.Leave(ctx); err != nil {
-			n.log.Warn("the node stops without having left the cluster", "error", err)
+			n.log.Warn("shutting down without leaving the cluster", "error", err)
 		}
 	}
 	<-enough
@@ -73,16 +73,16 @@ func (p *probes) ready() error {
 	c := p.cluster.Load()
 	switch {
 	case p.stopping.Load():
-		return errors.New("it stops")
+		return errors.New("the node is shutting down")
 	case c == nil:
-		return errors.New("it starts")
+		return errors.New("the node is starting")
 	}
 	v := c.View()
 	if me, member := v.Find(c.Self()); member && me.State != protocol.Live || v.Moving() {
-		return errors.New("shares of the cluster change hands")
+		return errors.New("partitions are rebalancing")
 	}
 	if _, ok := c.Lease(); !ok {
-		return errors.New("its lease has run out")
+		return errors.New("the node's lease has expired")
 	}
 	return nil
 }

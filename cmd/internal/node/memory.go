@@ -49,7 +49,7 @@ func (c *Completed) fitContainer(log *slog.Logger) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(b.server)
 	}
-	log.Info("memory is that of the container", "bytes", memory, "server", b.server, "parsers", b.parsers, "of_each", b.each)
+	log.Info("using the container's memory limit", "bytes", memory, "server", b.server, "parsers", b.parsers, "of_each", b.each)
 }
 
 const (
@@ -61,7 +61,7 @@ const (
 
 func (c *Completed) checkMemory() error {
 	if n := c.Memory.Indexes; n != 0 && n < leastIndexes {
-		return configErrorf("memory.indexes: %d bytes are less than %d (16 MiB)", n, leastIndexes)
+		return configErrorf("memory.indexes: %d bytes is below the minimum of %d (16 MiB)", n, leastIndexes)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (l lessor) lease(ctx context.Context, tenant string, m kb.Meter, from strin
 	reply, _ := answer.(*nodev1.TenantReply)
 	a := reply.GetTokenLease()
 	if a == nil {
-		return kb.TokenLease{}, "", kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the tenant does not know its meters: %s", reply.GetError().GetReason())
+		return kb.TokenLease{}, "", kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "failed to read the tenant's rate limits: %s", reply.GetError().GetReason())
 	}
 	return kb.TokenLease{Seq: a.GetSeq(), Window: a.GetWindow(), Left: a.GetLeft().AsDuration(), Held: a.GetHeld(), Base: a.GetBase(),
 		Remaining: a.GetRemaining(), Charged: a.GetCharged(), RetryAfter: a.GetRetryAfter().AsDuration()}, a.GetLessor(), nil

@@ -34,12 +34,12 @@ func (c *Completed) checkMetrics() error {
 	c.metricsByDefault = m.Listen == ""
 	setDefault(&m.Listen, defaultMetrics)
 	if len(m.Tenants) > metrics.MaxTenants {
-		return configErrorf("metrics.tenants: %d are more than %d", len(m.Tenants), metrics.MaxTenants)
+		return configErrorf("metrics.tenants: %d entries exceed the limit of %d", len(m.Tenants), metrics.MaxTenants)
 	}
 	seen := make(map[string]bool, len(m.Tenants))
 	for _, t := range m.Tenants {
 		if !gateway.ValidTenant(t) || seen[t] {
-			return configErrorf("metrics.tenants: %q is no tenant, or there twice", t)
+			return configErrorf("metrics.tenants: %q is invalid or duplicated", t)
 		}
 		seen[t] = true
 	}
@@ -50,8 +50,8 @@ func (c *Completed) checkMetrics() error {
 		return configErrorf("metrics.listen: %w", err)
 	}
 	if !loopback(m.Listen) && !c.encrypted() {
-		return configErrorf("metrics.listen: without TLS only on a loopback address, not on %q; set tls.cert_file and "+
-			"tls.key_file, or tls.upstream if something in front of this server does TLS", m.Listen)
+		return configErrorf("metrics.listen: the non-loopback address %q requires TLS; set tls.cert_file and tls.key_file, or tls.upstream "+
+			"if a proxy terminates TLS", m.Listen)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (n *Node) listenMetrics(ctx context.Context) (net.Listener, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
 	switch {
 	case err != nil && n.cfg.metricsByDefault:
-		n.log.Warn("this node shows no metrics: their address is taken; set --metrics", "address", addr, "error", err)
+		n.log.Warn("metrics are disabled because their address is in use; set --metrics to another address", "address", addr, "error", err)
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("metrics.listen: %w", err)

@@ -386,15 +386,15 @@ func (n *Node) ready(ctx context.Context) error {
 	if n.audit != nil {
 		switch err := n.audit.Ready(); {
 		case errors.Is(err, journal.ErrFull):
-			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "the disk has no room for the audit: nothing but deleting works")
+			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "no disk space for the audit log: only deletes are accepted")
 		case err != nil:
 			n.log.Warn("not ready", "error", err)
-			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "the audit cannot be written: all calls are refused")
+			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "the audit log cannot be written: all requests are rejected")
 		}
 	}
 	if n.cfg.shared() {
 		if n.cluster.View().Version == 0 {
-			return errors.New("no view of the cluster yet")
+			return errors.New("waiting for the cluster view")
 		}
 		return nil
 	}

@@ -45,11 +45,11 @@ func (c *Completed) checkOCR() (err error) {
 	case !slices.Contains(providers, o.Provider):
 		return configErrorf("ocr.provider: %q is not one of %s", o.Provider, namesOf(providers))
 	case o.PageTime < 0 || o.DocumentTime < 0:
-		return configErrorf("ocr: negative times mean nothing")
+		return configErrorf("ocr: durations must not be negative")
 	case slices.ContainsFunc(o.Languages, func(l string) bool { return !ocrLanguage.MatchString(l) }):
-		return configErrorf("ocr.languages: %q is no list of names such as [eng, deu]", o.Languages)
+		return configErrorf("ocr.languages: %q must be a list of language codes such as [eng, deu]", o.Languages)
 	case o.Provider == ocrTesseract && o.URL != "":
-		return configErrorf("ocr.url is for a service, and ocr.provider is tesseract")
+		return configErrorf("ocr.url cannot be set when ocr.provider is tesseract")
 	case !o.byService():
 		return nil
 	}

@@ -145,7 +145,7 @@ func (o *operators) Placement(ctx context.Context, tenant, name string) (gateway
 		return gateway.ClusterPlacement{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The name is not valid.")
 	}
 	if p.Owner == "" {
-		return gateway.ClusterPlacement{}, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "No node owns anything now.").After(time.Second)
+		return gateway.ClusterPlacement{}, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "The cluster has no active nodes.").After(time.Second)
 	}
 	out := gateway.ClusterPlacement{Partition: p.Partition, Partitions: o.n.cluster.Partitions(), Node: p.Owner, TableNode: p.TableOwner,
 		Overridden: p.Override, View: p.View, Since: p.Tenure.Version, SinceTime: p.Tenure.CommittedAt}
@@ -235,7 +235,7 @@ func (o *operators) hosts(only string) []string {
 }
 
 func noNode(name string) error {
-	return kb.Errorf(kb.CodeNotFound, kb.ReasonNodeNotFound, "The cluster has no node %s.", name)
+	return kb.Errorf(kb.CodeNotFound, kb.ReasonNodeNotFound, "Node %s does not exist.", name)
 }
 
 // Drain implements gateway.Cluster.
@@ -246,11 +246,11 @@ func (o *operators) Drain(ctx context.Context, node string) error {
 	case ok && (m.State == protocol.Left || m.State == protocol.Draining):
 		return nil
 	case ok && m.State != protocol.Live:
-		return nodeState("The node is %s; only a live one can be drained.", m.State)
+		return nodeState("The node is %s. Only a live node can be drained.", m.State)
 	case ok && len(o.hosts("")) == 1:
-		return nodeState("The node is the last one: nobody could take its share. Stop it instead.")
+		return nodeState("The last node cannot be drained, because no other node can take over its partitions. Stop it instead.")
 	case v.Moving():
-		return kb.Errorf(kb.CodeAborted, kb.ReasonClusterMoving, "Partitions are changing hands; try again when they have settled.").After(time.Second)
+		return kb.Errorf(kb.CodeAborted, kb.ReasonClusterMoving, "Partitions are rebalancing. Retry when rebalancing has finished.").After(time.Second)
 	}
 	return nodeError(o.n.cluster.Drain(ctx, node), node)
 }
@@ -260,7 +260,7 @@ func nodeState(format string, args ...any) error {
 }
 
 func unreachable(node string) error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "The node %s does not answer.", node).After(time.Second)
+	return kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
 }
 
 // Relocate implements gateway.Cluster.
@@ -275,7 +275,7 @@ func nodeError(err error, node string) error {
 	case errors.Is(err, cluster.ErrNoNode):
 		return noNode(node)
 	case errors.Is(err, cluster.ErrNodeState):
-		return nodeState("The node is not in a state for that; look at granary cluster nodes.")
+		return nodeState("The node's state does not allow this operation. Check granary cluster nodes.")
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return err
 	}
@@ -305,7 +305,7 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 		var p letterPosition
 		raw, err := base64.RawURLEncoding.DecodeString(after)
 		if err != nil || json.Unmarshal(raw, &p) != nil {
-			return nil, "", kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "The page token is not one of this list.")
+			return nil, "", kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "The page token is invalid for this list. Start again without a page token.")
 		}
 		from = journal.DeadLetterRow{Identity: journal.Identity{Tenant: p.T, Kind: p.K, ID: p.I}, DeadLetter: journal.DeadLetter{Key: p.D}}
 	}
@@ -336,7 +336,7 @@ func (o *operators) DeadLetter(ctx context.Context, tenant, name, document strin
 	case err != nil:
 		return err
 	case len(rows) == 0 || rows[0].Identity != id || rows[0].Key != document:
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonDeadLetterNotFound, "No document of that name was given up.")
+		return kb.Errorf(kb.CodeNotFound, kb.ReasonDeadLetterNotFound, "No dead letter exists for this document.")
 	}
 	return nil
 }

@@ -78,8 +78,8 @@ func adviseConnections(nodes, each, room int) []gateway.ClusterAdvice {
 	if nodes*each <= room {
 		return nil
 	}
-	return []gateway.ClusterAdvice{{Reason: gateway.AdviceConnections, Figure: fmt.Sprintf("%d nodes may open %d connections each, PostgreSQL lets %d in", nodes, each, room),
-		Message: "Under load nodes will be refused. Raise max_connections of PostgreSQL, or give each node fewer.", Command: fmt.Sprintf("store_connections: %d", max(room/nodes, postgres.MinConns))}}
+	return []gateway.ClusterAdvice{{Reason: gateway.AdviceConnections, Figure: fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, room),
+		Message: "PostgreSQL will refuse connections under load. Raise max_connections, or reduce each node's connection pool.", Command: fmt.Sprintf("store_connections: %d", max(room/nodes, postgres.MinConns))}}
 }
 
 func advisePool(node string, p *nodev1.NodePool) []gateway.ClusterAdvice {
@@ -92,7 +92,7 @@ func advisePool(node string, p *nodev1.NodePool) []gateway.ClusterAdvice {
 	}
 	return []gateway.ClusterAdvice{{Reason: gateway.AdvicePoolWaits, Subject: "nodes/" + node,
 		Figure:  fmt.Sprintf("%d %% of operations waited %v for one of %d connections (%s)", 100*p.GetWaits()/p.GetAcquired(), each.Round(time.Millisecond), p.GetMax(), p.GetName()),
-		Message: "Give the node more connections, if the database has processors to spare for them.", Command: fmt.Sprintf("store_connections: %d", 2*postgres.DefaultConns)}}
+		Message: "Increase the node's connection pool, if the database has spare CPU.", Command: fmt.Sprintf("store_connections: %d", 2*postgres.DefaultConns)}}
 }
 
 func adviseReranking(r *nodev1.NodeReranking) []gateway.ClusterAdvice {
@@ -101,6 +101,6 @@ func adviseReranking(r *nodev1.NodeReranking) []gateway.ClusterAdvice {
 	}
 	each := time.Duration(r.GetSeconds() / float64(r.GetSearches()) * float64(time.Second))
 	return []gateway.ClusterAdvice{{Reason: gateway.AdviceRerankingIdle, Subject: fmt.Sprintf("tenants/%s/knowledgeBases/%s", r.GetTenant(), r.GetGrain()),
-		Figure:  fmt.Sprintf("reranking took %v in each of %d searches and changed the first hit of %d", each.Round(time.Millisecond), r.GetSearches(), r.GetChanged()),
-		Message: "Searches are faster without it, and hardly another. The tenant can switch it off.", Command: fmt.Sprintf("granary kb update %s --rerank=false", r.GetGrain())}}
+		Figure:  fmt.Sprintf("reranking took %v on average over %d searches and changed the top result in %d", each.Round(time.Millisecond), r.GetSearches(), r.GetChanged()),
+		Message: "Reranking adds latency but rarely changes the top result. The tenant can disable it.", Command: fmt.Sprintf("granary kb update %s --rerank=false", r.GetGrain())}}
 }

@@ -43,7 +43,7 @@ func (o *operators) judge(ctx context.Context, nodes []gateway.ClusterNode) gate
 		out.Active++
 		switch {
 		case n.GossipState != gateway.GossipAlive && n.GossipState != gateway.GossipUnknown || unanswered(n):
-			add(gateway.HealthUnreachable, gateway.HealthUnavailable, n.Name, int64(n.Partitions), "Node %s does not answer; it owns %d partitions.", n.Name, n.Partitions)
+			add(gateway.HealthUnreachable, gateway.HealthUnavailable, n.Name, int64(n.Partitions), "Node %s is not responding; it owns %d partitions.", n.Name, n.Partitions)
 		case len(n.Problems) > 0:
 			add(gateway.HealthSick, gateway.HealthDegraded, n.Name, 0, "Node %s: %s.", n.Name, strings.Join(n.Problems, "; "))
 		case n.LeaseAge > o.n.cfg.Cluster.Lease:
@@ -51,17 +51,17 @@ func (o *operators) judge(ctx context.Context, nodes []gateway.ClusterNode) gate
 		}
 		out.Breakers = append(out.Breakers, n.Breakers...)
 		for _, b := range n.Breakers {
-			add(gateway.HealthDependencyAway, gateway.HealthDegraded, n.Name, 0, "Node %s leaves %s:%s alone until it answers again: %s.", n.Name, b.Service, b.Operation, b.Failure)
+			add(gateway.HealthDependencyAway, gateway.HealthDegraded, n.Name, 0, "Node %s has an open circuit breaker for %s:%s: %s.", n.Name, b.Service, b.Operation, b.Failure)
 		}
 		if n.PendingHandover > 0 {
-			add(gateway.HealthHandovers, gateway.HealthDegraded, n.Name, n.PendingHandover, "Node %s is handing %d grains over.", n.Name, n.PendingHandover)
+			add(gateway.HealthHandovers, gateway.HealthDegraded, n.Name, n.PendingHandover, "Node %s is handing over %d grains.", n.Name, n.PendingHandover)
 		}
 	}
 	if out.Active == 0 {
-		add(gateway.HealthUnreachable, gateway.HealthUnavailable, "", 0, "No node owns anything.")
+		add(gateway.HealthUnreachable, gateway.HealthUnavailable, "", 0, "The cluster has no active nodes.")
 	}
 	if v.Moving() {
-		add(gateway.HealthMoving, gateway.HealthDegraded, "", 0, "Partitions change hands, round %d.", v.Round)
+		add(gateway.HealthMoving, gateway.HealthDegraded, "", 0, "Partitions are rebalancing (round %d).", v.Round)
 	}
 	return out
 }
@@ -71,7 +71,7 @@ func unanswered(n *gateway.ClusterNode) bool {
 }
 
 // notAnswering is the problem of a node that could not be asked.
-const notAnswering = "it does not answer"
+const notAnswering = "not responding"
 
 func (o *operators) storeHealth(ctx context.Context, add func(string, gateway.HealthState, string, int64, string, ...any)) {
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
@@ -79,8 +79,8 @@ func (o *operators) storeHealth(ctx context.Context, add func(string, gateway.He
 	letters, err := o.n.store.DeadLetters(ctx, journal.DeadLetterRow{}, deadLettersCounted)
 	switch {
 	case err != nil && !errors.Is(err, context.Canceled):
-		add(gateway.HealthStoreUnavailable, gateway.HealthUnavailable, "", 0, "The store does not answer: nothing can be written.")
+		add(gateway.HealthStoreUnavailable, gateway.HealthUnavailable, "", 0, "The store is not responding, so writes fail.")
 	case len(letters) > 0:
-		add(gateway.HealthDeadLetters, gateway.HealthDegraded, "", int64(len(letters)), "%d documents were given up; look at granary cluster dead-letters.", len(letters))
+		add(gateway.HealthDeadLetters, gateway.HealthDegraded, "", int64(len(letters)), "%d documents failed permanently. Run granary cluster dead-letters.", len(letters))
 	}
 }

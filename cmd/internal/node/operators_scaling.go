@@ -38,7 +38,7 @@ func (o *operators) survey(ctx context.Context) survey {
 		}
 		if len(d.GetProblems()) > 0 {
 			name, _, _ := strings.Cut(d.GetNode(), "#")
-			out.unsettled = fmt.Sprintf("%s is not well", name)
+			out.unsettled = fmt.Sprintf("%s is unhealthy", name)
 		}
 		r := roles[d.GetNode()]
 		if slices.Contains(r, roleGateway) {
@@ -50,9 +50,9 @@ func (o *operators) survey(ctx context.Context) survey {
 	}
 	switch v := o.n.cluster.View(); {
 	case len(unreachable) > 0:
-		out.unsettled = unreachable[0] + " does not answer"
+		out.unsettled = unreachable[0] + " is not responding"
 	case v.Moving(), slices.ContainsFunc(v.Members, func(m protocol.Member) bool { return m.State == protocol.Joining || m.State == protocol.Draining }):
-		out.unsettled = "partitions change hands"
+		out.unsettled = "partitions are rebalancing"
 	}
 	out.groups[scaling.API] = readingOf(api, (*nodev1.NodeWork).GetCalls, (*nodev1.NodeWork).GetCallSeconds)
 	if slices.Equal(api, hosts) {
@@ -150,7 +150,7 @@ func (n *Node) keepHistory(ctx context.Context, now time.Time) {
 		}
 	}
 	if err := n.loads.put(ctx, over.Add(-scaling.SampleEvery), samples); err != nil && ctx.Err() == nil {
-		n.log.Warn("the history of the cluster's load was not written", slog.Any("error", err))
+		n.log.Warn("failed to write the cluster's load history", slog.Any("error", err))
 	}
 }
 

@@ -45,5 +45,5 @@ func (c *Completed) explainPort(err error) error {
 			how += fmt.Sprintf(", for example %s %s", flag, netip.AddrPortFrom(taken.Addr(), taken.Port()+1))
 		}
 	}
-	return fmt.Errorf("%s is in use by %s: end it, or %s", taken, cmp.Or(listener(taken), "another process"), how)
+	return fmt.Errorf("%s is in use by %s: stop it, or %s", taken, cmp.Or(listener(taken), "another process"), how)
 }

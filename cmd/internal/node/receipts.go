@@ -39,15 +39,15 @@ func (n *Node) openReceiptKey(ctx context.Context) error {
 func parseReceiptKey(text []byte) (ed25519.PrivateKey, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, configErrorf("receipts.key_file: there is no PEM block")
+		return nil, configErrorf("receipts.key_file: no PEM block found")
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, configErrorf("receipts.key_file: it is no PKCS #8 key")
+		return nil, configErrorf("receipts.key_file: not a PKCS #8 key")
 	}
 	key, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
-		return nil, configErrorf("receipts.key_file: it is not an Ed25519 key")
+		return nil, configErrorf("receipts.key_file: not an Ed25519 key")
 	}
 	return key, nil
 }

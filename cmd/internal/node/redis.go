@@ -58,15 +58,15 @@ func (c *Completed) checkRedis() error {
 	r := &c.Redis
 	if len(r.Addresses) == 0 {
 		if r.Master != "" || r.Cluster || r.User != "" || r.PasswordFile != "" || r.TLS {
-			return configErrorf("redis.addresses is missing")
+			return configErrorf("redis.addresses is required")
 		}
 		return nil
 	}
 	if r.Keep < time.Second {
-		return configErrorf("redis.keep: %v is less than 1s", r.Keep)
+		return configErrorf("redis.keep: %v must be at least 1s", r.Keep)
 	}
 	if !r.TLS && (r.CAFile != "" || r.CertFile != "" || r.KeyFile != "") {
-		return configErrorf("redis.ca_file, cert_file and key_file are for tls: true")
+		return configErrorf("redis.ca_file, cert_file and key_file require tls: true")
 	}
 	config, err := r.client()
 	if err != nil {
@@ -95,7 +95,7 @@ func (r *RedisConfig) client() (redis.Config, error) {
 			return r.User, password
 		}
 	} else if r.User != "" {
-		return out, configErrorf("redis.user needs redis.password_file or %s", redisPasswordEnv)
+		return out, configErrorf("redis.user requires redis.password_file or %s", redisPasswordEnv)
 	}
 	if r.SentinelPasswordFile != "" {
 		sentinel, err := secretOf("redis.sentinel_password_file", r.SentinelPasswordFile, redisPasswordEnv)
@@ -133,7 +133,7 @@ func (n *Node) startRedis(ctx context.Context) error {
 			b.Probe(n.redis.Ping)
 		}
 		end := n.cache.Share(cache.Shared{Store: n.sealed.Cache(n.redis), Keep: n.cfg.Redis.Keep, Basis: n.cfg.basis()})
-		asked := n.askFirst(ctx, n.redis.Reach, "Redis does not answer; the node does without it until it does")
+		asked := n.askFirst(ctx, n.redis.Reach, "Redis is unavailable; running without the shared cache until it recovers")
 		n.push("redis", func(context.Context) error {
 			asked()
 			end()

@@ -27,7 +27,7 @@ type RerankConfig struct {
 func (c *Completed) checkRerank() (err error) {
 	if c.Rerank.Provider == "" {
 		if c.Rerank.URL != "" || c.Rerank.Model != "" {
-			return configErrorf("rerank.provider is missing: it is one of %s", namesOf(rerank.Providers()))
+			return configErrorf("rerank.provider is required: use one of %s", namesOf(rerank.Providers()))
 		}
 		return nil
 	}

@@ -146,7 +146,7 @@ func serve(ctx context.Context, cfg Completed, stdout, stderr io.Writer) error {
 // tellSystemd tells a service manager that started this process, if there is one, how far it is.
 func (n *Node) tellSystemd(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		n.log.Warn("the service manager cannot be told", "state", state, "error", err)
+		n.log.Warn("failed to notify the service manager", "state", state, "error", err)
 	}
 }
 
@@ -190,7 +190,7 @@ func (n *Node) writeDevToken(path string, token auth.Token) error {
 	if _, missing := os.Stat(path); missing != nil {
 		return err
 	}
-	n.log.Warn("the disk is full: the development token of the last start stays", "file", path)
+	n.log.Warn("the disk is full; keeping the previous development token", "file", path)
 	return nil
 }
 

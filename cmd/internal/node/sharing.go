@@ -93,7 +93,7 @@ func (n *Node) whenReached(ctx context.Context, do func() error) error {
 			return err
 		}
 		if !told {
-			n.log.Warn("the database cannot be reached, the node waits for it", "error", err)
+			n.log.Warn("the database is unreachable; retrying", "error", err)
 		}
 		select {
 		case <-time.After(storeRetry):

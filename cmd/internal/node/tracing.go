@@ -55,7 +55,7 @@ func (c *Completed) checkTracing() error {
 	named := t.Endpoint != ""
 	if !named && (otelValue("ENDPOINT") == "" || os.Getenv("OTEL_TRACES_EXPORTER") == "none" || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")) {
 		if t.HeadersFile != "" || t.CAFile != "" || t.CertFile != "" || t.Protocol != "" || t.Sample != nil {
-			return configErrorf("tracing.endpoint is missing")
+			return configErrorf("tracing.endpoint is required")
 		}
 		return nil
 	}
@@ -122,7 +122,7 @@ func (t *TracingConfig) sampling() (otlp.Sampling, error) {
 // startTracing begins to send traces. It ends after all that has some.
 func (n *Node) startTracing(ctx context.Context) error {
 	if n.cfg.noTracing != nil {
-		n.log.Warn("no traces are sent, since OpenTelemetry's variables are wrong", "error", n.cfg.noTracing)
+		n.log.Warn("tracing is disabled: invalid OpenTelemetry environment variables", "error", n.cfg.noTracing)
 	}
 	if n.cfg.tracing != nil {
 		sender, err := otlp.Start(ctx, *n.cfg.tracing, n.log)
@@ -131,7 +131,7 @@ func (n *Node) startTracing(ctx context.Context) error {
 		}
 		n.push("tracing", func(ctx context.Context) error { sender.Stop(ctx); return nil })
 		n.spans, n.tracer = sender, sender.Tracer()
-		n.log.Info("traces are sent", "address", n.cfg.tracing.Address.Host, "protocol", string(n.cfg.tracing.Protocol), "share", n.cfg.tracing.Sampling.Share)
+		n.log.Info("exporting traces", "address", n.cfg.tracing.Address.Host, "protocol", string(n.cfg.tracing.Protocol), "share", n.cfg.tracing.Sampling.Share)
 	}
 	return n.metrics.Tracing(n.spans.Stats)
 }

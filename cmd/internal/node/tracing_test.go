@@ -70,7 +70,7 @@ func TestF3_TheEnvironmentOfOpenTelemetryIsTakenUp(t *testing.T) {
 		"nothing":                {},
 		"variables":              {env: map[string]string{"ENDPOINT": "http://collector:4317", "HEADERS": "a=b"}},
 		"wrong variables":        {env: map[string]string{"ENDPOINT": "collector:4317", "HEADERS": "sesame"}},
-		"settings for nobody":    {config: node.TracingConfig{Sample: &two}, wrong: "tracing.endpoint is missing"},
+		"settings for nobody":    {config: node.TracingConfig{Sample: &two}, wrong: "tracing.endpoint is required"},
 		"a wrong address":        {config: node.TracingConfig{Endpoint: "https://a:sesame@collector"}, wrong: "tracing.endpoint"},
 		"a wrong share":          {config: node.TracingConfig{Endpoint: "http://collector", Sample: &two}, wrong: "tracing.sample"},
 		"a wrong protocol":       {config: node.TracingConfig{Endpoint: "http://collector", Protocol: "udp"}, wrong: "tracing.protocol"},

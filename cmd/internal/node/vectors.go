@@ -44,17 +44,17 @@ func (c *Completed) checkQdrant() (err error) {
 	switch c.Embedding.Vectors {
 	case embeddedVectors, kb.VectorsQdrant:
 	default:
-		return configErrorf("embedding.vectors: %q is neither embedded nor qdrant", c.Embedding.Vectors)
+		return configErrorf("embedding.vectors: %q must be embedded or qdrant", c.Embedding.Vectors)
 	}
 	if q.URL == "" {
 		if c.Embedding.Vectors == kb.VectorsQdrant || q.APIKeyFile != "" || q.CAFile != "" || q.OnDisk {
-			return configErrorf("qdrant.url is missing: the address of Qdrant's gRPC port, such as https://qdrant.example.com:%s", qdrantPort)
+			return configErrorf("qdrant.url is required: set it to Qdrant's gRPC endpoint, such as https://qdrant.example.com:%s", qdrantPort)
 		}
 		return nil
 	}
 	u, err := url.Parse(q.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Path != "" && u.Path != "/" || u.RawQuery != "" {
-		return configErrorf("qdrant.url: the address must be http(s)://host[:port] without credentials")
+		return configErrorf("qdrant.url must be http(s)://host[:port] without credentials")
 	}
 	port := u.Port()
 	setDefault(&port, qdrantPort)
@@ -64,10 +64,10 @@ func (c *Completed) checkQdrant() (err error) {
 		return configErrorf("qdrant.quantization: %q is not one of %s", q.Quantization, namesOf(qdrant.Quantizations()))
 	}
 	if !collectionPrefix.MatchString(q.CollectionPrefix) {
-		return configErrorf("qdrant.collection_prefix: %q has more than letters, digits and hyphens", q.CollectionPrefix)
+		return configErrorf("qdrant.collection_prefix: %q must contain only letters, digits and hyphens", q.CollectionPrefix)
 	}
 	if q.Timeout < 0 {
-		return configErrorf("qdrant.timeout: %v is negative", q.Timeout)
+		return configErrorf("qdrant.timeout: %v must not be negative", q.Timeout)
 	}
 	if c.qdrant.APIKey, err = secretOf("qdrant.api_key_file", q.APIKeyFile, "GRANARY_QDRANT_API_KEY"); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (c *Completed) checkQdrant() (err error) {
 		return err
 	}
 	if q.CAFile != "" {
-		return configErrorf("qdrant.ca_file means nothing while qdrant.url begins with http://")
+		return configErrorf("qdrant.ca_file requires an https:// qdrant.url")
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (n *Node) newVectors(ctx context.Context) (store journal.VectorStore, ofNew
 	if err != nil {
 		return nil, "", err
 	}
-	asked := n.askFirst(ctx, q.Ping, "the vector store cannot be asked; searches are answered by words, and documents wait for it")
+	asked := n.askFirst(ctx, q.Ping, "the vector store is unavailable; ingestion is paused and searches fall back to keyword search")
 	n.push("vector store", func(context.Context) error {
 		asked()
 		return q.Close()

@@ -122,7 +122,7 @@ func TestQdrantIsKilledUnderWay_E3(t *testing.T) {
 			q := open(t)
 			q.Stop()
 			s := nodetest.Start(t, inQdrant(q.Addr()))
-			nodetest.Await(t, "the log tells that it is away", func() bool { return s.Logged("the vector store cannot be asked", "qdrant.url") })
+			nodetest.Await(t, "the log tells that it is away", func() bool { return s.Logged("the vector store is unavailable", "qdrant.url") })
 			createKB(t, s, "farm")
 			var documents []string
 			for round := range 3 {
@@ -165,13 +165,13 @@ func TestWrongSettingsOfQdrantAreNamed(t *testing.T) {
 	}
 	for want, edit := range map[string]func(*node.Config){
 		"embedding.vectors":        func(c *node.Config) { c.Embedding.Vectors = "elsewhere" },
-		"qdrant.url is missing":    func(c *node.Config) { c.Embedding.Vectors = "qdrant" },
-		"qdrant.url: the address":  func(c *node.Config) { c.Qdrant.URL = "localhost:6334" },
+		"qdrant.url is required":   func(c *node.Config) { c.Embedding.Vectors = "qdrant" },
+		"qdrant.url must be":       func(c *node.Config) { c.Qdrant.URL = "localhost:6334" },
 		"qdrant.quantization":      func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", Quantization: "much"} },
 		"qdrant.collection_prefix": func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", CollectionPrefix: "a_b"} },
 		"qdrant.api_key_file":      func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", APIKeyFile: "/none"} },
-		"means nothing":            func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", CAFile: empty} },
-		"has no certificate":       func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "https://localhost", CAFile: empty} },
+		"requires an https://":     func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", CAFile: empty} },
+		"no certificate found":     func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "https://localhost", CAFile: empty} },
 	} {
 		c := node.Config{Dev: true}
 		edit(&c)

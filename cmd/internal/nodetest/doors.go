@@ -53,7 +53,7 @@ func (d *doors) open() []*Member {
 func (d *doors) lapsed() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.ContainsFunc(d.all, func(x *door) bool { return x.m.Logged("the lease lapsed") })
+	return slices.ContainsFunc(d.all, func(x *door) bool { return x.m.Logged("lease expired; reads") })
 }
 
 func (d *doors) pick() *Member {

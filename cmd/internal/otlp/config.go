@@ -81,7 +81,7 @@ func ParseProtocol(text string) (Protocol, error) {
 	case string(HTTP), "http/json":
 		return HTTP, nil
 	}
-	return "", fmt.Errorf("%q is neither %s nor %s", text, GRPC, HTTP)
+	return "", fmt.Errorf("%q must be %s or %s", text, GRPC, HTTP)
 }
 
 // Headers often have a key of the receiver's. They print as [redacted].
@@ -103,7 +103,7 @@ func ParseHeaders(text string) (Headers, error) {
 		name, value, ok := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(strings.TrimSpace(value))
 		if name = strings.TrimSpace(name); !ok || err != nil || !isToken(name) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
-			return nil, fmt.Errorf("header %d is not name=value (it is not shown, as it may be a secret)", n+1)
+			return nil, fmt.Errorf("header %d must be name=value (not shown, because it may be a secret)", n+1)
 		}
 		out[name] = value
 	}
@@ -140,9 +140,9 @@ func ParseSampling(name, arg string) (Sampling, error) {
 		}
 		var err error
 		if s.Share, err = strconv.ParseFloat(strings.TrimSpace(arg), 64); err != nil || !(s.Share >= 0 && s.Share <= 1) {
-			return s, fmt.Errorf("%q is not between 0 and 1", arg)
+			return s, fmt.Errorf("%q must be between 0 and 1", arg)
 		}
 		return s, nil
 	}
-	return s, fmt.Errorf("%q is none of always_on, always_off, traceidratio, or one of them behind parentbased_", name)
+	return s, fmt.Errorf("%q must be always_on, always_off or traceidratio, optionally prefixed with parentbased_", name)
 }

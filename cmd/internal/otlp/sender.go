@@ -53,7 +53,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 		resource.WithAttributes(attribute.String("service.name", "granary"), attribute.String("service.version", c.Version), attribute.String("service.instance.id", c.Node)),
 		resource.WithFromEnv()) // OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES know better
 	if err != nil {
-		log.Warn("some of OTEL_RESOURCE_ATTRIBUTES is not name=value, and left out")
+		log.Warn("ignoring entries of OTEL_RESOURCE_ATTRIBUTES that are not name=value")
 	}
 	out := &exporter{SpanExporter: to, log: log, secrets: c.Headers, ended: make(chan struct{})}
 	out.life, out.end = context.WithCancel(context.Background())
@@ -139,13 +139,13 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 		e.sent.Add(int64(len(spans)))
 		if e.failing {
 			e.failing = false
-			e.log.Info("traces are sent again")
+			e.log.Info("trace export has recovered")
 		}
 		return nil
 	}
 	if !e.failing || time.Since(e.told) > tellEvery {
 		e.failing, e.told = true, time.Now()
-		e.log.Warn("traces cannot be sent, and are lost", "error", e.redact(err))
+		e.log.Warn("failed to export traces; spans are dropped", "error", e.redact(err))
 	}
 	return nil
 }

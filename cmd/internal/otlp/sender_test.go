@@ -94,7 +94,7 @@ func TestF3_ALogOfFailuresHasNoKey(t *testing.T) {
 	s := start(t, refuses.URL, HTTP, Headers{"X-Key": "sesame-open"}, &log)
 	record(t.Context(), s.Tracer())
 	s.Stop(t.Context())
-	if text := log.String(); !strings.Contains(text, "traces cannot be sent") || !strings.Contains(text, "403") || strings.Contains(text, "sesame-open") {
+	if text := log.String(); !strings.Contains(text, "failed to export traces") || !strings.Contains(text, "403") || strings.Contains(text, "sesame-open") {
 		t.Errorf("the log has %s", text)
 	}
 	if s.Stats().Sent != 0 {

@@ -13,8 +13,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-const listAbout = "Lists the knowledge bases that you may read: id, name, how many documents, and what they are about. " +
-	"Other tools take the id as knowledge_base."
+const listAbout = "Lists the knowledge bases you can read, with id, name, document count and description. Pass the id to other " +
+	"tools as knowledge_base."
 
 const (
 	listedAtOnce  = 20
@@ -23,7 +23,7 @@ const (
 )
 
 type listIn struct {
-	PageToken string `json:"page_token,omitempty" jsonschema:"goes on after an answer that had one"`
+	PageToken string `json:"page_token,omitempty" jsonschema:"page_token from the previous response, to get the next page"`
 }
 
 func (t *tools) list(ctx context.Context, in listIn) (*mcp.CallToolResult, error) {
@@ -33,7 +33,7 @@ func (t *tools) list(ctx context.Context, in listIn) (*mcp.CallToolResult, error
 	}
 	list := page.GetKnowledgeBases()
 	if len(list) == 0 {
-		return text("There is no knowledge base that you may read."), nil
+		return text("You do not have access to any knowledge base."), nil
 	}
 	lines := make([]string, len(list))
 	each(len(list), func(i int) {
@@ -46,7 +46,7 @@ func (t *tools) list(ctx context.Context, in listIn) (*mcp.CallToolResult, error
 	})
 	out := strings.Join(lines, "\n")
 	if next := page.GetNextPageToken(); next != "" {
-		out += fmt.Sprintf("\n\nThere are more: ask again with page_token %s", next)
+		out += fmt.Sprintf("\n\nMore results are available: call again with page_token %s", next)
 	}
 	return text(out), nil
 }
@@ -102,17 +102,17 @@ func (t *tools) base(ctx context.Context, asked string) (string, error) {
 	case err != nil:
 		return "", err
 	case len(ids) == 0:
-		return "", mistaken("There is no knowledge base that you may read.")
+		return "", mistaken("You do not have access to any knowledge base.")
 	case len(ids) == 1 && !more:
 		return ids[0], nil
 	}
-	return "", mistaken("Say which knowledge_base: %s.", some(ids, more))
+	return "", mistaken("knowledge_base is required. Choose one of: %s.", some(ids, more))
 }
 
 // some lists names, and says if there are more.
 func some(names []string, more bool) string {
 	if more {
-		names = append(names, "and others that list_knowledge_bases has")
+		names = append(names, "and more (see list_knowledge_bases)")
 	}
 	return strings.Join(names, ", ")
 }
@@ -146,11 +146,11 @@ func (t *tools) contents(ctx context.Context) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return "It looks into " + inside.Sentence(described(r.GetKnowledgeBase())), nil
+		return "Knowledge base: " + inside.Sentence(described(r.GetKnowledgeBase())), nil
 	}
 	page, err := t.KnowledgeBases.ListKnowledgeBases(ctx, &v1.ListKnowledgeBasesRequest{PageSize: listedInTools})
 	if err != nil || len(page.GetKnowledgeBases()) == 0 {
-		return "There is no knowledge base yet.", err
+		return "No knowledge bases exist yet.", err
 	}
 	var names []string
 	for _, k := range page.GetKnowledgeBases() {

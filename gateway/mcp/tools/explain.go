@@ -27,13 +27,13 @@ func Explain(ctx context.Context, err error) string {
 	out := inside.Sentence(p.Message)
 	switch {
 	case p.RetryAfter > 0:
-		return out + fmt.Sprintf(" Try again in %d seconds.", int(math.Ceil(p.RetryAfter.Seconds())))
+		return out + fmt.Sprintf(" Retry in %d seconds.", int(math.Ceil(p.RetryAfter.Seconds())))
 	case p.Reason == kb.ReasonKnowledgeBaseNotFound && scopeOf(ctx).KnowledgeBase != "":
-		return "There is no knowledge base " + scopeOf(ctx).KnowledgeBase + ", or you may not see it. Tell your user: the address of this server names it."
+		return "The knowledge base " + scopeOf(ctx).KnowledgeBase + " does not exist, or you have no access to it. Tell the user to check its id in this MCP server's URL."
 	case p.Reason == kb.ReasonKnowledgeBaseNotFound, p.Field == "knowledge_base":
-		return "There is no such knowledge base, or you may not see it. Its id is what list_knowledge_bases shows first."
+		return "The knowledge base does not exist, or you have no access to it. Use an id from list_knowledge_bases."
 	case p.Reason == kb.ReasonDocumentNotFound:
-		return "The document is not there any more. Search again."
+		return "The document no longer exists. Search again."
 	case p.Reason == kb.ReasonFilterInvalid:
 		return out + " " + filterAbout
 	}

@@ -14,8 +14,9 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-const grepAbout = "Finds lines that have exact words: codes, names, messages of errors. The pattern is plain text of whole words, " +
-	"not a regular expression; capitals do not matter. Each line comes with an id that read takes."
+const grepAbout = "Finds lines that contain exact words, such as codes, names or error messages. The pattern is case-insensitive " +
+	"plain text and matches whole words; it is not a regular expression. Each line has an id that you can pass to " +
+	"read."
 
 const (
 	grepLines = 50
@@ -24,9 +25,9 @@ const (
 )
 
 type grepIn struct {
-	Pattern       string `json:"pattern" jsonschema:"the words as they are written, such as ERR_CONNECTION_RESET"`
-	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"id of the knowledge base; may be left out if there is only one"`
-	Path          string `json:"path,omitempty" jsonschema:"only documents whose name has this, such as runbooks/ or *.md"`
+	Pattern       string `json:"pattern" jsonschema:"the exact words to find, such as ERR_CONNECTION_RESET"`
+	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"knowledge base id; optional if there is only one"`
+	Path          string `json:"path,omitempty" jsonschema:"only search documents whose name contains this, such as runbooks/ or *.md"`
 }
 
 // line is one that has the pattern.
@@ -40,7 +41,7 @@ type line struct {
 func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error) {
 	pattern := strings.TrimSpace(in.Pattern)
 	if pattern == "" {
-		return nil, mistaken("The pattern is empty.")
+		return nil, mistaken("pattern must not be empty.")
 	}
 	base, err := t.base(ctx, in.KnowledgeBase)
 	if err != nil {
@@ -63,7 +64,7 @@ func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error
 	// Chunks share sentences with their neighbours.
 	lines = slices.CompactFunc(lines, func(a, b line) bool { return a.place == b.place })
 	if len(lines) == 0 {
-		return text(fmt.Sprintf("No line has %q. Parts of words are not found, nor regular expressions: take whole words, or ask query.", clip(pattern, lineChars))), nil
+		return text(fmt.Sprintf("No line contains %q. Partial words and regular expressions do not match: use whole words, or use query.", clip(pattern, lineChars))), nil
 	}
 	var out strings.Builder
 	for i, l := range lines[:min(grepLines, len(lines))] {
@@ -73,7 +74,7 @@ func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error
 		fmt.Fprintf(&out, "%s: %s\n", l.place, l.text)
 	}
 	if len(lines) > grepLines || len(r.GetHits()) == grepHits {
-		out.WriteString("\n[There may be more lines. Narrow it down with path, or with more words.]\n")
+		out.WriteString("\n[More lines may match. Narrow the search with path or more words.]\n")
 	}
 	return text(strings.TrimSpace(out.String())), nil
 }

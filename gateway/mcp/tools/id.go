@@ -45,7 +45,7 @@ func placeOf(document string, version, offset int64) place {
 // has it.
 func parse(ctx context.Context, id string) (place, error) {
 	scope := scopeOf(ctx)
-	wrong := mistaken("%.200q is no id. Take one from an answer of search, query or grep, such as handbook/keys.md-16af9751@1.", id)
+	wrong := mistaken("%.200q is not a valid id. Use an id returned by search, query or grep, such as handbook/keys.md-16af9751@1.", id)
 	rest, offset, hasOffset := strings.Cut(strings.TrimSpace(id), "#")
 	rest, version, hasVersion := strings.Cut(rest, "@")
 	rest = strings.Replace(strings.TrimPrefix(rest, "knowledgeBases/"), "/documents/", "/", 1)
@@ -69,7 +69,7 @@ func parse(ctx context.Context, id string) (place, error) {
 		return p, wrong
 	}
 	if scope.KnowledgeBase != "" && p.base != scope.KnowledgeBase {
-		return p, mistaken("%s is in another knowledge base than this server's, which is %s.", id, scope.KnowledgeBase)
+		return p, mistaken("%s belongs to a different knowledge base. This server is scoped to %s.", id, scope.KnowledgeBase)
 	}
 	return p, nil
 }

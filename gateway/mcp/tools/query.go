@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	queryAbout = "Finds passages in one knowledge base by meaning and by words, best first, with the whole text of each. " +
-		"Quotation marks ask for a phrase. The id of a passage lets read go on from there."
+	queryAbout = "Runs a hybrid (semantic and keyword) search in one knowledge base. Returns the full text of each passage, " +
+		"most relevant first. Use quotation marks for an exact phrase. Pass a passage's id to read for the surrounding " +
+		"text."
 	filterAbout = `A filter looks like metadata.team = "search" AND (type = "application/pdf" OR name : "*.md") AND created >= 2026-01-31. ` +
 		"Fields: name, title, type, language, page, created, document, metadata.KEY. Operators: = != < <= > >= IN, and : for contains."
 )
@@ -27,11 +28,11 @@ const (
 )
 
 type queryIn struct {
-	Query         string `json:"query" jsonschema:"what you want to know, as a whole question or sentence"`
-	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"id of the knowledge base; may be left out if there is only one"`
-	Filter        string `json:"filter,omitempty" jsonschema:"lets only some documents through, such as metadata.team = \"search\" AND type = \"application/pdf\" AND created >= 2026-01-31"`
-	TopN          int    `json:"top_n,omitempty" jsonschema:"most passages, 8 by default, at most 50"`
-	MaxChars      int    `json:"max_chars,omitempty" jsonschema:"most characters of the answer, 12000 by default, at most 40000"`
+	Query         string `json:"query" jsonschema:"the search query, as a full question or sentence"`
+	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"knowledge base id; optional if there is only one"`
+	Filter        string `json:"filter,omitempty" jsonschema:"filter expression that restricts the documents, such as metadata.team = \"search\" AND type = \"application/pdf\" AND created >= 2026-01-31"`
+	TopN          int    `json:"top_n,omitempty" jsonschema:"maximum number of passages (default 8, at most 50)"`
+	MaxChars      int    `json:"max_chars,omitempty" jsonschema:"maximum characters in the response (default 12000, at most 40000)"`
 }
 
 func (t *tools) query(ctx context.Context, in queryIn) (*mcp.CallToolResult, error) {
@@ -52,11 +53,11 @@ func (t *tools) query(ctx context.Context, in queryIn) (*mcp.CallToolResult, err
 	for i, hit := range r.GetHits() {
 		one := passage(ctx, i+1, hit)
 		if i == 0 && utf8.RuneCountInString(one) > room {
-			one = clip(one, room) + "\n[This passage was cut: read has the rest.]\n"
+			one = clip(one, room) + "\n[Passage truncated. Use read for the rest.]\n"
 		}
 		room -= utf8.RuneCountInString(one)
 		if i > 0 && room < 0 {
-			fmt.Fprintf(&out, "\n[%d more passages do not fit. Ask with a higher max_chars, a filter, or a narrower question.]\n", len(r.GetHits())-i)
+			fmt.Fprintf(&out, "\n[%d more passages were omitted. Increase max_chars, add a filter, or ask a narrower question.]\n", len(r.GetHits())-i)
 			break
 		}
 		out.WriteString(one)
@@ -69,15 +70,15 @@ func notes(r *v1.SearchResponse) []string {
 	var out []string
 	switch {
 	case len(r.GetHits()) == 0:
-		out = append(out, "Nothing was found. Ask in other words, or without a filter.")
+		out = append(out, "No results. Rephrase the query or remove the filter.")
 	case r.GetDoubtful():
-		out = append(out, "Nothing seems to answer this. These passages come nearest:")
+		out = append(out, "Low confidence: these are the closest passages, but they may not answer the question.")
 	}
 	if r.GetFallbackUsed() != "" {
-		out = append(out, "Only a weaker way of searching was possible: "+inside.Sentence(r.GetMessage()))
+		out = append(out, "The search used a fallback: "+inside.Sentence(r.GetMessage()))
 	}
 	if n := r.GetOnTheWay().GetNotFound(); n > 0 {
-		out = append(out, fmt.Sprintf("%d documents are still being processed and cannot be found yet.", n))
+		out = append(out, fmt.Sprintf("%d documents are still being processed and are not searchable yet.", n))
 	}
 	return out
 }

@@ -10,8 +10,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-const readAbout = "Reads the text of a document, or a part of it: by default from where its id points to. " +
-	"The first line says which bytes these are, of how many, and next_offset if there is more."
+const readAbout = "Reads all or part of a document's text, by default from the position in the id. The first line gives the byte " +
+	"range, the total size, and next_offset if more text follows."
 
 const (
 	readChars    = 12_000
@@ -19,9 +19,9 @@ const (
 )
 
 type readIn struct {
-	ID       string `json:"id" jsonschema:"id from an answer of search, query or grep"`
-	Offset   *int64 `json:"offset,omitempty" jsonschema:"byte of the text to begin with: 0 is its beginning, next_offset goes on"`
-	MaxChars int    `json:"max_chars,omitempty" jsonschema:"most characters to read, 12000 by default, at most 40000"`
+	ID       string `json:"id" jsonschema:"id returned by search, query or grep"`
+	Offset   *int64 `json:"offset,omitempty" jsonschema:"byte offset to start at: 0 for the beginning, or next_offset to continue"`
+	MaxChars int    `json:"max_chars,omitempty" jsonschema:"maximum characters to read (default 12000, at most 40000)"`
 }
 
 func (t *tools) read(ctx context.Context, in readIn) (*mcp.CallToolResult, error) {
@@ -31,7 +31,7 @@ func (t *tools) read(ctx context.Context, in readIn) (*mcp.CallToolResult, error
 	}
 	if in.Offset != nil {
 		if p.offset = *in.Offset; p.offset < 0 {
-			return nil, mistaken("offset must not be below 0.")
+			return nil, mistaken("offset must not be negative.")
 		}
 	}
 	part, err := t.from(ctx, p, capped(in.MaxChars, readChars, maxReadChars))
@@ -42,7 +42,7 @@ func (t *tools) read(ctx context.Context, in readIn) (*mcp.CallToolResult, error
 		return text(fmt.Sprintf("%s has no text, or is still being processed.", p.at(0, 0))), nil
 	}
 	if part.text == "" {
-		return nil, mistaken("The text ends at byte %d.", part.total)
+		return nil, mistaken("offset is past the end of the text (%d bytes).", part.total)
 	}
 	head := fmt.Sprintf("%s, bytes %d to %d of %d", p.at(part.version, 0), part.from, part.from+int64(len(part.text)), part.total)
 	if part.next() > 0 {
@@ -82,7 +82,7 @@ func (p part) changed() string {
 	if p.was == 0 || p.was == p.version {
 		return ""
 	}
-	return fmt.Sprintf("The document has changed since it was found: this is version %d, not %d. What you were looking for may stand elsewhere, or be gone.",
+	return fmt.Sprintf("The document has changed since the search: this is version %d, not %d. The passage may have moved or been removed.",
 		p.version, p.was)
 }
 

@@ -17,10 +17,10 @@ import (
 
 // The two tools that ChatGPT asks for. Their names, arguments and answers are as it wants them.
 const (
-	searchAbout = "Finds passages of documents by meaning and by words. Ask in a whole sentence. " +
-		"The answer is JSON: results with id, title, text and url, best first. fetch takes an id."
-	fetchAbout = "Reads a document that search found, by its id. The answer is JSON with id, title, text, url and metadata. " +
-		"Of a long document it has a part, around the passage that was found, and its last line says how to go on."
+	searchAbout = "Runs a hybrid (semantic and keyword) search over the documents. Write the query as a full sentence. Returns " +
+		"JSON results with id, title, text and url, most relevant first. Pass an id to fetch to read the document."
+	fetchAbout = "Reads a document by the id that search returned. Returns JSON with id, title, text, url and metadata. For a " +
+		"long document it returns the section around the matching passage, and the last line says how to continue."
 )
 
 const (
@@ -35,7 +35,7 @@ const (
 )
 
 type searchIn struct {
-	Query string `json:"query" jsonschema:"what you want to know, as a whole question or sentence"`
+	Query string `json:"query" jsonschema:"the search query, as a full question or sentence"`
 }
 
 type searchOut struct {
@@ -82,17 +82,17 @@ func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, e
 	slices.SortStableFunc(out.Results, func(a, b searchResult) int { return cmp.Compare(b.score, a.score) })
 	out.Results = out.Results[:min(searchResults, len(out.Results))]
 	if failures > 0 {
-		out.Message = fmt.Sprintf("%d of %d knowledge bases did not answer: %s", failures, len(bases), t.Explain(ctx, err))
+		out.Message = fmt.Sprintf("The search failed in %d of %d knowledge bases: %s", failures, len(bases), t.Explain(ctx, err))
 	}
 	if more {
-		out.Message = strings.TrimSpace(fmt.Sprintf("%s Only the first %d knowledge bases were searched. list_knowledge_bases has them all, and query searches in one.",
+		out.Message = strings.TrimSpace(fmt.Sprintf("%s Only the first %d knowledge bases were searched. Use list_knowledge_bases to see all of them, and query to search one.",
 			out.Message, maxSearched))
 	}
 	return object(out)
 }
 
 type fetchIn struct {
-	ID string `json:"id" jsonschema:"id of a result of search"`
+	ID string `json:"id" jsonschema:"id of a search result"`
 }
 
 type fetchOut struct {
@@ -128,10 +128,10 @@ func (t *tools) fetch(ctx context.Context, in fetchIn) (*mcp.CallToolResult, err
 		notes = append(notes, note)
 	}
 	if part.from > 0 {
-		notes = append(notes, fmt.Sprintf("The text before this part: fetch %s.", p.at(part.version, max(0, part.from-fetchBytes))))
+		notes = append(notes, fmt.Sprintf("For the preceding text, fetch %s.", p.at(part.version, max(0, part.from-fetchBytes))))
 	}
 	if part.next() > 0 {
-		notes = append(notes, fmt.Sprintf("This part ends at byte %d of %d. To go on: fetch %s.", part.next(), part.total, p.at(part.version, part.next())))
+		notes = append(notes, fmt.Sprintf("This section ends at byte %d of %d. To continue, fetch %s.", part.next(), part.total, p.at(part.version, part.next())))
 	}
 	if len(notes) > 0 {
 		out.Text += "\n\n[" + strings.Join(notes, " ") + "]"

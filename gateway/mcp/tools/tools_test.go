@@ -124,12 +124,12 @@ func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
 		next string
 	}{
 		{"search", map[string]any{"query": "needle"}, 25_000, "Only the first 16 knowledge bases were searched."},
-		{"fetch", map[string]any{"id": "k0/long.md@3"}, 42_000, "To go on: fetch k0/long.md@3#40000."},
-		{"query", map[string]any{"query": "needle", "knowledge_base": "k0", "max_chars": 8000}, 8200, "more passages do not fit"},
-		{"query", map[string]any{"query": "needle", "knowledge_base": "k0", "max_chars": 1000}, 1200, "This passage was cut"},
+		{"fetch", map[string]any{"id": "k0/long.md@3"}, 42_000, "To continue, fetch k0/long.md@3#40000."},
+		{"query", map[string]any{"query": "needle", "knowledge_base": "k0", "max_chars": 8000}, 8200, "more passages were omitted"},
+		{"query", map[string]any{"query": "needle", "knowledge_base": "k0", "max_chars": 1000}, 1200, "Passage truncated"},
 		{"read", map[string]any{"id": "k0/long.md@3"}, 12_200, "next_offset: 12000"},
 		{"read", map[string]any{"id": "k0/long.md@3", "max_chars": 1_000_000}, 40_200, "next_offset: 40000"},
-		{"grep", map[string]any{"pattern": "NEEDLE", "knowledge_base": "k0"}, 10_000, "There may be more lines."},
+		{"grep", map[string]any{"pattern": "NEEDLE", "knowledge_base": "k0"}, 10_000, "More lines may match."},
 		{"list_knowledge_bases", nil, 8000, "page_token next"},
 	} {
 		out := w.call(t, "", c.tool, c.args)
@@ -160,7 +160,7 @@ func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 	if err := json.Unmarshal([]byte(read(w.call(t, "k0", "fetch", map[string]any{"id": "k0/long.md@2#60000"}))), &doc); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.HasPrefix(doc.Text, "All work") || !strings.Contains(doc.Text, "The text before this part: fetch k0/long.md@3#") ||
+	if !strings.HasPrefix(doc.Text, "All work") || !strings.Contains(doc.Text, "For the preceding text, fetch k0/long.md@3#") ||
 		!strings.Contains(doc.Text, "this is version 3, not 2") || len(doc.Metadata["team"]) > 2*valueChars {
 		t.Errorf("%.100q … %q", doc.Text, doc.Text[len(doc.Text)-400:])
 	}
@@ -174,16 +174,16 @@ func TestMistakesAreAnswered_L1(t *testing.T) {
 		args      map[string]any
 		says      string
 	}{
-		{"", "query", map[string]any{"query": "x"}, "Say which knowledge_base: k0, k1."},
+		{"", "query", map[string]any{"query": "x"}, "knowledge_base is required. Choose one of: k0, k1."},
 		{"", "query", nil, "query"},
 		{"", "query", map[string]any{"query": "x", "knowledge_base": "k0", "filters": "y"}, "filters"},
 		{"", "query", map[string]any{"query": "busy", "knowledge_base": "k0"}, "The limit is reached."},
 		{"", "search", map[string]any{"query": "busy"}, "The limit is reached."},
-		{"", "read", map[string]any{"id": "what is this?"}, "is no id"},
-		{"", "read", map[string]any{"id": "k0/x@one"}, "is no id"},
-		{"", "read", map[string]any{"id": "k0/x", "offset": -1}, "below 0"},
+		{"", "read", map[string]any{"id": "what is this?"}, "is not a valid id"},
+		{"", "read", map[string]any{"id": "k0/x@one"}, "is not a valid id"},
+		{"", "read", map[string]any{"id": "k0/x", "offset": -1}, "must not be negative"},
 		{"", "grep", map[string]any{"pattern": " ", "knowledge_base": "k0"}, "empty"},
-		{"k0", "read", map[string]any{"id": "k1/x"}, "another knowledge base"},
+		{"k0", "read", map[string]any{"id": "k1/x"}, "a different knowledge base"},
 		{"k0", "query", map[string]any{"query": "x", "knowledge_base": "k1"}, "knowledge_base"},
 	} {
 		out := w.call(t, c.one, c.tool, c.args)

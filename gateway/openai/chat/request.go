@@ -50,7 +50,7 @@ func (c *content) UnmarshalJSON(data []byte) error {
 	var texts []string
 	for _, p := range parts {
 		if p.Type != "text" {
-			return wire.Invalid("messages", "Only texts can be read, not a part of the type '"+strings.ToValidUTF8(p.Type, "?")+"'.")
+			return wire.Invalid("messages", "Only text content is supported, not content of type '"+strings.ToValidUTF8(p.Type, "?")+"'.")
 		}
 		texts = append(texts, p.Text)
 	}
@@ -63,18 +63,18 @@ func (r request) question() (*v1.AskRequest, error) {
 	out := &v1.AskRequest{}
 	if len(r.Granary) > 0 {
 		if err := protojson.Unmarshal(r.Granary, out); err != nil {
-			return nil, wire.Invalid("granary", "The field 'granary' takes fields of AskRequest, such as filter and retrieval.")
+			return nil, wire.Invalid("granary", "'granary' must contain only fields of AskRequest, such as filter and retrieval.")
 		}
 	}
 	switch {
 	case r.Model == "":
-		return nil, wire.Invalid("model", "The model is missing: it is the id of a knowledge base.")
+		return nil, wire.Invalid("model", "Missing required parameter: 'model'. Set it to a knowledge base id.")
 	case r.N > 1:
-		return nil, wire.Invalid("n", "There is one answer to a question.")
+		return nil, wire.Invalid("n", "Only one choice per request is supported: 'n' must be 1.")
 	case r.ResponseFormat.Type != "" && r.ResponseFormat.Type != "text":
-		return nil, wire.Invalid("response_format", "Answers are text.")
+		return nil, wire.Invalid("response_format", "Only text responses are supported.")
 	case len(r.Messages) == 0 || r.Messages[len(r.Messages)-1].Role != "user":
-		return nil, wire.Invalid("messages", "The last message has to be the user's question.")
+		return nil, wire.Invalid("messages", "The last message must be a user message with the question.")
 	}
 	out.KnowledgeBase, out.MaxTokens = r.Model, max(r.MaxTokens, r.MaxCompletionTokens)
 	var turns []*v1.Turn

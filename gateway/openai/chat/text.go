@@ -108,7 +108,7 @@ func (t *text) end(e *v1.AnswerEnd) string {
 			t.cite(int32(i + 1))
 		}
 		if len(t.hits) > 0 {
-			out += " These passages come nearest."
+			out += " These are the closest passages."
 		}
 	}
 	if len(t.sources) == 0 {

@@ -47,7 +47,7 @@ func read(w http.ResponseWriter, r *http.Request, into any, strict bool) error {
 		if _, err = d.Token(); errors.Is(err, io.EOF) {
 			return nil
 		}
-		return Invalid("", "The body has more than one JSON value.")
+		return Invalid("", "The body must contain a single JSON value.")
 	}
 	return problemOf(err)
 }
@@ -61,7 +61,7 @@ func problemOf(err error) *Error {
 	}
 	if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if t.Field == "" {
-			return Invalid("", "The body is to be a JSON object.")
+			return Invalid("", "The body must be a JSON object.")
 		}
 		return Invalid(t.Field, fmt.Sprintf("Invalid type for '%s': got %s.", t.Field, t.Value))
 	}
@@ -75,5 +75,5 @@ func problemOf(err error) *Error {
 		name = strings.Trim(name, `"`)
 		return Invalid(name, fmt.Sprintf("Unknown parameter: '%s'.", name))
 	}
-	return Invalid("", "The body broke off, or is not valid JSON.")
+	return Invalid("", "The body is truncated or is not valid JSON.")
 }

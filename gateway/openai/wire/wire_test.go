@@ -74,11 +74,11 @@ func TestL1_BodiesThatAreWrongSayWhere(t *testing.T) {
 		``: "", `{}`: "", ` {"name":"a"} `: "",
 		`{"nam":"a"}`:                       "Unknown parameter: 'nam'.",
 		`{"limit":"a"}`:                     "Invalid type for 'limit': got string.",
-		`[]`:                                "The body is to be a JSON object.",
+		`[]`:                                "The body must be a JSON object.",
 		`{"name":}`:                         "The body is not valid JSON (at byte 9).",
-		`{"name":"a"`:                       "The body broke off, or is not valid JSON.",
-		`{"name":"a"}{}`:                    "The body has more than one JSON value.",
-		`{"name":"a"} more`:                 "The body has more than one JSON value.",
+		`{"name":"a"`:                       "The body is truncated or is not valid JSON.",
+		`{"name":"a"}{}`:                    "The body must contain a single JSON value.",
+		`{"name":"a"} more`:                 "The body must contain a single JSON value.",
 		strings.Repeat(" ", wire.MaxBody+1): "The body is larger than 4194304 bytes.",
 	} {
 		r := httptest.NewRequest(http.MethodPost, "/v1/x", strings.NewReader(body))

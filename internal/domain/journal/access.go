@@ -42,26 +42,26 @@ func ParseAccess(b []byte) (Access, error) {
 		return n
 	}
 	if len(b) < 4*8 {
-		return Access{}, fmt.Errorf("%w: access of %d bytes", ErrCorrupt, len(b))
+		return Access{}, fmt.Errorf("%w: audit record of %d bytes", ErrCorrupt, len(b))
 	}
 	a.Seq, a.Time = number(), time.UnixMicro(number()).UTC()
 	us := number()
 	a.Duration, a.Count = time.Duration(us)*time.Microsecond, number()
 	if a.Duration.Microseconds() != us {
-		return Access{}, fmt.Errorf("%w: access with a duration beyond all bounds", ErrCorrupt)
+		return Access{}, fmt.Errorf("%w: audit record with an out-of-range duration", ErrCorrupt)
 	}
 	for _, f := range a.texts() {
 		if len(b) < 4 {
-			return Access{}, fmt.Errorf("%w: access ends early", ErrCorrupt)
+			return Access{}, fmt.Errorf("%w: truncated audit record", ErrCorrupt)
 		}
 		n := binary.BigEndian.Uint32(b)
 		if b = b[4:]; n > maxAccessField || int(n) > len(b) {
-			return Access{}, fmt.Errorf("%w: access with a field of %d bytes", ErrCorrupt, n)
+			return Access{}, fmt.Errorf("%w: audit record with a field of %d bytes", ErrCorrupt, n)
 		}
 		*f, b = string(b[:n]), b[n:]
 	}
 	if len(b) > 0 {
-		return Access{}, fmt.Errorf("%w: %d bytes behind an access", ErrCorrupt, len(b))
+		return Access{}, fmt.Errorf("%w: %d trailing bytes after an audit record", ErrCorrupt, len(b))
 	}
 	return a, nil
 }
@@ -79,10 +79,10 @@ func LinkAccess(prev []byte, a Access) []byte {
 // FollowAccess checks the next record of a stream, as [Chain.Follow] does an event.
 func (c *Chain) FollowAccess(a Access) error {
 	if a.Seq != c.Seq+1 {
-		return fmt.Errorf("%w: access %d of stream %s follows access %d", ErrChain, a.Seq, a.Stream, c.Seq)
+		return fmt.Errorf("%w: record %d of stream %s follows record %d", ErrChain, a.Seq, a.Stream, c.Seq)
 	}
 	if !bytes.Equal(LinkAccess(c.Hash, a), a.Hash) {
-		return fmt.Errorf("%w: access %d of stream %s", ErrChain, a.Seq, a.Stream)
+		return fmt.Errorf("%w: record %d of stream %s", ErrChain, a.Seq, a.Stream)
 	}
 	c.Seq, c.Hash = a.Seq, a.Hash
 	return nil

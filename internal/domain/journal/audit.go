@@ -110,7 +110,7 @@ type Checkpoint struct {
 }
 
 // ErrCheckpoint says that the checkpoint's number is not the next one; another node was faster.
-var ErrCheckpoint = errors.New("journal: another checkpoint has that number")
+var ErrCheckpoint = errors.New("journal: checkpoint number already in use")
 
 // AuditStore keeps accesses and checkpoints. Errors are as those of [Store].
 type AuditStore interface {

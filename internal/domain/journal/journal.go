@@ -40,12 +40,12 @@ var (
 	// ErrNotFound: the blob, chunk or snapshot asked for does not exist.
 	ErrNotFound = errors.New("journal: not found")
 	// ErrLocked: a second process holds the data folder.
-	ErrLocked = errors.New("journal: data folder is in use by another process")
+	ErrLocked = errors.New("journal: data directory is in use by another process")
 	// ErrNotPlaced: the store's view is not the one the claim names, or places
 	// the grain on another node. Nothing was changed; look at the view again.
-	ErrNotPlaced = errors.New("journal: the grain is placed elsewhere, or the view has moved on")
+	ErrNotPlaced = errors.New("journal: the grain is placed on another node, or the cluster view is stale")
 	// ErrHeld is wrapped by [HeldError].
-	ErrHeld = errors.New("journal: the last owner may still answer reads")
+	ErrHeld = errors.New("journal: the previous owner may still serve reads")
 	// ErrCorrupt: stored bytes do not match their checksum.
 	ErrCorrupt = errors.New("journal: stored data is corrupt")
 )

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrKeysChanged says that a record of keys is not at the version its writer knows.
-var ErrKeysChanged = errors.New("journal: the keys were changed by somebody else")
+var ErrKeysChanged = errors.New("journal: the keys were modified concurrently")
 
 // These name records that belong to no tenant: the store's own keys, the master key
 // where a key service wraps it, and, with a name behind SecretKeys, what servers keep

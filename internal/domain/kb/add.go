@@ -154,12 +154,12 @@ func (k *KB) fromThere(r *AddRequest) (*Document, string) {
 // addDistinct adds a document of an archive as it was: nobody else may have its id or origin.
 func (k *KB) addDistinct(r AddRequest) (Addition, error) {
 	if d := k.Document(r.ID); d != nil {
-		return Addition{}, duplicateError(d, "the document id is taken")
+		return Addition{}, duplicateError(d, "a document with this id already exists")
 	}
 	var events []Event
 	if d := k.fromOrigin(r.Origin); d != nil {
 		if d.Origin != d.Source.URL {
-			return Addition{}, duplicateError(d, "another document has the origin")
+			return Addition{}, duplicateError(d, "a document with this origin already exists")
 		}
 		// That one has no origin in the archive, and got its URL for want of another.
 		is := d.description()
@@ -194,11 +194,11 @@ func firstOf(a, b string) string {
 // refuseDuplicate refuses the document that is meant, and bytes that any other has.
 func (k *KB) refuseDuplicate(r AddRequest, meant *Document) (err error) {
 	if meant != nil {
-		return duplicateError(meant, "the document is there")
+		return duplicateError(meant, "the document already exists")
 	}
 	k.withBytes(r.Source.SHA256, func(same *Document) bool {
 		if !k.Expired(same, r.Now) {
-			err = duplicateError(same, "a document with the same source is there")
+			err = duplicateError(same, "a document with the same source already exists")
 		}
 		return err == nil
 	})
@@ -207,7 +207,7 @@ func (k *KB) refuseDuplicate(r AddRequest, meant *Document) (err error) {
 
 func (r *AddRequest) check() error {
 	if r.ID != "" && !ValidDocumentID(r.ID) {
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a document id", r.ID)
+		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid document id", r.ID)
 	}
 	if err := checkMetadata("spec.metadata", r.Metadata); err != nil {
 		return err
@@ -217,7 +217,7 @@ func (r *AddRequest) check() error {
 	}
 	u, err := url.Parse(r.Source.URL)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil {
-		return Errorf(CodeInvalidArgument, ReasonURLNotValid, "the URL must be http or https, with a host and without credentials")
+		return Errorf(CodeInvalidArgument, ReasonURLNotValid, "the URL must use http or https, include a host, and contain no credentials")
 	}
 	return nil
 }
@@ -226,11 +226,11 @@ func (r *AddRequest) check() error {
 func (r *AddRequest) checkExpiry() error {
 	switch {
 	case r.TTL != 0 && (r.TTL < MinRetention || r.TTL > MaxRetention):
-		return invalidField("spec.ttl", "is not between one second and a hundred years")
+		return invalidField("spec.ttl", "must be between 1 second and 100 years")
 	case r.TTL != 0:
 		r.ExpireAt = r.Now.Add(r.TTL)
 	case !r.ExpireAt.IsZero() && !r.ExpireAt.After(r.Now):
-		return invalidField("spec.expire_time", "has passed")
+		return invalidField("spec.expire_time", "must be in the future")
 	}
 	return nil
 }

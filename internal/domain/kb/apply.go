@@ -121,7 +121,7 @@ func (k *KB) applyIndexed(seq int64, at time.Time, e *DocumentIndexed) error {
 // applyUnchanged ends a version by way of its bytes, which are there.
 func (k *KB) applyUnchanged(seq int64, at time.Time, e *DocumentUnchanged) error {
 	if d := k.Document(e.ID); d == nil || !d.Kept || d.Live == nil {
-		return fmt.Errorf("document %q has nothing to keep", e.ID)
+		return fmt.Errorf("document %q has no version to keep", e.ID)
 	}
 	if err := k.change(seq, at, e.ID, e.Version, StateParsing, func(*Document) {}); err != nil {
 		return err
@@ -185,7 +185,7 @@ func (k *KB) origin(d *Document, e *DocumentAdded) string {
 func (k *KB) applyDescribed(seq int64, at time.Time, e *DocumentUpdated) error {
 	old := k.Document(e.ID)
 	if old == nil || old.State == StateDeleting {
-		return fmt.Errorf("document %q is not there", e.ID)
+		return fmt.Errorf("document %q does not exist", e.ID)
 	}
 	d := old.clone()
 	d.Name, d.Origin, d.ExpireAt, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Batch
@@ -202,7 +202,7 @@ func (k *KB) applyDescribed(seq int64, at time.Time, e *DocumentUpdated) error {
 func (k *KB) change(seq int64, at time.Time, id string, version int64, to DocumentState, edit func(*Document)) error {
 	old := k.Document(id)
 	if old == nil {
-		return fmt.Errorf("document %q is not there", id)
+		return fmt.Errorf("document %q does not exist", id)
 	}
 	if version != 0 && version != old.Version {
 		return fmt.Errorf("document %q is at version %d, the event at %d", id, old.Version, version)

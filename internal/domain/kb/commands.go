@@ -49,14 +49,14 @@ type Patch struct {
 func (k *KB) Create(uid string, p Patch) ([]Event, error) {
 	switch k.phase {
 	case PhaseActive:
-		return nil, Errorf(CodeAlreadyExists, ReasonKnowledgeBaseExists, "knowledge base %q exists", k.id).
+		return nil, Errorf(CodeAlreadyExists, ReasonKnowledgeBaseExists, "knowledge base %q already exists", k.id).
 			With("knowledge_base", k.id)
 	case PhaseDeleting, PhaseDeleted:
-		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "knowledge base %q is being deleted; try again", k.id).
+		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "knowledge base %q is being deleted; retry later", k.id).
 			After(time.Second)
 	}
 	if !ValidID(k.id) {
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a knowledge base id", k.id)
+		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid knowledge base id", k.id)
 	}
 	var retention Retention
 	retention.set("retention", p.Retention)
@@ -79,7 +79,7 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 		return nil, err
 	}
 	if len(mask) == 0 {
-		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask is empty")
+		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
 	e := &Updated{DisplayName: k.name, Description: k.descr, Config: k.config, ConfigVersion: k.configVersion + 1, Retention: k.retention,
 		Labels: k.labels, Idle: k.idle, KeepVersions: k.keeping.For}
@@ -128,7 +128,7 @@ func (k *KB) Move(etag, workspace string) ([]Event, error) {
 	}
 	workspace = WorkspaceOr(workspace)
 	if !ValidID(workspace) {
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a workspace id", workspace)
+		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid workspace id", workspace)
 	}
 	if workspace == k.Workspace() {
 		return nil, nil
@@ -138,7 +138,7 @@ func (k *KB) Move(etag, workspace string) ([]Event, error) {
 
 func checkEtag(got, want string) error {
 	if got != "" && got != want {
-		return Errorf(CodeAborted, ReasonEtagMismatch, "the etag does not match: somebody changed it meanwhile")
+		return Errorf(CodeAborted, ReasonEtagMismatch, "the etag does not match because the resource was modified; read it again and retry")
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (k *KB) Delete(etag string) ([]Event, error) {
 func (k *KB) checkLimits(r AddRequest, old *Document) error {
 	if old == nil && int64(len(k.docs)) >= r.Limits.DocumentsPerKB {
 		return Errorf(CodeResourceExhausted, ReasonDocumentLimit,
-			"knowledge base %q holds %d documents, the most its tier allows", k.id, len(k.docs)).
+			"knowledge base %q has reached its limit of %d documents; delete documents or ask an operator to raise the limit", k.id, len(k.docs)).
 			With("limit", fmt.Sprint(r.Limits.DocumentsPerKB))
 	}
 	return k.checkStorage(old, r.Source.Stored(), r.Limits, r.Granted)
@@ -187,7 +187,7 @@ type StorageShort struct{ More int64 }
 
 // Error implements error.
 func (e *StorageShort) Error() string {
-	return fmt.Sprintf("kb: %d bytes more must be granted", e.More)
+	return fmt.Sprintf("kb: %d more bytes of storage quota are needed", e.More)
 }
 
 // checkStorage weighs what the knowledge base holds: of each document the source of its
@@ -209,7 +209,7 @@ func (k *KB) checkStorage(old *Document, size int64, limits Limits, granted *int
 // StorageLimitError refuses bytes for which the tenant has no room.
 func StorageLimitError(limit, used, requested int64) *Error {
 	return Errorf(CodeResourceExhausted, ReasonStorageLimit,
-		"the tenant holds %d bytes; %d more are more than its limit of %d allows", used, requested, limit).
+		"storage quota exceeded: the tenant uses %d bytes, and %d more would exceed its limit of %d; delete documents or ask an operator to raise the limit", used, requested, limit).
 		With("limit", fmt.Sprint(limit)).With("used", fmt.Sprint(used)).With("requested", fmt.Sprint(requested))
 }
 

@@ -172,9 +172,9 @@ func (c Config) Validate(known func(model string) bool) error {
 	if m := c.Embedding.Model; m != nil {
 		switch {
 		case !modelPattern.MatchString(*m):
-			v = append(v, FieldViolation{"config.embedding.model", "not a model id"})
+			v = append(v, FieldViolation{"config.embedding.model", "not a valid model id"})
 		case known != nil && !known(*m):
-			v = append(v, FieldViolation{"config.embedding.model", fmt.Sprintf("model %q is not offered by this server", *m)})
+			v = append(v, FieldViolation{"config.embedding.model", fmt.Sprintf("model %q is not available on this server", *m)})
 		}
 	}
 	return configError(v)
@@ -184,7 +184,7 @@ func (c Config) Validate(known func(model string) bool) error {
 func (e Effective) ValidateEffective() error {
 	if e.MaxWords < e.TargetWords {
 		return configError([]FieldViolation{{"config.chunking.max_words",
-			fmt.Sprintf("max_words %d is below target_words %d", e.MaxWords, e.TargetWords)}})
+			fmt.Sprintf("max_words (%d) must not be less than target_words (%d)", e.MaxWords, e.TargetWords)}})
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func configError(v []FieldViolation) error {
 	if len(v) == 0 {
 		return nil
 	}
-	e := Errorf(CodeInvalidArgument, ReasonConfigInvalid, "the configuration is not valid: %s: %s", v[0].Field, v[0].Description)
+	e := Errorf(CodeInvalidArgument, ReasonConfigInvalid, "invalid configuration: %s: %s", v[0].Field, v[0].Description)
 	e.Fields = v
 	return e
 }
@@ -203,7 +203,7 @@ func checkRange[T ~int | ~uint8 | ~float64](v []FieldViolation, field string, va
 	if value == nil || (*value >= low && *value <= high) {
 		return v
 	}
-	return append(v, FieldViolation{field, fmt.Sprintf("%v is outside %v..%v", *value, low, high)})
+	return append(v, FieldViolation{field, fmt.Sprintf("%v is out of range: must be between %v and %v", *value, low, high)})
 }
 
 // configFields are the paths an update mask may name, with what they copy.

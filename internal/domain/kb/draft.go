@@ -114,14 +114,14 @@ func (d *Draft) Put(s *DraftSource, room int64) (replaced *DraftSource, err erro
 		replaced = d.Sources[at]
 		size -= replaced.Source.Size
 	} else if len(d.Sources) >= MaxDraftSources {
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a draft has %d sources at most: commit this one, and go on with another", MaxDraftSources)
+		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a draft can contain at most %d sources; commit it and start a new draft", MaxDraftSources)
 	}
 	switch {
 	case size > room:
 		return nil, Errorf(CodeResourceExhausted, ReasonStorageLimit,
-			"the draft would have %d bytes, more than the %d that the tenant may store", size, room).With("limit", fmt.Sprint(room))
+			"the draft would total %d bytes, which exceeds the tenant's storage quota of %d", size, room).With("limit", fmt.Sprint(room))
 	case size > MaxDraftBytes:
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a draft has %d bytes at most: commit this one, and go on with another", MaxDraftBytes)
+		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a draft can contain at most %d bytes; commit it and start a new draft", MaxDraftBytes)
 	}
 	if replaced != nil {
 		s.ID = replaced.ID
@@ -156,5 +156,5 @@ func (d *Draft) Learn(was, now *DraftSource) bool {
 
 // NoDraft is the error for a draft that is not there, or not any more.
 func NoDraft(id string) error {
-	return Errorf(CodeNotFound, ReasonDraftNotFound, "there is no draft %q: its time is over, or it was committed or deleted", id)
+	return Errorf(CodeNotFound, ReasonDraftNotFound, "draft %q does not exist; it may have expired, or been committed or deleted", id)
 }

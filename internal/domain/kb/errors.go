@@ -113,8 +113,8 @@ const (
 // StoreFullError refuses what adds to a store whose disk is full. It says nothing of when to
 // try again: somebody has to make room.
 func StoreFullError() *Error {
-	return Errorf(CodeResourceExhausted, ReasonStoreFull, "The server's disk is full, so nothing can be added; reading, searching and deleting work. "+
-		"Delete documents, or make room on the disk: then it goes on by itself.")
+	return Errorf(CodeResourceExhausted, ReasonStoreFull, "The server's disk is full, so writes are rejected. Reads, searches and deletes still work. Delete documents "+
+		"or free up disk space, and writes resume automatically.")
 }
 
 // FieldViolation names a field that is wrong, and why.

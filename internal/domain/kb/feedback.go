@@ -60,11 +60,11 @@ func (k *KB) GiveFeedback(f Feedback, archived bool) ([]Event, error) {
 	}
 	switch {
 	case f.Rating == 0 && f.Kind == 0:
-		return nil, feedbackError("feedback.rating", "Feedback needs a rating from 1 to 5, or a kind.")
+		return nil, feedbackError("feedback.rating", "Feedback requires a rating from 1 to 5, or a kind.")
 	case f.Query == "" && f.Search == "" && f.Document == "":
-		return nil, feedbackError("feedback.query", "Feedback needs the query, the search or the document that it is about.")
+		return nil, feedbackError("feedback.query", "Feedback must refer to a query, a search or a document.")
 	case f.Chunk != nil && f.Document == "":
-		return nil, feedbackError("feedback.document", "A chunk is one of a document, which has to be named.")
+		return nil, feedbackError("feedback.document", "Feedback on a chunk must also name its document.")
 	case f.Rating == 0 && f.Kind == FeedbackRight:
 		f.Rating = bestRating
 	case f.Rating == 0:

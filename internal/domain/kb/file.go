@@ -89,9 +89,9 @@ func NoFile(id string) *Error {
 func (t *Tenant) AddFile(f File) ([]Event, error) {
 	switch {
 	case !ValidDocumentID(f.ID):
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not the id of a file", f.ID)
+		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid file id", f.ID)
 	case !f.There(f.Created):
-		return nil, invalidField("spec.expire_time", "has passed")
+		return nil, invalidField("spec.expire_time", "must be in the future")
 	}
 	return []Event{&FileAdded{f}}, nil
 }
@@ -149,7 +149,7 @@ func (d *Document) keepsFile(r *AddRequest) error {
 	case d.Source.File == "" || r.Source.File != "":
 		return nil
 	case r.Source.SHA256 == "" || r.Source.SHA256 != d.Source.SHA256:
-		return stateError(d, "is made of a file and has its bytes for as long as it is there; delete it first")
+		return stateError(d, "was created from a file, so its content cannot be replaced; delete it first")
 	}
 	r.Source = d.Source
 	return nil

@@ -65,7 +65,7 @@ func Fit(format int, events []Event) error {
 // UpgradeUnfinished refuses what nodes of the release before could not go on with.
 func UpgradeUnfinished() *Error {
 	return Errorf(CodeFailedPrecondition, ReasonUpgradeUnfinished,
-		"the servers are being upgraded and can still go back to the release before, which does not know this; it works when the upgrade is finished")
+		"this feature is disabled while the upgrade can still be rolled back to the previous release; retry after the upgrade is finished (see granary cluster upgrade)")
 }
 
 // fit reports whether the first format has all fields of a value.
@@ -128,7 +128,7 @@ func (k *KB) addFirst(r AddRequest) (Addition, error) {
 	case d == nil:
 		return k.addNew(r, firstOf(r.ID, r.NewID))
 	case r.OnDuplicate == DuplicateFail:
-		return Addition{}, duplicateError(d, "a document with the same id or source is there")
+		return Addition{}, duplicateError(d, "a document with the same id or source already exists")
 	case r.OnDuplicate == DuplicateNewVersion, !d.has(r.Source), d.State == StateFailed, d.State == StateCancelled:
 		return k.nextVersion(r, d)
 	}

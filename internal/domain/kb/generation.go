@@ -145,7 +145,7 @@ func (k *KB) building() (*Generation, error) {
 		return nil, err
 	}
 	if k.generations.Building == nil {
-		return nil, generationError("nothing is being built")
+		return nil, generationError("no reindex is in progress")
 	}
 	return k.generations.Building, nil
 }
@@ -180,7 +180,7 @@ func (k *KB) Promote(until time.Time, whole bool) ([]Event, error) {
 		return nil, err
 	}
 	if built, all := k.Built(); built < all && !whole {
-		return nil, generationError("%d of %d documents are built; the others come first", built, all)
+		return nil, generationError("only %d of %d documents are reindexed; wait for the rest", built, all)
 	}
 	var events []Event
 	if f := k.generations.Former; f != nil {
@@ -196,7 +196,7 @@ func (k *KB) RollBack() ([]Event, error) {
 	}
 	f := k.generations.Former
 	if f == nil {
-		return nil, generationError("there is no former generation any more")
+		return nil, generationError("there is no previous generation to roll back to")
 	}
 	var events []Event
 	if b := k.generations.Building; b != nil {

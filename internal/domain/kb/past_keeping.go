@@ -40,7 +40,7 @@ func (k *KB) StoredBytes() int64 { return k.bytes + k.formerBytes }
 // CheckRevision fails unless it is known what searches saw at a revision, up to newest.
 func (k *KB) CheckRevision(revision, newest int64) error {
 	if revision > newest {
-		return Errorf(CodeFailedPrecondition, ReasonRevisionNotReached, "revision %d is not reached, the knowledge base is at %d", revision, newest).
+		return Errorf(CodeFailedPrecondition, ReasonRevisionNotReached, "revision %d does not exist yet; the knowledge base is at revision %d", revision, newest).
 			With("revision", fmt.Sprint(newest))
 	}
 	if revision >= k.keeping.Oldest {
@@ -48,15 +48,15 @@ func (k *KB) CheckRevision(revision, newest int64) error {
 	}
 	hint := ""
 	if k.keeping.For == 0 {
-		hint = "; set keep_versions to keep what is replaced from now on"
+		hint = "; set keep_versions to retain previous versions from now on"
 	}
-	return Errorf(CodeFailedPrecondition, ReasonRevisionNotKept, "revision %d is not kept, the oldest one is %d%s", revision, k.keeping.Oldest, hint).
+	return Errorf(CodeFailedPrecondition, ReasonRevisionNotKept, "revision %d is no longer retained; the oldest available revision is %d%s", revision, k.keeping.Oldest, hint).
 		With("oldest_revision", fmt.Sprint(k.keeping.Oldest))
 }
 
 func checkKeepVersions(keep time.Duration) error {
 	if keep != 0 && (keep < MinRetention || keep > MaxRetention) {
-		return invalidField("keep_versions", "is not between one second and a hundred years")
+		return invalidField("keep_versions", "must be between 1 second and 100 years")
 	}
 	return nil
 }
@@ -158,10 +158,10 @@ func (k *KB) SearchableGeneration(id int64) (Generation, error) {
 	}
 	next := k.generations.Building
 	if next == nil || next.ID != id {
-		return Generation{}, generationError("there is no generation %d; generation %d serves", id, k.generations.Serving.ID)
+		return Generation{}, generationError("generation %d does not exist; the active generation is %d", id, k.generations.Serving.ID)
 	}
 	if built, all := k.Built(); built < all {
-		return Generation{}, generationError("generation %d has %d of %d documents; it can be searched when it has all", id, built, all)
+		return Generation{}, generationError("generation %d has indexed %d of %d documents; it becomes searchable when the reindex is complete", id, built, all)
 	}
 	return *next, nil
 }

@@ -64,7 +64,7 @@ func (k *KB) toRestore(ids []string) (docs []*Document, err error) {
 		d, err := k.Find(id)
 		if err != nil {
 			return nil, Errorf(CodeNotFound, ReasonDocumentNotFound,
-				"document %q does not exist in knowledge base %q; one that was deleted is erased with all its versions, and cannot be restored", id, k.id).
+				"document %q does not exist in knowledge base %q; deleting a document erases all its versions, so it cannot be restored", id, k.id).
 				With("document", id)
 		}
 		docs = append(docs, d)

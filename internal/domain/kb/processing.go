@@ -35,7 +35,7 @@ func (d *Document) GivenUp() bool {
 
 // ErrStale marks a report from a run that is not the document's current one. It is
 // dropped; the document has moved on.
-var ErrStale = errors.New("kb: report of a run that is not current")
+var ErrStale = errors.New("kb: result of a stale processing run")
 
 // RetryPolicy says how long failed runs are tried again.
 type RetryPolicy struct {

@@ -52,7 +52,7 @@ type signature struct {
 }
 
 // ErrReceipt is a receipt that is not what its signature says, or none at all.
-var ErrReceipt = errors.New("kb: the receipt is not valid")
+var ErrReceipt = errors.New("kb: invalid erasure receipt")
 
 // SigningKeyID names a key in envelopes.
 func SigningKeyID(public ed25519.PublicKey) string {
@@ -97,18 +97,18 @@ func VerifyReceipt(data []byte, keys ...ed25519.PublicKey) (Receipt, error) {
 			}
 		}
 	}
-	return Receipt{}, fmt.Errorf("%w: the key did not sign it", ErrReceipt)
+	return Receipt{}, fmt.Errorf("%w: the signature does not match the key", ErrReceipt)
 }
 
 func parseReceipt(data []byte) (e envelope, r Receipt, err error) {
 	if len(data) > maxReceipt {
-		return e, r, fmt.Errorf("%w: it is too long", ErrReceipt)
+		return e, r, fmt.Errorf("%w: too long", ErrReceipt)
 	}
 	if err := strictly(data, &e); err != nil {
 		return e, r, fmt.Errorf("%w: %w", ErrReceipt, err)
 	}
 	if e.PayloadType != receiptType || len(e.Signatures) == 0 {
-		return e, r, fmt.Errorf("%w: it is something else", ErrReceipt)
+		return e, r, fmt.Errorf("%w: not an erasure receipt", ErrReceipt)
 	}
 	if err := strictly(e.Payload, &r); err != nil {
 		return e, r, fmt.Errorf("%w: %w", ErrReceipt, err)
@@ -124,7 +124,7 @@ func strictly(data []byte, v any) error {
 		return err
 	}
 	if d.More() {
-		return errors.New("there is more behind it")
+		return errors.New("unexpected trailing data")
 	}
 	return nil
 }

@@ -89,11 +89,11 @@ func (k *KB) CreateSite(s Site) ([]Event, error) {
 	s.Address = plainAddress(s.Address)
 	for _, other := range k.sites {
 		if other.Address == s.Address || other.ID == s.ID {
-			return nil, Errorf(CodeAlreadyExists, ReasonSiteExists, "site %q of %s is there", other.ID, other.Address).With("site", other.ID)
+			return nil, Errorf(CodeAlreadyExists, ReasonSiteExists, "site %q already exists for %s", other.ID, other.Address).With("site", other.ID)
 		}
 	}
 	if len(k.sites) >= MaxSites {
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a knowledge base has %d sites at most", MaxSites)
+		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a knowledge base can have at most %d sites", MaxSites)
 	}
 	if s.ID == "" {
 		if s.ID = siteID(s.Address); k.Site(s.ID) != nil {
@@ -111,13 +111,13 @@ func (s *Site) check() error {
 	u, err := url.Parse(s.Address)
 	switch {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Fragment != "":
-		return Errorf(CodeInvalidArgument, ReasonURLNotValid, "the address of a site must be http or https, with a host and without credentials or fragment")
+		return Errorf(CodeInvalidArgument, ReasonURLNotValid, "the site URL must use http or https, include a host, and contain no credentials or fragment")
 	case s.ID != "" && !ValidID(s.ID):
-		return invalidField("site_id", "is not 1 to 63 lower-case letters, digits and hyphens")
+		return invalidField("site_id", "must be 1 to 63 lower-case letters, digits and hyphens")
 	case s.Pages < 0 || s.Pages > MaxSitePages:
-		return invalidField("site.max_pages", "is not between 0 and 100000")
+		return invalidField("site.max_pages", "must be between 0 and 100000")
 	case s.Every != 0 && (s.Every < MinSiteInterval || s.Every > MaxSiteInterval):
-		return invalidField("site.interval", "is not between one minute and a year")
+		return invalidField("site.interval", "must be between 1 minute and 1 year")
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (k *KB) UpdateSite(id string, to Site, mask []string) ([]Event, error) {
 		return nil, err
 	}
 	if len(mask) == 0 {
-		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask is empty")
+		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
 	s := *old
 	for _, path := range mask {

@@ -98,7 +98,7 @@ func (k *KB) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, 
 	}
 	if run := s.Running(); run != nil {
 		if r.Force && !run.Force {
-			return nil, Errorf(CodeFailedPrecondition, ReasonSiteRunning, "run %d of site %q is under way, and was begun without force", run.Number, id).
+			return nil, Errorf(CodeFailedPrecondition, ReasonSiteRunning, "run %d of site %q is already in progress without force; wait for it to finish", run.Number, id).
 				With("site", id)
 		}
 		return nil, nil
@@ -150,7 +150,7 @@ func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Ev
 	if len(events) > 1 && !stay && !s.Running().Force {
 		events = nil
 		r.Error = &DocumentError{Reason: ReasonSiteEmpty, Stage: "list",
-			Message: "none of the documents that the site had would stay, so none was deleted; run it with force if all pages are gone for good"}
+			Message: "the sync would delete all of the site's documents, so none were deleted; run it with force if the pages are permanently gone"}
 	}
 	r.Unchanged = max(0, r.Unchanged-s.Running().New-s.Running().Changed)
 	return append(events, &SiteRunEnded{Site: id, Run: run, SiteResult: r}), nil
@@ -176,7 +176,7 @@ func (k *KB) MoveSitePage(site string, run int64, id, address, name string) ([]E
 // checkSiteRun refuses what comes from a run that is over.
 func (k *KB) checkSiteRun(site string, run int64) error {
 	if s := k.Site(site); site != "" && (s == nil || s.Running() == nil || s.Running().Number != run) {
-		return Errorf(CodeAborted, ReasonSiteNotFound, "run %d of site %q is over", run, site).With("site", site)
+		return Errorf(CodeAborted, ReasonSiteNotFound, "run %d of site %q has ended", run, site).With("site", site)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 // fields, and mostly empty; the second has the common ones, see [Document.common].
 const packedMark = "\x00kb1"
 
-var errPacked = errors.New("a record is cut off or too long")
+var errPacked = errors.New("a record is truncated or too long")
 
 // FreezePacked is Freeze in the packed form, which the first release cannot read.
 func (k *KB) FreezePacked() func() ([]byte, error) { return k.freeze(image.pack) }

@@ -197,7 +197,7 @@ func (t *Tenant) Apply(seq int64, e Event) error {
 		}
 	default:
 		if !t.applyLife(e) && !t.applyAccess(e) && !t.applyWebhooks(e) && !t.applyFile(seq, e) {
-			return fmt.Errorf("kb: event %d (%s) is not a tenant's", seq, e.Type())
+			return fmt.Errorf("kb: event %d (%s) is not a tenant event", seq, e.Type())
 		}
 	}
 	t.revision = seq

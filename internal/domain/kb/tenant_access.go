@@ -144,7 +144,7 @@ func covered(giver, given []Grant) error {
 			return have.Role.Covers(g.Role) && (have.Workspace == "" || have.Workspace == g.Workspace) &&
 				(have.KnowledgeBase == "" || have.KnowledgeBase == g.KnowledgeBase)
 		}) {
-			return Errorf(CodePermissionDenied, ReasonPermission, "Nobody can give more than they have: the role %s.", g.Role).
+			return Errorf(CodePermissionDenied, ReasonPermission, "You cannot grant the %s role, because it exceeds your own permissions.", g.Role).
 				With("required_role", string(g.Role))
 		}
 	}
@@ -154,9 +154,9 @@ func covered(giver, given []Grant) error {
 func (t *Tenant) checkGrant(g Grant) error {
 	switch {
 	case !ValidRole(g.Role):
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "role: %q is not viewer, editor or admin", g.Role)
+		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "role: must be viewer, editor or admin, not %q", g.Role)
 	case g.KnowledgeBase != "" && !ValidID(g.KnowledgeBase):
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a knowledge base id", g.KnowledgeBase)
+		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid knowledge base id", g.KnowledgeBase)
 	case g.Workspace != "" && !t.hasWorkspace(g.Workspace):
 		return noWorkspace(g.Workspace)
 	}
@@ -179,9 +179,9 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]Event, err
 	case len(t.keys) >= maxKeys:
 		return nil, tooMany("API keys", maxKeys)
 	case len(k.Grants) == 0:
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "a key needs a role")
+		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "an API key requires at least one role")
 	case !k.Expires.IsZero() && !k.Expires.After(now):
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "expire_time is not in the future")
+		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "expire_time must be in the future")
 	}
 	for _, g := range k.Grants {
 		if err := t.checkGrant(g); err != nil {
@@ -192,7 +192,7 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]Event, err
 		return nil, err
 	}
 	if have, taken := t.Key(k.ID); taken && !bytes.Equal(have.MAC, k.MAC) {
-		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "the key's id is taken; try again")
+		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "the generated API key id is already in use; retry the request")
 	} else if taken {
 		return nil, nil
 	}
@@ -200,7 +200,7 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]Event, err
 }
 
 func tooMany(what string, most int) *Error {
-	return Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant has at most %d %s", most, what)
+	return Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant can have at most %d %s", most, what)
 }
 
 // RevokeKey decides the end of a key; nothing when there is none.
@@ -250,9 +250,9 @@ func (t *Tenant) Unbind(giver []Grant, b Binding) ([]Event, error) {
 func (t *Tenant) CreateWorkspace(w Workspace) ([]Event, error) {
 	switch {
 	case !ValidID(w.ID):
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a workspace id", w.ID)
+		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid workspace id", w.ID)
 	case t.hasWorkspace(w.ID):
-		return nil, Errorf(CodeAlreadyExists, ReasonWorkspaceExists, "workspace %q exists", w.ID).With("workspace", w.ID)
+		return nil, Errorf(CodeAlreadyExists, ReasonWorkspaceExists, "workspace %q already exists", w.ID).With("workspace", w.ID)
 	case len(t.workspaces) >= maxWorkspaces:
 		return nil, tooMany("workspaces", maxWorkspaces)
 	}
@@ -278,13 +278,13 @@ func (t *Tenant) RenameWorkspace(id, displayName string) ([]Event, error) {
 // DeleteWorkspace decides the end of an empty workspace; nothing when there is none.
 func (t *Tenant) DeleteWorkspace(id string) ([]Event, error) {
 	if id == DefaultWorkspace {
-		return nil, Errorf(CodeFailedPrecondition, ReasonWorkspaceNotEmpty, "the default workspace stays")
+		return nil, Errorf(CodeFailedPrecondition, ReasonWorkspaceNotEmpty, "the default workspace cannot be deleted")
 	}
 	if _, found := place(t.workspaces, id, workspaceID); !found {
 		return nil, nil
 	}
 	if slices.ContainsFunc(t.kbs, func(e KBEntry) bool { return WorkspaceOr(e.Workspace) == id }) {
-		return nil, Errorf(CodeFailedPrecondition, ReasonWorkspaceNotEmpty, "workspace %q has knowledge bases", id).With("workspace", id)
+		return nil, Errorf(CodeFailedPrecondition, ReasonWorkspaceNotEmpty, "workspace %q still contains knowledge bases; move or delete them first", id).With("workspace", id)
 	}
 	return []Event{&WorkspaceRemoved{ID: id}}, nil
 }

@@ -19,7 +19,7 @@ const (
 func (s TenantState) Admits() error {
 	switch s {
 	case TenantLocked:
-		return Errorf(CodePermissionDenied, ReasonTenantSuspended, "The tenant is suspended.")
+		return Errorf(CodePermissionDenied, ReasonTenantSuspended, "The tenant is suspended. Contact your operator.")
 	case TenantDeleted, TenantPurging:
 		return Errorf(CodePermissionDenied, ReasonTenantDeleted, "The tenant is deleted.")
 	}
@@ -48,14 +48,14 @@ type TenantSpec struct {
 
 func (s TenantSpec) check() error {
 	if _, ok := LimitsOf(s.Tier); !ok {
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "tier: %q is not starter, professional or enterprise", s.Tier)
+		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "tier: %q must be starter, professional or enterprise", s.Tier)
 	}
 	o := s.Overrides
 	if o.ConcurrentProcessing < 0 || o.DocumentsPerKB < 0 || o.StorageBytes < 0 || o.APICallsPerHour < 0 || o.VectorOperationsPerMinute < 0 {
 		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "limit_overrides: a limit cannot be negative")
 	}
 	if o.FileBytes != 0 && (o.FileBytes < UsualFileBytes || o.FileBytes > MostFileBytes) {
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "limit_overrides: file_bytes is from %d to %d", UsualFileBytes, MostFileBytes)
+		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "limit_overrides: file_bytes must be between %d and %d", UsualFileBytes, MostFileBytes)
 	}
 	return nil
 }
@@ -92,9 +92,9 @@ func (t *Tenant) PurgeAt() time.Time { return t.life.PurgeAt }
 func (t *Tenant) Create(s TenantSpec) ([]Event, error) {
 	switch {
 	case t.State() == TenantPurging:
-		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "tenant %q is being erased; try again", t.id).After(time.Second)
+		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
 	case t.life.Created || t.State() != TenantActive:
-		return nil, Errorf(CodeAlreadyExists, ReasonTenantExists, "tenant %q exists", t.id).With("tenant", t.id)
+		return nil, Errorf(CodeAlreadyExists, ReasonTenantExists, "tenant %q already exists", t.id).With("tenant", t.id)
 	}
 	if err := s.check(); err != nil {
 		return nil, err

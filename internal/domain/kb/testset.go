@@ -132,7 +132,7 @@ func (k *KB) SetTestQuestions(questions []TestQuestion, archived bool) (*TestQue
 			added++
 			q.ID = "q" + strconv.Itoa(added)
 		case at < 0:
-			return nil, Errorf(CodeNotFound, ReasonTestQuestionNotFound, "There is no test question %q.", q.ID)
+			return nil, Errorf(CodeNotFound, ReasonTestQuestionNotFound, "Test question %q does not exist.", q.ID)
 		default:
 			known = set.Questions[at].Documents
 		}
@@ -152,9 +152,9 @@ func (k *KB) SetTestQuestions(questions []TestQuestion, archived bool) (*TestQue
 func (k *KB) checkTestQuestion(field string, q TestQuestion, known []string) error {
 	switch {
 	case QuestionKey(q.Query) == "":
-		return feedbackError(field+".query", "A test question needs words.")
+		return feedbackError(field+".query", "A test question must not be empty.")
 	case len(q.Documents) == 0 && q.Phrase == "":
-		return feedbackError(field+".documents", "A test question needs a document that answers it, or a phrase of the answer.")
+		return feedbackError(field+".documents", "A test question requires an expected document or an expected phrase.")
 	}
 	for _, id := range q.Documents {
 		if _, err := k.Find(id); err != nil && !slices.Contains(known, id) {
@@ -166,13 +166,13 @@ func (k *KB) checkTestQuestion(field string, q TestQuestion, known []string) err
 
 func (s testSet) check() error {
 	if len(s.Questions) > MaxTestQuestions {
-		return Errorf(CodeFailedPrecondition, ReasonTestSetFull, "A knowledge base has up to %d test questions; these would make %d.", MaxTestQuestions, len(s.Questions))
+		return Errorf(CodeFailedPrecondition, ReasonTestSetFull, "A knowledge base can have at most %d test questions. This request would bring the total to %d.", MaxTestQuestions, len(s.Questions))
 	}
 	seen := make(map[string]bool, len(s.Questions))
 	for _, q := range s.Questions {
 		key := QuestionKey(q.Query)
 		if seen[key] {
-			return Errorf(CodeAlreadyExists, ReasonTestQuestionExists, "Another test question asks the same.")
+			return Errorf(CodeAlreadyExists, ReasonTestQuestionExists, "An identical test question already exists.")
 		}
 		seen[key] = true
 	}

@@ -24,11 +24,11 @@ func (k *KB) UpdateDocument(r UpdateRequest) ([]Event, error) {
 		return nil, err
 	}
 	if r.Revision != 0 && r.Revision != d.UpdatedSeq {
-		return nil, Errorf(CodeAborted, ReasonEtagMismatch, "document %q is at revision %d: somebody changed it meanwhile", d.ID, d.UpdatedSeq).
+		return nil, Errorf(CodeAborted, ReasonEtagMismatch, "document %q was modified and is now at revision %d; read it again and retry", d.ID, d.UpdatedSeq).
 			With("document", d.ID)
 	}
 	if len(r.Paths) == 0 {
-		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask is empty")
+		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
 	is := d.description()
 	for _, path := range r.Paths {
@@ -54,7 +54,7 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 		return checkMetadata("document."+path, r.Metadata)
 	case "expire_time":
 		if !r.ExpireAt.IsZero() && !r.ExpireAt.After(r.Now) {
-			return invalidField("document.expire_time", "has passed")
+			return invalidField("document.expire_time", "must be in the future")
 		}
 		is.ExpireAt = r.ExpireAt
 	case "origin":
@@ -64,7 +64,7 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 			return nil
 		}
 		if r.Origin != "" {
-			return duplicateError(holder, "another document has the origin")
+			return duplicateError(holder, "a document with this origin already exists")
 		}
 		is.Origin = ""
 	default:
@@ -86,7 +86,7 @@ func typesKept(d *Document, metadata map[string]string) ValueTypes {
 
 func checkMetadata(field string, metadata map[string]string) error {
 	if len(metadata) > MaxMetadata {
-		return invalidField(field, "has more than 64 values, with typed_metadata")
+		return invalidField(field, "must have at most 64 values, including typed_metadata")
 	}
 	return nil
 }

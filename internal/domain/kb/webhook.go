@@ -120,7 +120,7 @@ func (t *Tenant) CreateWebhook(w Webhook) ([]Event, error) {
 		return nil, err
 	}
 	if _, err := t.Webhook(w.ID); err == nil {
-		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "the webhook's id is taken; try again")
+		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "the generated webhook id is already in use; retry the request")
 	}
 	if len(t.webhooks) >= maxWebhooks {
 		return nil, tooMany("webhooks", maxWebhooks)
@@ -136,7 +136,7 @@ func (w *Webhook) check() error {
 	}
 	for _, id := range w.KnowledgeBases {
 		if !ValidID(id) {
-			return invalidField("webhook.knowledge_bases", "has "+strconv.Quote(id)+", which is no knowledge base's id")
+			return invalidField("webhook.knowledge_bases", "contains "+strconv.Quote(id)+", which is not a valid knowledge base id")
 		}
 	}
 	return nil
@@ -145,7 +145,7 @@ func (w *Webhook) check() error {
 // CheckEventType refuses a field with a type that webhooks do not know.
 func CheckEventType(field, typ string) error {
 	if !slices.Contains(WebhookEventTypes(), typ) {
-		return invalidField(field, "has "+strconv.Quote(typ)+", which is none of "+strings.Join(WebhookEventTypes(), ", "))
+		return invalidField(field, "contains "+strconv.Quote(typ)+", which is not one of "+strings.Join(WebhookEventTypes(), ", "))
 	}
 	return nil
 }

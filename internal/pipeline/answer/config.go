@@ -63,7 +63,7 @@ type Config struct {
 // of models.
 func (c Config) complete() (full Config, endpoint, models string, err error) {
 	if !slices.Contains(Providers(), c.Provider) {
-		return c, "", "", fmt.Errorf("no provider %q", c.Provider)
+		return c, "", "", fmt.Errorf("unknown provider %q", c.Provider)
 	}
 	c.BaseURL = cmp.Or(c.BaseURL, addresses[c.Provider])
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
@@ -75,15 +75,15 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 	case err != nil:
 		return c, "", "", err
 	case u.RawQuery != "":
-		return c, "", "", errors.New("the address must not have parameters")
+		return c, "", "", errors.New("the URL must not have query parameters")
 	case c.Model == "":
-		return c, "", "", errors.New("no model named")
+		return c, "", "", errors.New("model is required")
 	case c.Timeout < 0 || c.Silence < 0:
-		return c, "", "", errors.New("negative times mean nothing")
+		return c, "", "", errors.New("timeouts must not be negative")
 	case c.MaxTokens < 1 || c.MaxTokens > mostTokens:
-		return c, "", "", fmt.Errorf("answers of %d tokens, want 1 to %d", c.MaxTokens, mostTokens)
+		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d", c.MaxTokens, mostTokens)
 	case c.MaxPrompt < leastPrompt || c.MaxPrompt > mostPrompt:
-		return c, "", "", fmt.Errorf("prompts of %d bytes, want %d to %d", c.MaxPrompt, leastPrompt, mostPrompt)
+		return c, "", "", fmt.Errorf("the prompt limit is %d bytes; it must be between %d and %d", c.MaxPrompt, leastPrompt, mostPrompt)
 	}
 	base := strings.TrimSuffix(strings.TrimSuffix(u.String(), "/"), "/chat/completions")
 	return c, base + "/chat/completions", base + "/models", nil

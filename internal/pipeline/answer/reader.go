@@ -16,7 +16,7 @@ type Statement struct {
 }
 
 // errEnough ends the reading of an answer of which no more is wanted.
-var errEnough = errors.New("answer: enough was read")
+var errEnough = errors.New("answer: stopped reading")
 
 var (
 	thinking = regexp.MustCompile(`(?i)^<(think(?:ing)?)>`)

@@ -41,8 +41,8 @@ type stream struct {
 }
 
 var (
-	errCut    = errors.New("the connection ended in the middle of the answer")
-	errFailed = errors.New("the service told of an error in its answer")
+	errCut    = errors.New("the connection closed mid-response")
+	errFailed = errors.New("the service reported an error in its response")
 )
 
 // completion is an event of a stream, or a whole answer.
@@ -94,7 +94,7 @@ func (s *stream) read(resp *http.Response) error {
 	case "application/json":
 		return s.whole(resp.Body)
 	}
-	return s.client.BadAnswer(fmt.Errorf("an answer of the type %q", kind))
+	return s.client.BadAnswer(fmt.Errorf("unexpected content type %q", kind))
 }
 
 func (s *stream) whole(body io.Reader) error {
@@ -160,10 +160,10 @@ func (s *stream) goesOn() {
 func (s *stream) event(data []byte) error {
 	var c completion
 	if err := json.Unmarshal(data, &c); err != nil {
-		return s.client.BadAnswer(errors.New("an answer that is no JSON of a chat completion")) // its text may be a tenant's
+		return s.client.BadAnswer(errors.New("the response is not a JSON chat completion")) // its text may be a tenant's
 	}
 	if len(c.Error) > 0 && string(c.Error) != "null" {
-		return s.client.Error("UNAVAILABLE", errFailed, "failed in the middle of its answer.")
+		return s.client.Error("UNAVAILABLE", errFailed, "failed mid-response.")
 	}
 	if c.Model != "" {
 		s.model = c.Model

@@ -154,13 +154,13 @@ func (w *Writer) ask(ctx context.Context, messages []message, most int, r *reade
 		case !refused:
 			return ended{}, err
 		case settled || int(form) == len(requests)-1:
-			return ended{}, w.client.Error("REJECTED", status, "refuses the question with status %d. An operator must see whether answers.max_prompt_bytes is more than it reads.", status.Code)
+			return ended{}, w.client.Error("REJECTED", status, "rejected the request with status %d. Check whether answers.max_prompt_bytes exceeds the model's context window.", status.Code)
 		}
 	}
 }
 
 // errSilent ends a request whose answer does not go on.
-var errSilent = fmt.Errorf("the model fell silent: %w", context.DeadlineExceeded)
+var errSilent = fmt.Errorf("the LLM stream hit the idle timeout: %w", context.DeadlineExceeded)
 
 // send sends one request and reads the answer.
 func (w *Writer) send(parent context.Context, body []byte, r *reader) (ended, error) {

@@ -38,7 +38,7 @@ func normalise(doc *pipeline.Parsed) ([]pipeline.Block, error) {
 	at, page := 0, 0
 	for _, b := range doc.Blocks {
 		if b.Start < at || b.End < b.Start || b.End > len(doc.Text) || !atRune(doc.Text, b.Start) || !atRune(doc.Text, b.End) || !headerFits(doc.Text, b) {
-			return nil, failure(ReasonInvalidBlocks, "the blocks of the parsed document do not fit its text", nil)
+			return nil, failure(ReasonInvalidBlocks, "the blocks of the parsed document do not match its text", nil)
 		}
 		blocks = paragraphs(doc.Text, span{at, b.Start}, page, blocks)
 		if s := trim(doc.Text, span{b.Start, b.End}); s.start < s.end {

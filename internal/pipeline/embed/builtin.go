@@ -103,7 +103,7 @@ func (b *Builtin) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, 
 }
 
 func emptyQuery() error {
-	return &pipeline.Error{Stage: stage, Reason: ReasonEmptyText, Message: "The query has no text."}
+	return &pipeline.Error{Stage: stage, Reason: ReasonEmptyText, Message: "The query is empty."}
 }
 
 func isBlank(text string) bool { return strings.TrimSpace(text) == "" }

@@ -65,11 +65,11 @@ func (c RemoteConfig) Check() error {
 func (c RemoteConfig) complete() (RemoteConfig, string, error) {
 	c.Service = Service(cmp.Or(string(c.Service), string(OpenAI)))
 	if !slices.Contains(Services(), c.Service) {
-		return c, "", fmt.Errorf("no service %q", c.Service)
+		return c, "", fmt.Errorf("unknown provider %q", c.Service)
 	}
 	address := cmp.Or(c.BaseURL, addresses[c.Service])
 	if address == "" {
-		return c, "", fmt.Errorf("%s needs an address", c.Service)
+		return c, "", fmt.Errorf("%s requires a URL", c.Service)
 	}
 	base, err := service.Address(address)
 	if err != nil {
@@ -78,7 +78,7 @@ func (c RemoteConfig) complete() (RemoteConfig, string, error) {
 	c.fillPrefixes()
 	c.Service = c.Service.told(base)
 	if base.RawQuery != "" && c.Service != Azure {
-		return c, "", errors.New("the address must not have parameters")
+		return c, "", errors.New("the URL must not have query parameters")
 	}
 	if c.Batch == 0 {
 		c.Batch = defaultBatch
@@ -88,13 +88,13 @@ func (c RemoteConfig) complete() (RemoteConfig, string, error) {
 	}
 	switch {
 	case c.Model == "":
-		return c, "", errors.New("no model named")
+		return c, "", errors.New("model is required")
 	case c.Dims < 1 || c.Dims > maxDims:
-		return c, "", fmt.Errorf("%d dimensions, want 1 to %d", c.Dims, maxDims)
+		return c, "", fmt.Errorf("dims is %d; it must be between 1 and %d", c.Dims, maxDims)
 	case c.Batch < 1 || c.Batch > maxBatch:
-		return c, "", fmt.Errorf("batch of %d, want 1 to %d", c.Batch, maxBatch)
+		return c, "", fmt.Errorf("the batch size is %d; it must be between 1 and %d", c.Batch, maxBatch)
 	case c.Timeout < 0:
-		return c, "", errors.New("negative timeout")
+		return c, "", errors.New("timeout must not be negative")
 	}
 	return c, c.endpoint(base), nil
 }
@@ -152,7 +152,7 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 		client.KeyHeader = "Api-Key"
 	}
 	r := &Remote{config: config, id: config.id(), client: client.Open()}
-	r.outage = service.NewWatch("embedding service", "documents wait for it, and searches are answered by words",
+	r.outage = service.NewWatch("embedding service", "ingestion is paused and searches fall back to keyword search",
 		config.Breakers.For(breaker.ExternalAPI, "embedding"), r.probe, config.Log)
 	r.questions = config.Breakers.For(breaker.ExternalAPI, "question_embedding").By(questionRules())
 	return r, nil
@@ -238,7 +238,7 @@ func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, e
 			return err
 		})
 		if breaker.Refused(err) {
-			return nil, r.client.Error("TIMEOUT", err, "did not embed the last questions in time, and is left alone for a while.")
+			return nil, r.client.Error("TIMEOUT", err, "timed out on recent queries, so its circuit breaker is open.")
 		}
 		changed := false
 		if refused(err) {
@@ -305,7 +305,7 @@ func (r *Remote) call(ctx context.Context, texts []string, as role, f form, limi
 	case err != nil:
 		return nil, r.client.BadAnswer(err)
 	case len(vectors[0]) != r.config.Dims:
-		return nil, r.client.Error("WRONG_DIMS", nil, "has vectors of %d dimensions, embedding.dims says %d. An operator must put that or embedding.model right.",
+		return nil, r.client.Error("WRONG_DIMS", nil, "returns vectors with %d dimensions, but embedding.dims is %d. Correct embedding.dims or embedding.model in the server configuration.",
 			len(vectors[0]), r.config.Dims)
 	}
 	return vectors, nil

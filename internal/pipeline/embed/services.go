@@ -165,7 +165,7 @@ func (c *RemoteConfig) vectors(data []byte, n int) ([][]float32, error) {
 		out = make([][]float32, len(answer.Data))
 		for _, item := range answer.Data {
 			if item.Index < 0 || item.Index >= len(out) || out[item.Index] != nil {
-				return nil, fmt.Errorf("index %d is out of range or doubled", item.Index)
+				return nil, fmt.Errorf("index %d is out of range or duplicated", item.Index)
 			}
 			out[item.Index] = item.Embedding
 		}
@@ -175,7 +175,7 @@ func (c *RemoteConfig) vectors(data []byte, n int) ([][]float32, error) {
 	}
 	for _, v := range out {
 		if len(v) != len(out[0]) || !unit(v) {
-			return nil, errors.New("a vector is zero, not finite, or has another length than the others")
+			return nil, errors.New("a vector is zero, is not finite, or has inconsistent dimensions")
 		}
 	}
 	return out, nil

@@ -67,7 +67,7 @@ func (e *refusedError) Error() string { return "refused: " + e.why.Error() }
 // addresses are refused is for the log: told apart from a name that does not exist,
 // it would tell a tenant which names the server's own network has.
 func nameError(cause error) error {
-	return fetchError(ReasonDNS, "the host name has no address on the public Internet", false, cause)
+	return fetchError(ReasonDNS, "the host name does not resolve to a public IP address", false, cause)
 }
 
 // statusError judges a response that is not the document. Only what the server
@@ -75,7 +75,7 @@ func nameError(cause error) error {
 func statusError(resp *http.Response, now time.Time) error {
 	e := &StatusError{Code: resp.StatusCode, RetryAfter: retryAfter(resp.Header.Get("Retry-After"), now)}
 	retry := e.Code == http.StatusRequestTimeout || e.Code == http.StatusTooManyRequests || e.Code >= 500
-	return fetchError(ReasonStatus, fmt.Sprintf("the server answered with status %d", e.Code), retry, e)
+	return fetchError(ReasonStatus, fmt.Sprintf("the server returned HTTP status %d", e.Code), retry, e)
 }
 
 // retryAfter reads seconds or a date.
@@ -101,7 +101,7 @@ func transportError(parent context.Context, err error) error {
 	}
 	err = withoutURL(err)
 	if isTLS(err) {
-		return fetchError(ReasonTLS, "no trusted connection to the server", false, err)
+		return fetchError(ReasonTLS, "a trusted TLS connection to the server could not be established", false, err)
 	}
 	if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
 		return nameError(err)
@@ -109,7 +109,7 @@ func transportError(parent context.Context, err error) error {
 		return fetchError(ReasonDNS, "the host name could not be resolved", true, err)
 	}
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() || errors.Is(err, context.DeadlineExceeded) {
-		return fetchError(ReasonTimeout, "the server was too slow", true, err)
+		return fetchError(ReasonTimeout, "the request timed out", true, err)
 	}
 	return fetchError(ReasonConnection, "the connection to the server failed", true, connectionCause(err))
 }
@@ -134,7 +134,7 @@ func connectionCause(err error) error {
 			return known
 		}
 	}
-	return fmt.Errorf("an answer that is no HTTP (%T)", err)
+	return fmt.Errorf("invalid HTTP response (%T)", err)
 }
 
 // isTLS tells failures of the handshake.

@@ -145,7 +145,7 @@ func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Known, 
 	hopCtx = context.WithValue(hopCtx, fetchKey{}, hopCtx)
 	req, err := http.NewRequestWithContext(hopCtx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return Meta{}, urlError("it cannot be read", withoutURL(err))
+		return Meta{}, urlError("it is malformed", withoutURL(err))
 	}
 	req.Header.Set("User-Agent", f.cfg.UserAgent)
 	if known.ETag != "" {
@@ -185,7 +185,7 @@ func (f *Fetcher) checkResponse(resp *http.Response) error {
 		return statusError(resp, time.Now())
 	}
 	if enc := resp.Header.Get("Content-Encoding"); enc != "" && !strings.EqualFold(enc, "identity") {
-		return fetchError(ReasonEncoding, "the server sent an encoding it was not asked for", false, nil)
+		return fetchError(ReasonEncoding, "the server used an unsupported content encoding", false, nil)
 	}
 	if resp.ContentLength > f.cfg.MaxBytes {
 		return tooLarge(f.cfg.MaxBytes)
@@ -194,7 +194,7 @@ func (f *Fetcher) checkResponse(resp *http.Response) error {
 }
 
 func tooLarge(limit int64) error {
-	return fetchError(ReasonTooLarge, fmt.Sprintf("the document has more than %d bytes", limit), false, nil)
+	return fetchError(ReasonTooLarge, fmt.Sprintf("the document exceeds the size limit of %d bytes", limit), false, nil)
 }
 
 // redirect checks the next hop.

@@ -60,7 +60,7 @@ func (p *Poster) Post(ctx context.Context, rawURL string, header http.Header, bo
 	postCtx = context.WithValue(postCtx, fetchKey{}, postCtx)
 	req, err := http.NewRequestWithContext(postCtx, http.MethodPost, u.String(), bytes.NewReader(body))
 	if err != nil {
-		return Answer{}, urlError("it cannot be read", withoutURL(err))
+		return Answer{}, urlError("it is malformed", withoutURL(err))
 	}
 	maps.Copy(req.Header, header)
 	req.Header.Set("User-Agent", p.f.cfg.UserAgent)

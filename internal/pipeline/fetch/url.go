@@ -18,11 +18,11 @@ func (f *Fetcher) parseURL(raw string) (*url.URL, error) {
 		return nil, urlError("it is longer than 4096 bytes", nil)
 	}
 	if strings.ContainsFunc(raw, func(r rune) bool { return r <= ' ' || r == 0x7F || r == '\\' }) {
-		return nil, urlError("it holds white space, a control character or a backslash", nil)
+		return nil, urlError("it contains whitespace, a control character or a backslash", nil)
 	}
 	u, err := url.Parse(raw)
 	if err != nil {
-		return nil, urlError("it cannot be read", withoutURL(err))
+		return nil, urlError("it is malformed", withoutURL(err))
 	}
 	return u, f.checkURL(u)
 }
@@ -32,13 +32,13 @@ func (f *Fetcher) checkURL(u *url.URL) error {
 	host := u.Hostname()
 	switch {
 	case u.Scheme != "http" && u.Scheme != "https":
-		return urlError("only http and https are fetched", nil)
+		return urlError("only http and https are supported", nil)
 	case u.User != nil:
-		return urlError("it holds credentials", nil)
+		return urlError("it contains credentials", nil)
 	case u.Opaque != "" || host == "":
-		return urlError("it names no host", nil)
+		return urlError("it has no host", nil)
 	case strings.Contains(host, "%"):
-		return urlError("its host holds an escape or a zone", nil)
+		return urlError("its host contains an escape sequence or an IPv6 zone", nil)
 	case len(host) > 253:
 		return urlError("its host name is too long", nil)
 	}
@@ -50,10 +50,10 @@ func (f *Fetcher) checkURL(u *url.URL) error {
 		return nil // a name
 	}
 	if addr.Is4In6() {
-		return addressError("IPv4-mapped addresses are not fetched", nil)
+		return addressError("IPv4-mapped addresses are not allowed", nil)
 	}
 	if err := f.policy.check(addr); err != nil {
-		return addressError("the address is not on the public Internet", err)
+		return addressError("the address is not a public IP address", err)
 	}
 	return nil
 }

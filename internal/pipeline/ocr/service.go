@@ -39,7 +39,7 @@ type question struct {
 func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recognized, error) {
 	body, err := json.Marshal(question{Image: p.Data, MediaType: parse.PictureType(p.Data), Languages: s.languages})
 	if err != nil {
-		return nil, fmt.Errorf("ask for OCR: %w", err)
+		return nil, fmt.Errorf("OCR request: %w", err)
 	}
 	limit := s.pageTime * time.Duration(p.Pages)
 	data, err := s.client.Post(ctx, body, limit, maxAnswer)
@@ -53,7 +53,7 @@ func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recog
 		Text *string `json:"text"`
 	}
 	if json.Unmarshal(data, &answer) != nil || answer.Text == nil {
-		return nil, s.client.BadAnswer(errors.New(`no JSON with "text"`)) // the decoder's error may quote a tenant's text
+		return nil, s.client.BadAnswer(errors.New(`the response is not JSON with a "text" field`)) // the decoder's error may quote a tenant's text
 	}
 	var pages []parse.Recognized
 	for _, text := range strings.SplitN(*answer.Text, "\f", p.Pages) {
@@ -72,7 +72,7 @@ func (s *Service) refusal(err error) error {
 	case http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity:
 		return unreadable(status)
 	case http.StatusNotFound:
-		return s.client.Error("NOT_FOUND", status, "is not at its address. An operator must put ocr.url right.")
+		return s.client.Error("NOT_FOUND", status, "was not found at its URL. Check ocr.url in the server configuration.")
 	}
 	return err
 }

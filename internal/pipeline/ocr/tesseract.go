@@ -98,7 +98,7 @@ func (t *Tesseract) languages(ctx context.Context) (string, error) {
 	}
 	list, err := t.run(ctx, nil, time.Minute, "--list-langs")
 	if err != nil {
-		return "", unavailable(err, "The program tesseract does not run. An operator must install it again.")
+		return "", unavailable(err, "Tesseract failed to start. Ask an operator to reinstall it.")
 	}
 	_, names, _ := strings.Cut(string(list), "\n")
 	installed := slices.DeleteFunc(strings.Fields(names), func(l string) bool { return l == "osd" || l == "equ" })
@@ -110,7 +110,7 @@ func (t *Tesseract) languages(ctx context.Context) (string, error) {
 	}
 	for _, l := range wanted {
 		if !slices.Contains(installed, l) {
-			return "", unavailable(nil, fmt.Sprintf("The program tesseract lacks the language %q. An operator must install it (Debian: tesseract-ocr-%s), or put ocr.languages right.",
+			return "", unavailable(nil, fmt.Sprintf("Tesseract has no data for the language %q. Ask an operator to install it (Debian: tesseract-ocr-%s) or correct ocr.languages.",
 				l, strings.ReplaceAll(l, "_", "-")))
 		}
 	}

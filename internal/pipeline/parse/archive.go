@@ -29,12 +29,12 @@ func (j *job) detectArchive() (kind, error) {
 		return kindUnknown, fail(ReasonMalformed, "the archive is damaged", err)
 	}
 	if len(zr.File) > j.lim.ArchiveEntries {
-		return kindUnknown, failf(ReasonArchiveTooLarge, "the archive has %d entries, at most %d are read", len(zr.File), j.lim.ArchiveEntries)
+		return kindUnknown, failf(ReasonArchiveTooLarge, "the archive has %d entries; the limit is %d", len(zr.File), j.lim.ArchiveEntries)
 	}
 	a := &archive{job: j, byName: make(map[string]*zip.File, len(zr.File)), folded: map[string]*zip.File{}, files: zr.File}
 	for _, f := range zr.File {
 		if f.Flags&1 != 0 {
-			return kindUnknown, failf(ReasonEncrypted, "the archive is protected by a password")
+			return kindUnknown, failf(ReasonEncrypted, "the archive is password-protected")
 		}
 		name := strings.TrimPrefix(strings.ReplaceAll(f.Name, `\`, "/"), "/")
 		if a.byName[name] == nil {
@@ -69,7 +69,7 @@ func (a *archive) file(name string) *zip.File {
 func (a *archive) open(name string) (io.ReadCloser, error) {
 	f := a.file(name)
 	if f == nil {
-		return nil, failf(ReasonMalformed, "the archive lacks %s", path.Base(name))
+		return nil, failf(ReasonMalformed, "the archive is missing %s", path.Base(name))
 	}
 	return a.openFile(f)
 }

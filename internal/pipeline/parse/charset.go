@@ -104,8 +104,8 @@ func charsetOf(raw []byte, declared string) (name string, warnings []string) {
 	}
 	guess := charsetguess.Guess(raw)
 	if !guess.Sure {
-		warnings = append(warnings, fmt.Sprintf("the charset was guessed to be %s; if letters are wrong, save the file as UTF-8, "+
-			`or name another in its media type: --type "text/plain; charset=%s"`, guess.Charset, guess.Next))
+		warnings = append(warnings, fmt.Sprintf("the charset was detected as %s; if characters look wrong, save the file as UTF-8 or set the charset in its "+
+			"media type: --type \"text/plain; charset=%s\"", guess.Charset, guess.Next))
 	}
 	return guess.Charset, warnings
 }
@@ -132,7 +132,7 @@ func isSevenBit(raw []byte) bool {
 }
 
 func unknownCharset(label string) string {
-	return fmt.Sprintf("the declared charset %.40q is not known, and was not used", label)
+	return fmt.Sprintf("the declared charset %.40q is unknown and was ignored", label)
 }
 
 // canonicalCharset maps a label to the WHATWG name, or IANA's for a code page of DOS; "" when unknown

@@ -52,7 +52,7 @@ func TestCharsetsOfShortTextsAreToldApart_K4(t *testing.T) {
 func TestUnsureCharsetSaysHowToNameAnother_K4(t *testing.T) {
 	raw := inCharset(t, "windows-1257", "name,town\nBo,Cēsis\n")
 	p := mustParse(t, "a.csv", "", raw)
-	if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "guessed to be "+p.Charset) || !strings.Contains(p.Warnings[0], `--type "text/plain; charset=`) {
+	if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "detected as "+p.Charset) || !strings.Contains(p.Warnings[0], `--type "text/plain; charset=`) {
 		t.Errorf("warnings %q", p.Warnings)
 	}
 	p = mustParse(t, "a.csv", "text/plain; charset=windows-1257", raw)
@@ -62,7 +62,7 @@ func TestUnsureCharsetSaysHowToNameAnother_K4(t *testing.T) {
 	if p := mustParse(t, "a.txt", "", inCharset(t, "windows-1251", "Мельник везёт муку в город.")); len(p.Warnings) > 0 {
 		t.Errorf("a sure guess warns: %q", p.Warnings)
 	}
-	if p := mustParse(t, "a.txt", "text/plain; charset=cp9999", raw); !strings.Contains(strings.Join(p.Warnings, ""), `"cp9999" is not known`) {
+	if p := mustParse(t, "a.txt", "text/plain; charset=cp9999", raw); !strings.Contains(strings.Join(p.Warnings, ""), `"cp9999" is unknown`) {
 		t.Errorf("warnings %q", p.Warnings)
 	}
 }
@@ -127,9 +127,9 @@ func TestTextThatWasSavedAgainInAWrongCharsetIsTurnedBackOrTold_K4(t *testing.T)
 		raw                     []byte
 		declared, want, warning string
 	}{
-		"UTF-8":          {twice(charsetUTF8, "Der Müller"), "", "Der Müller", "turned back and read as utf-8"},
-		"its signs":      {twice(charsetUTF8, "The miller’s flour"), "", "The miller’s flour", "turned back"},
-		"declared":       {twice("big5", chinese), "big5", chinese, "turned back and read as big5"},
+		"UTF-8":          {twice(charsetUTF8, "Der Müller"), "", "Der Müller", "repaired and read as utf-8"},
+		"its signs":      {twice(charsetUTF8, "The miller’s flour"), "", "The miller’s flour", "repaired"},
+		"declared":       {twice("big5", chinese), "big5", chinese, "repaired and read as big5"},
 		"not declared":   {twice("windows-1251", russian), "", string(twice("windows-1251", russian)), "looks like windows-1251"},
 		"Portuguese":     {[]byte("A estação, a ação, a nação, a lição e a moção."), "windows-1251", "", ""},
 		"French":         {[]byte("Il dit «CAFÉ» et part."), "", "", ""},

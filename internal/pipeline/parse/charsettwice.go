@@ -14,7 +14,7 @@ import (
 // A program that takes a file for Western European and saves it as UTF-8 makes "MÃ¼ller" of
 // "Müller". The result is valid, and its characters are the bytes that the file once had.
 
-const warnTwice = "the text was once read in a wrong charset and saved again; it was turned back and read as %s"
+const warnTwice = "the text had been saved with the wrong encoding (mojibake); it was repaired and read as %s"
 
 // undoubled turns such a text back where it is certain what it was, and warns where that is likely.
 func undoubled(text, declared string) (_, warning string) {
@@ -37,7 +37,7 @@ func undoubled(text, declared string) (_, warning string) {
 	}
 	if guess := charsetguess.Guess(raw); guess.Sure {
 		if out, err := encodingOf(guess.Charset).NewDecoder().Bytes(raw); err == nil && !isLatin(out) {
-			return text, fmt.Sprintf("the text looks like %s that was read in a wrong charset and saved again; if letters are wrong, add the original", guess.Charset)
+			return text, fmt.Sprintf("the text looks like %s saved with the wrong encoding (mojibake); if characters look wrong, add the original file", guess.Charset)
 		}
 	}
 	return text, ""

@@ -26,7 +26,7 @@ func (j *job) detectCompound() (kind, error) {
 		if bytes.Contains(j.head, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00a\x00g\x00e\x00")) {
 			return kindUnknown, passwordNeeded()
 		}
-		return kindUnknown, fail(ReasonMalformed, "the office file is damaged", err)
+		return kindUnknown, fail(ReasonMalformed, "the Office file is corrupt", err)
 	}
 	c := &compound{job: j, streams: make(map[string]*mscfb.File, len(r.File))}
 	for _, f := range r.File {
@@ -71,16 +71,16 @@ func (c *compound) read(name string) ([]byte, error) {
 	f, lim := c.streams[name], c.job.lim
 	switch {
 	case f == nil:
-		return nil, failf(ReasonMalformed, "the office file lacks a part")
+		return nil, failf(ReasonMalformed, "the Office file is missing a required part")
 	case f.Size < 0 || f.Size > c.job.in.Size:
-		return nil, failf(ReasonMalformed, "the office file is damaged")
+		return nil, failf(ReasonMalformed, "the Office file is corrupt")
 	}
 	if c.total += f.Size; f.Size > lim.WholeBytes || c.total > lim.ArchiveTotalBytes {
 		return nil, failf(ReasonTooLarge, "the file has more than %d bytes in one part or %d in all", lim.WholeBytes, lim.ArchiveTotalBytes)
 	}
 	data := make([]byte, f.Size)
 	if _, err := io.ReadFull(f, data); err != nil {
-		return nil, fail(ReasonMalformed, "the office file is damaged", err)
+		return nil, fail(ReasonMalformed, "the Office file is corrupt", err)
 	}
 	return data, c.job.alive()
 }

@@ -12,7 +12,7 @@ import (
 const maxFields = 1 << 16
 
 // guessedHeader is the warning for [tableText.guessed].
-const guessedHeader = "the first row of a table was taken as the names of its columns, though it looks like the others; if it holds values, put a row of names above it"
+const guessedHeader = "the first row of a table was used as the header, but it looks like data; if it is data, add a header row"
 
 // parseCSV makes one table of delimited text. When its first rows look like a
 // header every later row names its columns.
@@ -51,10 +51,10 @@ func (j *job) parseCSV(t decoded) (*pipeline.Parsed, error) {
 		out.Warnings = append(out.Warnings, guessedHeader)
 	}
 	if r.unclosed > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("a quotation mark in row %d is not closed and was read as text; values of that row may stand under the wrong column", r.unclosed))
+		out.Warnings = append(out.Warnings, fmt.Sprintf("an unclosed quotation mark in row %d was read as text; values in that row may be in the wrong column", r.unclosed))
 	}
 	if table.overlong > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("%d rows have more fields than the header has names, so values may stand under the wrong column; put values that hold %q in quotation marks", table.overlong, sep))
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%d rows have more fields than the header, so values may be in the wrong column; quote values that contain %q", table.overlong, sep))
 	}
 	return out, nil
 }

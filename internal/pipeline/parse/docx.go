@@ -42,7 +42,7 @@ func (j *job) parseDOCX() (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	meta, err := j.zip.coreProperties()
-	if err := d.excuse("what the file says of itself", err); err != nil {
+	if err := d.excuse("document metadata", err); err != nil {
 		return nil, err
 	}
 	out := b.done(typeDOCX)
@@ -60,10 +60,10 @@ func (d *docxReader) document(b *builder) error {
 	side := func(kind, what string, root func(*xmlWalk, xml.StartElement) error) error {
 		return d.excuse(what, d.part(a.relatedOr(rels, kind, resolve(a.main, kind+".xml")), root))
 	}
-	if err := side("styles", "what the styles say of headings and lists", d.styles.read); err != nil {
+	if err := side("styles", "style information for headings and lists", d.styles.read); err != nil {
 		return err
 	}
-	if err := side("numbering", "the numbering of lists", d.numbering.read); err != nil {
+	if err := side("numbering", "list numbering", d.numbering.read); err != nil {
 		return err
 	}
 	if err := d.part(a.main, func(w *xmlWalk, _ xml.StartElement) error { return d.story(w, b) }); err != nil {
@@ -76,7 +76,7 @@ func (d *docxReader) document(b *builder) error {
 		}
 	}
 	settings, err := a.partTree(a.relatedOr(rels, "settings", ""))
-	if err := d.excuse("the header of even pages, if there is one,", err); err != nil {
+	if err := d.excuse("the even-page header, if any,", err); err != nil {
 		return err
 	}
 	return d.addMargins(b, settings.at("evenAndOddHeaders").on())

@@ -120,8 +120,8 @@ func TestDOCXGivesTheTextThatWordShows_K4(t *testing.T) {
 		"box": {docxRun("", "Anchor") + `<w:r><mc:AlternateContent><mc:Choice><w:drawing><w:txbxContent>` + para("", "Boxed") +
 			`</w:txbxContent></w:drawing></mc:Choice><mc:Fallback><w:pict><w:txbxContent>` + para("", "Boxed") +
 			`</w:txbxContent></w:pict></mc:Fallback></mc:AlternateContent></w:r>`, "Anchor\n\nBoxed", ""},
-		"ruby":       {`<w:r><w:ruby><w:rt>` + docxRun("", "こむぎ") + `</w:rt><w:rubyBase>` + docxRun("", "小麦") + `</w:rubyBase></w:ruby></w:r>`, "小麦", "readings above"},
-		"lost chart": {docxRun("", "See") + `<w:r><w:drawing><c:chart r:id="gone"/></w:drawing></w:r>`, "See", "a chart was left out"},
+		"ruby":       {`<w:r><w:ruby><w:rt>` + docxRun("", "こむぎ") + `</w:rt><w:rubyBase>` + docxRun("", "小麦") + `</w:rubyBase></w:ruby></w:r>`, "小麦", "phonetic guides"},
+		"lost chart": {docxRun("", "See") + `<w:r><w:drawing><c:chart r:id="gone"/></w:drawing></w:r>`, "See", "a chart was skipped"},
 	} {
 		p := mustParse(t, "a.docx", "", docxWith(t, "<w:p>"+c.runs+"</w:p>"))
 		if warnings := strings.Join(p.Warnings, "\n"); p.Text != c.want || !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {

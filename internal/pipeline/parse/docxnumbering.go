@@ -40,7 +40,7 @@ func (n *docxNumbering) read(w *xmlWalk, _ xml.StartElement) error {
 	const most = 50_000 // Word itself gives up far earlier
 	return w.children(func(e xml.StartElement) error {
 		if len(n.definitions)+len(n.lists) > most {
-			return failf(ReasonTooLarge, "there are more than %d kinds of lists", most)
+			return failf(ReasonTooLarge, "the document has more than %d list definitions", most)
 		}
 		node, err := w.tree(e)
 		if err != nil {

@@ -129,7 +129,7 @@ func (d *docxReader) inline(w *xmlWalk, e xml.StartElement, p *docxParagraph) er
 	case "altChunk":
 		return d.chunk(p.after, attr(e, "id"))
 	case "subDoc":
-		d.warn("a subdocument was left out: it is not in the file")
+		d.warn("a subdocument was skipped: it is not embedded in the file")
 	}
 	if text := d.sign(e, p); text != "" {
 		return d.write(p, text)

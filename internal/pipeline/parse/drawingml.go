@@ -46,7 +46,7 @@ func (o *officeReader) graphic(b *builder, rels map[string]relation, e xml.Start
 		return o.object(b, part, firstOf(attr(e, "ProgID"), attr(e, "progId")))
 	}
 	if !o.job.zip.has(part) {
-		o.warn(what + " was left out: it is not in the file")
+		o.warn(what + " was skipped: it is not embedded in the file")
 		return nil
 	}
 	root, err := o.job.zip.partTree(part)

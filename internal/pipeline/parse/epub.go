@@ -22,7 +22,7 @@ func (j *job) parseEPUB() (*pipeline.Parsed, error) {
 	warnings := book.warnings
 	for _, part := range book.spine {
 		if !j.zip.has(part) {
-			warnings = append(warnings, "chapters named by the book are missing from it")
+			warnings = append(warnings, "some chapters listed in the book are missing")
 			continue
 		}
 		more, err := j.chapter(b, part)
@@ -81,7 +81,7 @@ func (a *archive) epubPackage() (epubBook, error) {
 		if part := p.items[id]; part != "" {
 			p.book.spine = append(p.book.spine, part)
 		} else if len(p.book.warnings) == 0 {
-			p.book.warnings = []string{"pages of the book that are pictures, or of another kind than text, were not read"}
+			p.book.warnings = []string{"pages of the book that are images or other non-text content were skipped"}
 		}
 	}
 	if len(p.book.spine) > a.job.lim.Pages {

@@ -41,5 +41,5 @@ func tooDeep(l Limits) error {
 }
 
 func passwordNeeded() error {
-	return failf(ReasonEncrypted, "the document is protected by a password; save a copy without one")
+	return failf(ReasonEncrypted, "the document is password-protected; save a copy without a password")
 }

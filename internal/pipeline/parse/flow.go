@@ -238,7 +238,7 @@ type passedOver struct {
 func (p passedOver) warnings(anyText bool) []string {
 	var out []string
 	if p.cut {
-		out = append(out, "the file is damaged or cut short; some of its text may be missing")
+		out = append(out, "the file is corrupt or truncated; some text may be missing")
 	}
 	if p.hidden {
 		out = append(out, warnOfficeHidden)
@@ -247,7 +247,7 @@ func (p passedOver) warnings(anyText bool) []string {
 		out = append(out, warnOfficeChanges)
 	}
 	if p.pictures && !anyText {
-		out = append(out, "the file holds pictures and no text; save it as PDF to have the pictures read")
+		out = append(out, "the file contains only images; save it as PDF to extract their text with OCR")
 	}
 	return out
 }

@@ -117,7 +117,7 @@ func (p *pageDecoder) warnings() (out []string) {
 		out = append(out, "characters that could not be read in code page "+strconv.Itoa(p.lost)+" were replaced")
 	}
 	if p.doubt {
-		out = append(out, "the file names no code page, so its letters may be wrong; save it again with a word processor")
+		out = append(out, "the file declares no code page, so characters may be wrong; save it again in a word processor")
 	}
 	return out
 }

@@ -90,7 +90,7 @@ func (j *job) parseDOM(src string) (*html.Node, error) {
 	doc, err := html.ParseWithOptions(strings.NewReader(fromXHTML(src)), html.ParseOptionEnableScripting(false))
 	if err != nil {
 		// Reading from memory, the parser fails on its own cap of nesting only.
-		return nil, fail(ReasonTooDeep, "the page is nested too deep", err)
+		return nil, fail(ReasonTooDeep, "the page is nested too deeply", err)
 	}
 	depth := 0
 	for n := doc; n != nil; {

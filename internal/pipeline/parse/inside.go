@@ -10,7 +10,7 @@ import (
 const maxInside = 8
 
 func tooDeepInside() error {
-	return failf(ReasonTooDeep, "files lie more than %d deep in one another", maxInside)
+	return failf(ReasonTooDeep, "embedded files are nested more than %d levels deep", maxInside)
 }
 
 // parseInside parses a file that lies in the source, such as an attachment or a body in HTML.

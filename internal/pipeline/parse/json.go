@@ -67,9 +67,9 @@ func (w *jsonWalk) invalid(err error) error {
 func jsonError(src string, offset int64, err error) error {
 	line := 1 + strings.Count(src[:min(int(offset), len(src))], "\n")
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fail(ReasonMalformed, fmt.Sprintf("the JSON ends in line %d before all of it is closed; was the file cut short?", line), err)
+		return fail(ReasonMalformed, fmt.Sprintf("the JSON ends unexpectedly at line %d; the file may be truncated", line), err)
 	}
-	return fail(ReasonMalformed, fmt.Sprintf("the JSON is not valid in line %d: %.100s; mend it, or add the file under a name that ends in .txt", line, err), err)
+	return fail(ReasonMalformed, fmt.Sprintf("invalid JSON at line %d: %.100s; fix it, or add the file with a .txt extension", line, err), err)
 }
 
 // eachJSON decodes the elements of an array one by one: a slice of all could be many times the size of
@@ -80,12 +80,12 @@ func eachJSON[T any](j *job, array json.RawMessage, f func(T) error) error {
 	}
 	dec := json.NewDecoder(bytes.NewReader(array))
 	if tok, err := dec.Token(); err != nil || tok != json.Delim('[') {
-		return fail(ReasonMalformed, "the JSON has something else where its format has a list", err)
+		return fail(ReasonMalformed, "the JSON has another type where its format requires an array", err)
 	}
 	for dec.More() {
 		var element T
 		if err := dec.Decode(&element); err != nil {
-			return fail(ReasonMalformed, "a list in the JSON holds something else than its format says", err)
+			return fail(ReasonMalformed, "an array in the JSON has elements of an unexpected type", err)
 		}
 		if err := j.alive(); err != nil {
 			return err

@@ -19,7 +19,7 @@ func TestInvalidJSONIsRefusedWithItsLine_K4(t *testing.T) {
 	wantTextError(t, "a.json", "{/*\n*/\"a\": 1\n\n\"b\": 2}", ReasonMalformed, "line 4")
 	wantTextError(t, "a.json", "{\"a\": 1,\n\"b\":\n'x'}", ReasonMalformed, "line 3")
 	wantTextError(t, "a.jsonl", "{}\n{}\n{\"a\":tru}\n{}", ReasonMalformed, "line 3")
-	wantTextError(t, "a.json", "[1,\n2\n", ReasonMalformed, "ends in line 2")
+	wantTextError(t, "a.json", "[1,\n2\n", ReasonMalformed, "ends unexpectedly at line 2")
 	wantTextError(t, "a.json", "{}\n/* never closed\n{\"a\":1}", ReasonMalformed, "line 2")
 	wantTextError(t, "a.ipynb", "{\"cells\":\n[}", ReasonMalformed, "line 2")
 }
@@ -43,7 +43,7 @@ code for y in years:⏎    show(y)
 code 100%⏎done
 table Grain: rye; Tons: 9
 code KeyError: 'oats'`)
-		if p.Title != "Yields" || p.Metadata["programming_language"] != "python" || !strings.HasSuffix(strings.Join(p.Warnings, ""), "left out: 2") {
+		if p.Title != "Yields" || p.Metadata["programming_language"] != "python" || !strings.HasSuffix(strings.Join(p.Warnings, ""), "skipped: 2") {
 			t.Errorf("%q %v %q", p.Title, p.Metadata, p.Warnings)
 		}
 	}

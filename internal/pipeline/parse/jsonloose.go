@@ -43,7 +43,7 @@ func strictJSON(t decoded) decoded {
 		t.text = out.String() + src[copied:]
 	}
 	if comments {
-		t.warnings = append(t.warnings, "comments in the JSON were left out")
+		t.warnings = append(t.warnings, "comments in the JSON were skipped")
 	}
 	return t
 }

@@ -111,7 +111,7 @@ func (j *job) parseHeadless(data []byte) (*pipeline.Parsed, error) {
 		return nil, textTooLarge(j.lim)
 	}
 	if strings.TrimSpace(t.text) != "" {
-		t.warnings = append(t.warnings, "the file does not begin with the header of a mail, and was read as plain text")
+		t.warnings = append(t.warnings, "the file has no email header and was read as plain text")
 	}
 	return j.parsePlain(t)
 }
@@ -174,10 +174,10 @@ func (w *mailWriter) attach(f mailFile) error {
 		return err
 	}
 	if err == nil && !w.takeRoom(p) {
-		err = failf(ReasonTextTooLarge, "its text is too long to be kept with the mail; add it as a file of its own")
+		err = failf(ReasonTextTooLarge, "its text is too long to index with the email; add it as a separate file")
 	}
 	if err != nil {
-		w.warn("attachment “%s” was not read: %s", name, messageOfFailure(err))
+		w.warn("attachment “%s” was skipped: %s", name, messageOfFailure(err))
 		return nil
 	}
 	for _, warning := range p.Warnings {
@@ -214,7 +214,7 @@ func (w *mailWriter) parseAttachment(f mailFile) (p *pipeline.Parsed, err error)
 		}
 	}
 	if len(f.data) == 0 {
-		return nil, failf(ReasonMalformed, "it is empty, or was not saved with the mail")
+		return nil, failf(ReasonMalformed, "it is empty, or was not saved with the email")
 	}
 	return w.job.parseInside(f.name, f.mediaType, f.data)
 }
@@ -229,7 +229,7 @@ func messageOfFailure(err error) string {
 	if e, ok := errors.AsType[*pipeline.Error](err); ok {
 		return e.Message
 	}
-	return "it is damaged"
+	return "it is corrupt"
 }
 
 func (w *mailWriter) warn(format string, args ...any) {
@@ -243,11 +243,11 @@ func (w *mailWriter) warn(format string, args ...any) {
 }
 
 func (w *mailWriter) warnCut() {
-	w.warn("only the first %d bytes of a mail were read; add its large attachments as files of their own", w.job.lim.WholeBytes)
+	w.warn("only the first %d bytes of an email were read; add its large attachments as separate files", w.job.lim.WholeBytes)
 }
 
 func (w *mailWriter) warnEncrypted() {
-	w.warn("the mail is encrypted, so only its header was read; save it decrypted from your mail program")
+	w.warn("the email is encrypted, so only its header was read; save a decrypted copy from your email client")
 }
 
 func (w *mailWriter) done(mediaType string, head mailHead) *pipeline.Parsed {
@@ -259,10 +259,10 @@ func (w *mailWriter) done(mediaType string, head mailHead) *pipeline.Parsed {
 		if n > 3 {
 			names += fmt.Sprintf(" and %d more", n-3)
 		}
-		out.Warnings = append(out.Warnings, "pictures in the body of the mail were not read: "+names)
+		out.Warnings = append(out.Warnings, "inline images in the email were skipped: "+names)
 	}
 	if w.omitted > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("%d more attachments or parts were not read, or not whole", w.omitted))
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%d more attachments or parts were skipped or truncated", w.omitted))
 	}
 	return out
 }

@@ -13,7 +13,7 @@ import (
 func (w *mailWriter) body(c *mailContent, p mimePart) error {
 	data, whole := p.content()
 	if !whole {
-		w.warn("the body of the mail is cut short or damaged")
+		w.warn("the email body is truncated or corrupt")
 	}
 	isHTML := p.mediaType == typeHTML || p.mediaType != typePlain && looksLikeHTML(foldHead(data))
 	charset := p.params["charset"]
@@ -83,7 +83,7 @@ func (w *mailWriter) plainBody(c *mailContent, text string) error {
 	text, _ = cutArmour(text, "SIGNATURE")
 	text, encrypted := cutArmour(text, "MESSAGE")
 	if encrypted {
-		w.warn("text in the mail is encrypted and was not read; save it decrypted from your mail program")
+		w.warn("encrypted text in the email was skipped; save a decrypted copy from your email client")
 	}
 	b, start := w.job.newBuilder(), 0
 	text += "\n\n"

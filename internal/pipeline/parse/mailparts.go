@@ -21,10 +21,10 @@ type mimePlace struct {
 // collect sorts a part and those in it into bodies and attachments.
 func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 	if at.depth > min(w.job.lim.Depth, maxMIMEDepth) {
-		return failf(ReasonTooDeep, "the parts of the mail are nested too deep")
+		return failf(ReasonTooDeep, "the email's MIME parts are nested too deeply")
 	}
 	if w.parts++; w.parts > w.job.lim.ArchiveEntries {
-		return failf(ReasonArchiveTooLarge, "the mail has more than %d parts", w.job.lim.ArchiveEntries)
+		return failf(ReasonArchiveTooLarge, "the email has more than %d parts", w.job.lim.ArchiveEntries)
 	}
 	if p.mediaType == "" && at.digest {
 		p.mediaType = typeMail
@@ -43,7 +43,7 @@ func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 	case isMailBodyType(t) && name == "" && (disposition != "attachment" || at.depth == 0) || at.depth == 0 && (t == typePlain || t == typeHTML) && disposition != "attachment":
 		return w.body(c, p)
 	case strings.HasPrefix(t, "image/") && (at.resource && disposition != "attachment" || disposition == "inline" && p.fields["content-id"] != ""):
-		c.pictures = append(c.pictures, mailFileName(firstOf(name, strings.Trim(p.fields["content-id"], "<>"), "one without a name")))
+		c.pictures = append(c.pictures, mailFileName(firstOf(name, strings.Trim(p.fields["content-id"], "<>"), "an unnamed image")))
 	case at.resource && name == "" && (t == "text/css" || strings.HasPrefix(t, "font/")):
 	default:
 		c.files = append(c.files, w.mimeFile(p, name, at))
@@ -69,7 +69,7 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
 		f.name = firstOf(name, "invitation.ics")
 	case "message/external-body", "message/partial":
 		f.load = func() ([]byte, error) {
-			return nil, failf(ReasonUnsupported, "it is not in this mail, or only a piece of it is")
+			return nil, failf(ReasonUnsupported, "it is missing from this email, or incomplete")
 		}
 		return f
 	}
@@ -83,7 +83,7 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
 	f.load = func() ([]byte, error) {
 		data, whole := p.content()
 		if !whole || at.open {
-			w.warn("attachment “%s” may be cut short or damaged", mailFileName(firstOf(name, p.mediaType)))
+			w.warn("attachment “%s” may be truncated or corrupt", mailFileName(firstOf(name, p.mediaType)))
 		}
 		return data, nil
 	}
@@ -99,7 +99,7 @@ func (w *mailWriter) multipart(c *mailContent, p mimePart, at mimePlace) error {
 		}
 		p.mediaType = ""
 		if len(bytes.TrimSpace(p.body)) > 0 {
-			w.warn("the parts of the mail could not be told apart, and were read as plain text")
+			w.warn("the email's MIME parts could not be separated and were read as plain text")
 		}
 		return w.body(c, p)
 	}

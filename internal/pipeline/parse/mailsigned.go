@@ -14,7 +14,7 @@ func (w *mailWriter) smime(c *mailContent, data []byte, at mimePlace) error {
 	_, rest, _ := bytes.Cut(data, []byte(pkcs7+"\x01"))
 	content := berOctets(rest)
 	if len(content) == 0 {
-		w.warn("the signed part of the mail has no text, or is damaged")
+		w.warn("the signed part of the email is empty or corrupt")
 		return nil
 	}
 	return w.collect(c, readMIME(content), mimePlace{depth: at.depth + 1})

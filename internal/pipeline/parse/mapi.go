@@ -169,7 +169,7 @@ func (j *job) parseMAPI(m *mapiMessage, mediaType string) (*pipeline.Parsed, err
 		return nil, err
 	}
 	if len(m.attachments) > j.lim.ArchiveEntries {
-		return nil, failf(ReasonArchiveTooLarge, "the mail has more than %d parts", j.lim.ArchiveEntries)
+		return nil, failf(ReasonArchiveTooLarge, "the email has more than %d parts", j.lim.ArchiveEntries)
 	}
 	for _, a := range m.attachments {
 		if err := w.mapiAttachment(&c, m, a, source); err != nil {
@@ -179,7 +179,7 @@ func (j *job) parseMAPI(m *mapiMessage, mediaType string) (*pipeline.Parsed, err
 	head := m.head()
 	if m.props[mapiSubject].kind == mapiString && m.props.number(mapiCodePage) == 0 && mediaType == typeMSG &&
 		!utf8.Valid(m.props[mapiSubject].data) && m.charset != firstOf(mapiCharset(codePageOfLocale(m.props.number(mapiLocale))), charsetWindows1252) {
-		w.warn("the mail does not name the charset of its subject, which was read as %s", m.decode(m.props[mapiSubject]).charset)
+		w.warn("the email declares no charset for its subject, which was read as %s", m.decode(m.props[mapiSubject]).charset)
 	}
 	if err := w.write(head, c); err != nil {
 		return nil, err
@@ -218,7 +218,7 @@ func (w *mailWriter) mapiBody(c *mailContent, m *mapiMessage) (source []byte, er
 		w.warn("%s", warning)
 	}
 	if unread != nil && len(c.bodies) == 0 {
-		w.warn("the body of the mail was not read: %s", messageOfFailure(unread))
+		w.warn("the email body was skipped: %s", messageOfFailure(unread))
 	}
 	return source, err
 }

@@ -8,7 +8,7 @@ const packedRTFStart = `{\rtf1\ansi\mac\deff0\deftab720{\fonttbl;}{\f0\fnil \fro
 
 // unpackRTF unpacks the body of a message of Outlook.
 func unpackRTF(packed []byte, most int64) ([]byte, error) {
-	damaged := failf(ReasonMalformed, "it is damaged")
+	damaged := failf(ReasonMalformed, "it is corrupt")
 	if len(packed) < 16 {
 		return nil, damaged
 	}
@@ -30,7 +30,7 @@ func unpackRTF(packed []byte, most int64) ([]byte, error) {
 		}
 		switch {
 		case int64(len(out)) > most:
-			return nil, failf(ReasonTooLarge, "it has more than %d bytes", most)
+			return nil, failf(ReasonTooLarge, "it is larger than %d bytes", most)
 		case len(data) < 1+flags&1:
 			data = nil
 		case flags&1 == 0:

@@ -53,7 +53,7 @@ func (j *job) markdownBlocks(src string, front int) (*markdown, error) {
 		m.add(pipeline.BlockCode, 0, 0, front)
 	}
 	if err := ast.Walk(doc, m.visit); err != nil {
-		return nil, fail(ReasonMalformed, "the Markdown could not be read", err)
+		return nil, fail(ReasonMalformed, "the Markdown could not be parsed", err)
 	}
 	m.leftover(len(src))
 	return m, nil

@@ -31,7 +31,7 @@ func (j *job) parseMarkup(t decoded) (*pipeline.Parsed, error) {
 		return nil, m.err
 	}
 	if m.comments {
-		t.warnings = append(t.warnings, "comments in the source were left out")
+		t.warnings = append(t.warnings, "comments in the source were skipped")
 	}
 	out := m.b.doneText(mediaType, t, firstOf(m.meta["title"], m.firstHeading))
 	out.Metadata = m.meta

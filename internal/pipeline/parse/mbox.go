@@ -39,7 +39,7 @@ func (j *job) parseMbox() (*pipeline.Parsed, error) {
 		}
 		head, err = w.mime(readMIME(unquoteMbox(plainMail(data))))
 		if reason := pipeline.ReasonOf(err); count > 1 && (reason == ReasonTooDeep || reason == ReasonArchiveTooLarge) {
-			w.warn("mail %d was not read: %s", i+1, messageOfFailure(err))
+			w.warn("email %d was skipped: %s", i+1, messageOfFailure(err))
 		} else if err != nil {
 			return nil, err
 		}

@@ -35,13 +35,13 @@ func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
 	for i, p := range pages {
 		data, whole := p.content()
 		if !whole {
-			w.warn("the saved page is cut short or damaged")
+			w.warn("the saved page is truncated or corrupt")
 		}
 		text := w.decode(data, firstOf(p.params["charset"], htmlCharset(data)))
 		head, err := w.b.htmlPage(text, strings.HasPrefix(firstOf(p.fields["content-location"], "http"), "http"))
 		switch {
 		case i > 0 && pipeline.ReasonOf(err) == ReasonTooDeep:
-			w.warn("a frame of the page was not read: %s", messageOfFailure(err))
+			w.warn("a frame of the page was skipped: %s", messageOfFailure(err))
 		case err != nil:
 			return nil, err
 		case i == 0:
@@ -70,7 +70,7 @@ func (w *mailWriter) savedParts(p mimePart, depth int) (pages []mimePart, err er
 		return nil, tooDeep(w.job.lim)
 	}
 	if !closed {
-		w.warn("the saved page is cut short or damaged")
+		w.warn("the saved page is truncated or corrupt")
 	}
 	for _, data := range parts {
 		part := readMIME(data)

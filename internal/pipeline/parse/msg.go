@@ -119,7 +119,7 @@ func (r *msgReader) attachment(f *msgFolder, props mapiProperties, depth int) ma
 			if path := firstOf(inner.streams["package"], inner.streams["contents"]); path != "" {
 				return r.ole.read(path)
 			}
-			return nil, failf(ReasonUnsupported, "it is an embedded object; save it as a file of its own")
+			return nil, failf(ReasonUnsupported, "it is an embedded object; save it as a separate file")
 		}
 	case f.streams[msgValuePrefix+"37010102"] != "":
 		a.load = func() ([]byte, error) { return r.ole.read(f.streams[msgValuePrefix+"37010102"]) }

@@ -90,7 +90,7 @@ func (j *job) parseDOC() (*pipeline.Parsed, error) {
 }
 
 func damagedDOC() error {
-	return failf(ReasonMalformed, "the Word file is damaged; open it in Word and save it again")
+	return failf(ReasonMalformed, "the Word file is corrupt; open it in Word and save it again")
 }
 
 // open reads the header of the file.
@@ -113,7 +113,7 @@ func (d *docReader) open() (err error) {
 			d.page = 10000
 		}
 		if flags&docTwoBytes != 0 {
-			d.warn("this is a file of an East Asian Word 6 or 95, whose characters may be read wrongly; save it as .docx")
+			d.warn("this is an East Asian Word 6 or 95 file, so characters may be wrong; save it as .docx")
 		}
 	default:
 		d.places = d.main.part(0x9A, 8*d.main.u16(0x98))
@@ -122,7 +122,7 @@ func (d *docReader) open() (err error) {
 		}
 	}
 	if f := c.streams["data"]; f != nil && f.Size > d.job.lim.WholeBytes { // mostly pictures
-		d.warn("the file's pictures are too large to be looked through; form fields and wide tables may be incomplete")
+		d.warn("the file's images are too large to scan; form fields and wide tables may be incomplete")
 	} else if f != nil {
 		if d.data, err = c.read("data"); err != nil {
 			return err

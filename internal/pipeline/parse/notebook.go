@@ -73,7 +73,7 @@ func (j *job) parseNotebook(t decoded) (*pipeline.Parsed, error) {
 		return nil, jsonError(t.text, syntax.Offset, err)
 	}
 	if file.Cells == nil && file.Worksheets == nil { // odd metadata are no reason to give up
-		t.warnings = append(t.warnings, "the notebook has no cells, and was read as any JSON")
+		t.warnings = append(t.warnings, "the notebook has no cells and was read as plain JSON")
 		return j.flattenJSON(t)
 	}
 	w := &notebookWriter{
@@ -88,7 +88,7 @@ func (j *job) parseNotebook(t decoded) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	if w.pictures > 0 {
-		t.warnings = append(t.warnings, fmt.Sprintf("pictures and other data in the notebook were left out: %d", w.pictures))
+		t.warnings = append(t.warnings, fmt.Sprintf("images and other binary data in the notebook were skipped: %d", w.pictures))
 	}
 	text := func(v any) string { s, _ := v.(string); return s }
 	out := w.b.doneText(typeNotebook, t, firstOf(text(file.Metadata.Title), w.title))

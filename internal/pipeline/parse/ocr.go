@@ -33,7 +33,7 @@ type Recognized struct {
 // OCRTimeUsedUp is the reason of a [Recognizer] that has no more time for this source. No parse fails with it.
 const OCRTimeUsedUp = "OCR_TIME_USED_UP"
 
-const needsOCR = "this needs OCR: an operator can install tesseract (Debian: tesseract-ocr) or set ocr.url, then process the document again"
+const needsOCR = "OCR is required: ask an operator to install tesseract (Debian: tesseract-ocr) or set ocr.url, then reprocess the document"
 
 // scans has the pictures of a source recognised, and keeps the numbers of their pages by the outcome.
 type scans struct {
@@ -81,7 +81,7 @@ func (s *scans) leaveOut(numbers []int, err error) error {
 	e, ok := errors.AsType[*pipeline.Error](err)
 	switch {
 	case !ok:
-		return &pipeline.Error{Stage: "parse", Reason: "OCR_UNAVAILABLE", Message: "character recognition failed", Retryable: true, Err: err}
+		return &pipeline.Error{Stage: "parse", Reason: "OCR_UNAVAILABLE", Message: "OCR failed", Retryable: true, Err: err}
 	case e.Retryable:
 		return err
 	case e.Reason == OCRTimeUsedUp:
@@ -121,10 +121,10 @@ func (s *scans) tell(out *pipeline.Parsed) {
 			out.Warnings = append(out.Warnings, before+pageNumbers(pages)+after)
 		}
 	}
-	say(s.doubtful, "OCR is unsure of much on ", ": the picture is poor, or its language is not among ocr.languages")
+	say(s.doubtful, "OCR confidence is low on ", ": the image quality is poor, or its language is not in ocr.languages")
 	say(s.empty, "OCR found no text on ", "")
 	say(s.failed, "OCR failed on ", why)
-	say(s.late, "the time for OCR (ocr.document_time) was used up before ", "; divide the file")
+	say(s.late, "the OCR time limit (ocr.document_time) was reached before ", "; split the file")
 }
 
 // pageNumbers writes ascending numbers as "page 3" or "pages 1-4, 7".

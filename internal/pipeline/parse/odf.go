@@ -78,7 +78,7 @@ func (a *archive) odfEncrypted() bool {
 
 func (r *odfReader) parts() error {
 	a := r.job.zip
-	for _, side := range [][2]string{{"meta.xml", "what the file says of itself"}, {"styles.xml", "what the styles say of headings, lists and margins"}} {
+	for _, side := range [][2]string{{"meta.xml", "document metadata"}, {"styles.xml", "style information for headings, lists and margins"}} {
 		if name := path.Join(r.dir, side[0]); a.has(name) {
 			if err := r.excuse(side[1], a.walkPart(name, r.document)); err != nil {
 				return err
@@ -90,7 +90,7 @@ func (r *odfReader) parts() error {
 
 func (r *odfReader) result() (*pipeline.Parsed, error) {
 	if r.mediaType == "" {
-		return nil, failf(ReasonUnsupported, "this OpenDocument file holds no text, sheet, slide or drawing; export what it holds as one of these")
+		return nil, failf(ReasonUnsupported, "this OpenDocument file is not a text document, spreadsheet, presentation or drawing; export it as one of these")
 	}
 	out := r.b.done(r.mediaType)
 	out.Metadata, out.Warnings = r.meta, r.warnings
@@ -258,16 +258,16 @@ func (r *odfReader) embedded(w *xmlWalk, e xml.StartElement, b *builder) error {
 	var err error
 	switch a := r.job.zip; {
 	case r.nesting >= maxInside:
-		r.warn(what + " was left out: it lies too deep in others")
+		r.warn(what + " was skipped: it is nested too deeply")
 	case attr(e, "href") == "":
 		if err := w.children(func(e xml.StartElement) error { return inner.document(w, e) }); err != nil {
 			return err
 		}
 		if inner.mediaType == "" {
-			r.warn(what + " was left out: this kind is not read")
+			r.warn(what + " was skipped: its type is not supported")
 		}
 	case a == nil:
-		r.warn(what + " was left out: it is not in the file")
+		r.warn(what + " was skipped: it is not embedded in the file")
 	case !a.has(path.Join(inner.dir, "content.xml")):
 		return r.object(b, inner.dir, "")
 	case r.first(inner.dir):

@@ -44,7 +44,7 @@ func (s *odfStyles) read(w *xmlWalk) error {
 		case err != nil:
 			return err
 		case len(s.byName) > w.job.lim.Blocks || len(s.lists) > mostLists:
-			return failf(ReasonTooLarge, "the file has too many styles; paste its text into a new one")
+			return failf(ReasonTooLarge, "the file has too many styles; copy its text into a new file")
 		case n.name() == "style":
 			s.byName[n.attr("family")+" "+n.attr("name")] = odfStyleOf(n)
 		case n.name() == "list-style":

@@ -68,7 +68,7 @@ func (s *odsSheet) repeats(times int) int {
 	if times <= odsRepeats {
 		return times
 	}
-	s.warn(fmt.Sprintf("rows or cells that repeat more than %d times were written once", odsRepeats))
+	s.warn(fmt.Sprintf("rows or cells repeated more than %d times were extracted only once", odsRepeats))
 	return 1
 }
 
@@ -103,7 +103,7 @@ func (s *odsSheet) cell(w *xmlWalk, cell xml.StartElement) error {
 		return err
 	}
 	if cell.Name.Local != "table-cell" {
-		s.warn("text under merged cells, which the sheet does not show, was left out")
+		s.warn("text hidden under merged cells was skipped")
 		return nil
 	}
 	for i := range s.repeats(times) {

@@ -25,8 +25,8 @@ func (j *job) newOfficeReader() *officeReader {
 const (
 	maxOfficeWarnings = 20
 
-	warnOfficeHidden  = "hidden text was left out"
-	warnOfficeRuby    = "readings above letters (ruby) were left out"
+	warnOfficeHidden  = "hidden text was skipped"
+	warnOfficeRuby    = "phonetic guides (ruby text) were skipped"
 	warnOfficeChanges = "tracked changes were read as if all were accepted"
 )
 
@@ -36,7 +36,7 @@ func (o *officeReader) warn(warning string) {
 	case len(o.warnings) < maxOfficeWarnings:
 		o.warnings = append(o.warnings, warning)
 	case len(o.warnings) == maxOfficeWarnings:
-		o.warnings = append(o.warnings, "more was left out than is listed here")
+		o.warnings = append(o.warnings, "more content was skipped than is listed here")
 	}
 }
 
@@ -62,7 +62,7 @@ func (o *officeReader) excuse(what string, err error) error {
 	if !ok || slices.Contains([]string{ReasonTimeout, ReasonTextTooLarge, ReasonArchiveTooLarge}, e.Reason) {
 		return err
 	}
-	o.warn(fmt.Sprintf("%s was left out: %s", what, e.Message))
+	o.warn(fmt.Sprintf("%s was skipped: %s", what, e.Message))
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 // inner parses a file that lies in the archive, once. It is nil where a warning tells why.
 func (o *officeReader) inner(what, part, mediaType string) (*pipeline.Parsed, error) {
 	if !o.job.zip.has(part) {
-		o.warn(what + " was left out: it is not in the file")
+		o.warn(what + " was skipped: it is not embedded in the file")
 		return nil, nil
 	}
 	if !o.first(part) {
@@ -26,7 +26,7 @@ func (o *officeReader) inner(what, part, mediaType string) (*pipeline.Parsed, er
 	name, data := o.job.unwrapObject(path.Base(part), data)
 	p, err := o.job.parseInside(name, mediaType, data)
 	if e, ok := errors.AsType[*pipeline.Error](err); ok && e.Reason == ReasonUnsupported {
-		o.warn(what + " was left out: this kind is not read")
+		o.warn(what + " was skipped: its type is not supported")
 		return nil, nil
 	}
 	if err != nil {

@@ -74,7 +74,7 @@ func (j *job) parseObject(streams map[string]*mscfb.File) (*pipeline.Parsed, err
 	case c.has("powerpoint document"):
 		return inner.run(kindPPT)
 	case c.has("equation native"):
-		return nil, failf(ReasonUnsupported, "formulas of the equation editor are not read")
+		return nil, failf(ReasonUnsupported, "Equation Editor formulas are not supported")
 	}
 	for _, name := range []string{"package", "package_stream", "contents", "ole10native"} {
 		if !c.has(name) {
@@ -94,12 +94,12 @@ func (j *job) parseObject(streams map[string]*mscfb.File) (*pipeline.Parsed, err
 }
 
 func unknownObject() error {
-	return failf(ReasonUnsupported, "it is a picture or a drawing, or its program is not known here")
+	return failf(ReasonUnsupported, "it is an image, a drawing or an unsupported object type")
 }
 
 func (j *job) countInside(size int64) error {
 	if *j.inside += size; *j.inside > j.lim.ArchiveTotalBytes {
-		return failf(ReasonArchiveTooLarge, "the files in this one have more than %d bytes", j.lim.ArchiveTotalBytes)
+		return failf(ReasonArchiveTooLarge, "the embedded files total more than %d bytes", j.lim.ArchiveTotalBytes)
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 	}()
 	in.Limits = in.Limits.OrDefaults()
 	if in.Size > in.Limits.SourceBytes {
-		return nil, failf(ReasonTooLarge, "the file has %d bytes, at most %d are read", in.Size, in.Limits.SourceBytes)
+		return nil, failf(ReasonTooLarge, "the file is %d bytes; the limit is %d", in.Size, in.Limits.SourceBytes)
 	}
 	j := &job{ctx: ctx, in: in, lim: in.Limits, pdf: &p.pdf, inside: new(int64), uneven: new(bool)}
 	if err := j.alive(); err != nil {
@@ -137,7 +137,7 @@ func (j *job) alive() error {
 	case err == nil:
 		return nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return fail(ReasonTimeout, "parsing took too long", err)
+		return fail(ReasonTimeout, "parsing timed out", err)
 	default:
 		return fmt.Errorf("parse: %w", err)
 	}
@@ -146,7 +146,7 @@ func (j *job) alive() error {
 // readAll reads the whole source, if it is not too large for that.
 func (j *job) readAll() ([]byte, error) {
 	if j.in.Size > j.lim.WholeBytes {
-		return nil, failf(ReasonTooLarge, "the file has %d bytes, at most %d are read of its kind", j.in.Size, j.lim.WholeBytes)
+		return nil, failf(ReasonTooLarge, "the file is %d bytes; the limit for this file type is %d", j.in.Size, j.lim.WholeBytes)
 	}
 	return j.readFirst(j.in.Size)
 }

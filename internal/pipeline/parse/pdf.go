@@ -56,9 +56,9 @@ func (j *job) parsePDF() (*pipeline.Parsed, error) {
 // pdfOpenError maps the error codes of pdfium.
 func pdfOpenError(err error) error {
 	if errors.Is(err, pdfiumerrors.ErrPassword) || errors.Is(err, pdfiumerrors.ErrSecurity) {
-		return fail(ReasonEncryptedPDF, "the PDF is protected by a password", err)
+		return fail(ReasonEncryptedPDF, "the PDF is password-protected; save a copy without a password", err)
 	}
-	return fail(ReasonMalformed, "the PDF is damaged", err)
+	return fail(ReasonMalformed, "the PDF is corrupt", err)
 }
 
 // pieces is a source that is read here and there; what is read is counted.
@@ -124,7 +124,7 @@ func (d *pdfDoc) forget() error {
 func (d *pdfDoc) readPages() error {
 	count, err := d.inst.FPDF_GetPageCount(&requests.FPDF_GetPageCount{Document: d.ref})
 	if err != nil {
-		return fail(ReasonMalformed, "the PDF is damaged", err)
+		return fail(ReasonMalformed, "the PDF is corrupt", err)
 	}
 	if count.PageCount > d.job.lim.Pages {
 		return tooManyPages(d.job.lim)
@@ -163,7 +163,7 @@ func (d *pdfDoc) readPages() error {
 		return failf(ReasonMalformed, "none of the pages could be read")
 	}
 	if row == maxBadPages {
-		return failf(ReasonMalformed, "the PDF is damaged from page %d on", len(d.pages)+1-(maxBadPages-1))
+		return failf(ReasonMalformed, "the PDF is corrupt from page %d onwards", len(d.pages)+1-(maxBadPages-1))
 	}
 	return nil
 }
@@ -200,12 +200,12 @@ func (d *pdfDoc) pageWarnings(noText bool) []string {
 		advice = "; " + needsOCR
 	}
 	say(d.damaged, "%s could not be read", "")
-	say(d.pictures, "no text layer: pictures only on %s", advice)
-	say(d.mostlyPictures, "a picture fills %s, and text in it is not read", advice)
-	say(d.garbled, "the fonts on %s do not tell which letters they show, so text is missing or wrong there", advice)
-	say(d.crowded, "not all notes and fields on %s are read: there are too many", "")
+	say(d.pictures, "no text layer: only images on %s", advice)
+	say(d.mostlyPictures, "an image covers %s, and its text was not extracted", advice)
+	say(d.garbled, "the fonts on %s have no Unicode mapping, so text is missing or garbled", advice)
+	say(d.crowded, "some annotations and form fields on %s were skipped: there are too many", "")
 	if noText || d.job.in.OCR == nil {
-		say(d.drawings, "no text layer: drawings only on %s, which may be letters", advice)
+		say(d.drawings, "no text layer: only vector graphics on %s, which may be outlined text", advice)
 	}
 	return out
 }
@@ -214,10 +214,10 @@ func (d *pdfDoc) pageWarnings(noText bool) []string {
 func (d *pdfDoc) leftOut() []string {
 	var out []string
 	if t, err := d.inst.FPDF_GetFormType(&requests.FPDF_GetFormType{Document: d.ref}); err == nil && t.FormType == enums.FPDF_FORMTYPE_XFA_FULL {
-		out = append(out, "the content of this XFA form is not read; print it to a new PDF")
+		out = append(out, "XFA form content is not supported; print the form to a new PDF")
 	}
 	if n, err := d.inst.FPDFDoc_GetAttachmentCount(&requests.FPDFDoc_GetAttachmentCount{Document: d.ref}); err == nil && n.AttachmentCount > 0 {
-		out = append(out, fmt.Sprintf("files that are attached to the PDF are not read (%d); add them by themselves", n.AttachmentCount))
+		out = append(out, fmt.Sprintf("the PDF's attachments (%d) were skipped; add them as separate files", n.AttachmentCount))
 	}
 	return out
 }

@@ -204,7 +204,7 @@ func (p *pdfPage) picture() (data []byte, err error) {
 		return nil, err
 	}
 	if len(pixels.Buffer) < width*height {
-		return nil, errors.New("no memory for the picture of a page")
+		return nil, errors.New("not enough memory to render the page")
 	}
 	var out bytes.Buffer
 	grey := &image.Gray{Pix: pixels.Buffer, Stride: len(pixels.Buffer) / height, Rect: image.Rect(0, 0, width, height)}

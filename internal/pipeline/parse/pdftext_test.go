@@ -209,10 +209,10 @@ func TestPDFSaysWhichPagesLackTheirTextAndWhy_K4(t *testing.T) {
 		sample     pdfSample
 		text, want string
 	}{
-		{pdfSample{pages: []string{text, pdfPicture, pdfPicture, "", pdfPicture}}, "Grain is dry.", "no text layer: pictures only on pages 2-3, 5; this needs OCR"},
-		{pdfSample{pages: []string{pdfPicture + text}}, "Grain is dry.", "a picture fills page 1"},
+		{pdfSample{pages: []string{text, pdfPicture, pdfPicture, "", pdfPicture}}, "Grain is dry.", "no text layer: only images on pages 2-3, 5; OCR is required"},
+		{pdfSample{pages: []string{pdfPicture + text}}, "Grain is dry.", "an image covers page 1"},
 		{pdfSample{pages: []string{""}}, "", "the file has no text"},
-		{pdfSample{letters: "\uE001\uE002\uE003", pages: []string{text, pdfAt("FU", 20, 300, "ABC CAB BCA")}}, "Grain is dry.", "the fonts on page 2 do not tell"},
+		{pdfSample{letters: "\uE001\uE002\uE003", pages: []string{text, pdfAt("FU", 20, 300, "ABC CAB BCA")}}, "Grain is dry.", "the fonts on page 2 have no Unicode mapping"},
 	} {
 		p := mustParse(t, "a.pdf", "", c.sample.bytes())
 		if p.Text != c.text || len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], c.want) {
@@ -229,7 +229,7 @@ func TestPDFGlyphsWithoutLettersInLinesFromTheRightAreTold_K4(t *testing.T) {
 			"/Subtype /CIDFontType2 /BaseFont /Courier /CIDSystemInfo << /Registry (Adobe) /Ordering (Identity) /Supplement 0 >> >>] >>",
 		fmt.Sprintf("<< /Length %d >>\nstream\n%s\nendstream", len(codes), codes)}}
 	p := mustParse(t, "a.pdf", "", s.bytes())
-	if !strings.HasSuffix(p.Text, "\nמח") || len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], "the fonts on page 1 do not tell") {
+	if !strings.HasSuffix(p.Text, "\nמח") || len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], "the fonts on page 1 have no Unicode mapping") {
 		t.Errorf("%q with %q", p.Text, p.Warnings)
 	}
 }

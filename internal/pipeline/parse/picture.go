@@ -38,9 +38,9 @@ func PictureType(head []byte) string {
 func (j *job) parsePicture() (*pipeline.Parsed, error) {
 	switch {
 	case j.depth > 0:
-		return nil, failf(ReasonUnsupported, "pictures inside of other files are not read")
+		return nil, failf(ReasonUnsupported, "images embedded in other files are not extracted")
 	case j.in.OCR == nil:
-		return nil, failf(ReasonUnsupported, "the file is a picture; %s", needsOCR)
+		return nil, failf(ReasonUnsupported, "the file is an image; %s", needsOCR)
 	}
 	data, err := j.readAll()
 	if err != nil {
@@ -82,7 +82,7 @@ func tiffPages(data []byte, lim Limits) (int, error) {
 	size, seen := int64(len(data)), map[int64]bool{}
 	for at := int64(order.Uint32(data[4:])); at != 0; {
 		if seen[at] || at+2 > size {
-			return 0, failf(ReasonMalformed, "the picture is damaged or cut off")
+			return 0, failf(ReasonMalformed, "the image is corrupt or truncated")
 		}
 		if seen[at] = true; len(seen) > lim.Pages {
 			return 0, tooManyPages(lim)

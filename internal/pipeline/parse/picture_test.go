@@ -55,7 +55,7 @@ func TestPagesOfAPictureAreRecognised_K4(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantOutline(t, p, "p@1 Grain is delivered dry.\np@1 Rye 7⏎Oats 3\np@2 Blurred")
-	if p.MediaType != typeTIFF || p.Metadata["ocr"] != "pages 1-2" || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "unsure of much on page 2") {
+	if p.MediaType != typeTIFF || p.Metadata["ocr"] != "pages 1-2" || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "confidence is low on page 2") {
 		t.Errorf("%+v", p)
 	}
 }
@@ -80,7 +80,7 @@ func TestScannedPagesOfAPDFAreRecognisedAsLongAsThereIsTime_K4(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantOutline(t, p, "p@1 Typed.\np@2 Received in May\np@2 Scanned.")
-	want := []string{"OCR failed on page 3: it is odd", "the time for OCR (ocr.document_time) was used up before pages 4-5; divide the file"}
+	want := []string{"OCR failed on page 3: it is odd", "the OCR time limit (ocr.document_time) was reached before pages 4-5; split the file"}
 	if asked != 3 || !slices.Equal(p.Warnings, want) {
 		t.Errorf("asked %d times: %q", asked, p.Warnings)
 	}

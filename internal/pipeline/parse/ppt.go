@@ -79,7 +79,7 @@ func (p *pptReader) open() (err error) {
 	if c.has("pp97_dualstorage/powerpoint document") {
 		prefix = "pp97_dualstorage/"
 	} else if c.has("persistentstorage directory") || c.has("header") && c.has("text_content") {
-		return failf(ReasonUnsupported, "this is a presentation of PowerPoint 95, which is not supported; save it as .pptx")
+		return failf(ReasonUnsupported, "PowerPoint 95 presentations are not supported; save it as .pptx")
 	}
 	if p.stream, err = c.read(prefix + "powerpoint document"); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (p *pptReader) open() (err error) {
 }
 
 func damagedPPT() error {
-	return failf(ReasonMalformed, "the presentation is damaged; open it in PowerPoint and save it again")
+	return failf(ReasonMalformed, "the presentation is corrupt; open it in PowerPoint and save it again")
 }
 
 // lastEdit is where the last save ended; it is looked for if the file does not tell.
@@ -291,7 +291,7 @@ func (p *pptReader) embedded(id int) error {
 	if r.instance == 1 {
 		z, err := zlib.NewReader(bytes.NewReader(r.body.from(4)))
 		if err != nil {
-			return p.addObject(p.b, nil, failf(ReasonMalformed, "it is damaged"))
+			return p.addObject(p.b, nil, failf(ReasonMalformed, "it is corrupt"))
 		}
 		// PowerPoint does not always end the stream; damage shows when the file in it is opened.
 		data, _ = io.ReadAll(io.LimitReader(z, min(int64(r.body.i32(0)), p.job.lim.ArchiveEntryBytes)))

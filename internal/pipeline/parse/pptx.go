@@ -30,7 +30,7 @@ func (j *job) parsePPTX() (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	meta, err := j.zip.coreProperties()
-	if err := p.excuse("what the file says of itself", err); err != nil {
+	if err := p.excuse("document metadata", err); err != nil {
 		return nil, err
 	}
 	out := p.b.done(typePPTX)
@@ -54,7 +54,7 @@ func (p *pptxReader) show() error {
 	}
 	for _, kind := range []string{"commentAuthors", "authors"} {
 		list, err := a.partTree(a.relatedOr(rels, kind, ""))
-		if err := p.excuse("who wrote the comments", err); err != nil {
+		if err := p.excuse("the list of comment authors", err); err != nil {
 			return err
 		}
 		for _, author := range list.children() {
@@ -100,7 +100,7 @@ func (p *pptxReader) slides(rels map[string]relation) ([]string, error) {
 
 func (p *pptxReader) slide(part string) error {
 	if part == "" {
-		return failf(ReasonMalformed, "a slide is not in the file")
+		return failf(ReasonMalformed, "a slide is missing from the file")
 	}
 	p.notes = false
 	if err := p.page(part); err != nil {

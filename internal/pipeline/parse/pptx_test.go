@@ -82,7 +82,7 @@ func TestPPTXTablesKeepValuesUnderTheirColumns_K4(t *testing.T) {
 func TestPPTXTellsOfADamagedChart_K4(t *testing.T) {
 	p := mustParse(t, "a.pptx", "", pptxWith(t, `<c:chart r:id="chart.xml"/>`+pptxShape("", pptxLine("", "Rest")), entry{"chart.xml", "<a><b>"}))
 	wantOutline(t, p, "p@1 Rest")
-	wantOfficeWarnings(t, p, "a chart was left out")
+	wantOfficeWarnings(t, p, "a chart was skipped")
 }
 
 func FuzzPPTXParts(f *testing.F) {

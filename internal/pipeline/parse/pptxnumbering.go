@@ -78,7 +78,7 @@ func (p *pptxReader) layoutOf(rels map[string]relation) (pptxLayout, error) {
 			layout[ph.attr("idx")] = pptxNumbers{}.under(shape.at("txBody", "lstStyle"))
 		}
 	}
-	return layout, p.excuse("the numbering that a layout gives its lists", err)
+	return layout, p.excuse("list numbering from a slide layout", err)
 }
 
 // pptxParagraphs adds the text of a shape or cell. A count goes on as long as the paragraphs of a

@@ -8,12 +8,12 @@ import (
 
 // What the owner of a file that is not read can do.
 const (
-	adviceUnpack     = "unpack it and add its files"
-	adviceExport     = "export it as PDF and add that"
-	adviceTable      = "export its tables as CSV and add those"
-	adviceTranscribe = "add a transcript or its subtitles (vtt, srt)"
-	advicePicture    = "save it as PNG or JPEG, which can be read by OCR"
-	adviceNone       = "it holds no text to search"
+	adviceUnpack     = "extract it and add its files"
+	adviceExport     = "export it as PDF"
+	adviceTable      = "export its tables as CSV"
+	adviceTranscribe = "add a transcript or subtitles (vtt, srt) instead"
+	advicePicture    = "convert it to PNG or JPEG for OCR"
+	adviceNone       = "it contains no searchable text"
 )
 
 // foreign is a kind of file without a parser.
@@ -33,32 +33,32 @@ func foreignKinds() []foreign {
 		{"a 7z archive", adviceUnpack, 0, []string{"7z\xBC\xAF"}, ""},
 		{"a RAR archive", adviceUnpack, 0, []string{"Rar!\x1A"}, ""},
 		{"a tar archive", adviceUnpack, 257, []string{"ustar\x00", "ustar  \x00"}, ""},
-		{"an Outlook data file (pst, ost)", "export its mails as msg, eml or mbox and add those", 0, []string{"!BDN"}, ""},
+		{"an Outlook data file (pst, ost)", "export its emails as msg, eml or mbox", 0, []string{"!BDN"}, ""},
 		{"a OneNote notebook", adviceExport, 0, []string{"\xE4\x52\x5C\x7B\x8C\xD8", "\xA1\x2F\xFF\x43\xD9\xEF"}, ".one"},
-		{"a WordPerfect document", "save it as docx and add that", 0, []string{"\xFFWPC"}, ""},
-		{"a document of Word 2 or older, or of Write", "save it as docx and add that", 0, []string{"\xDB\xA5", "\x9B\xA5", "\x31\xBE\x00\x00", "\x32\xBE\x00\x00", "\xFE\x37\x00"}, ""},
-		{"a sheet of Excel 4 or older", "save it as xlsx and add that", 0, []string{"\x09\x00\x04\x00", "\x09\x02\x06\x00", "\x09\x04\x06\x00"}, ""},
-		{"a PostScript file", "convert it to PDF and add that", 0, []string{"%!PS-Adobe", "\xC5\xD0\xD3\xC6"}, ""},
-		{"a DjVu document", "convert it to PDF and add that", 0, []string{"AT&TFORM"}, ""},
-		{"a Windows help file (chm)", "unpack it and add its pages", 0, []string{"ITSF\x03\x00"}, ""},
-		{"a Kindle book", "convert it to EPUB and add that", 60, []string{"BOOKMOBI"}, ".azw .azw3 .kfx"},
-		{"a web archive of Safari, or another property list", "save the page as HTML or PDF and add that", 0, []string{"bplist0"}, ""},
+		{"a WordPerfect document", "save it as docx", 0, []string{"\xFFWPC"}, ""},
+		{"a Write or Word 2 (or older) document", "save it as docx", 0, []string{"\xDB\xA5", "\x9B\xA5", "\x31\xBE\x00\x00", "\x32\xBE\x00\x00", "\xFE\x37\x00"}, ""},
+		{"an Excel 4 (or older) spreadsheet", "save it as xlsx", 0, []string{"\x09\x00\x04\x00", "\x09\x02\x06\x00", "\x09\x04\x06\x00"}, ""},
+		{"a PostScript file", "convert it to PDF", 0, []string{"%!PS-Adobe", "\xC5\xD0\xD3\xC6"}, ""},
+		{"a DjVu document", "convert it to PDF", 0, []string{"AT&TFORM"}, ""},
+		{"a Windows help file (chm)", "extract it and add its pages", 0, []string{"ITSF\x03\x00"}, ""},
+		{"a Kindle book", "convert it to EPUB", 60, []string{"BOOKMOBI"}, ".azw .azw3 .kfx"},
+		{"a Safari web archive or another property list", "save the page as HTML or PDF", 0, []string{"bplist0"}, ""},
 		{"an SQLite database", adviceTable, 0, []string{"SQLite format 3\x00"}, ""},
 		{"an Access database", adviceTable, 4, []string{"Standard Jet DB", "Standard ACE DB"}, ""},
-		{"a table in Parquet or Arrow", adviceTable, 0, []string{"PAR1\x15", "ARROW1\x00"}, ".parquet"},
+		{"a Parquet or Arrow table", adviceTable, 0, []string{"PAR1\x15", "ARROW1\x00"}, ".parquet"},
 		{"a dBase or Lotus table", adviceTable, 0, nil, ".dbf .wk1 .wk3 .wk4 .123"},
-		{"a picture that is cut off or damaged", "save it again", 0, []string{"\x89PNG", "\xFF\xD8\xFF"}, ""},
-		{"a picture in HEIC or AVIF", advicePicture, 4, []string{"ftyphei", "ftypmif1", "ftypavi"}, ""},
-		{"a picture", advicePicture, 0, []string{"8BPS\x00", "\x00\x00\x00\x0CjP  ", "\xD7\xCD\xC6\x9A"}, ".ico .emf .wmf .jxl .raw"},
-		{"a video or sound recording", adviceTranscribe, 4, []string{"ftypisom", "ftypmp4", "ftypM4", "ftypqt"}, ".mp4 .m4a .m4v .mov .wmv .wma .mpg"},
-		{"a video or sound recording", adviceTranscribe, 0, []string{"ID3\x02", "ID3\x03", "ID3\x04", "OggS\x00", "fLaC\x00", "\x1A\x45\xDF\xA3"}, ".mp3 .aac .wav .avi"},
-		{"a program", adviceNone, 0, []string{"\x7FELF", "MZ\x90\x00", "\xCA\xFE\xBA\xBE", "\xCF\xFA\xED\xFE", "\x00asm"}, ".exe .dll"},
+		{"a truncated or corrupt image", "save it again", 0, []string{"\x89PNG", "\xFF\xD8\xFF"}, ""},
+		{"a HEIC or AVIF image", advicePicture, 4, []string{"ftyphei", "ftypmif1", "ftypavi"}, ""},
+		{"an image", advicePicture, 0, []string{"8BPS\x00", "\x00\x00\x00\x0CjP  ", "\xD7\xCD\xC6\x9A"}, ".ico .emf .wmf .jxl .raw"},
+		{"a video or audio file", adviceTranscribe, 4, []string{"ftypisom", "ftypmp4", "ftypM4", "ftypqt"}, ".mp4 .m4a .m4v .mov .wmv .wma .mpg"},
+		{"a video or audio file", adviceTranscribe, 0, []string{"ID3\x02", "ID3\x03", "ID3\x04", "OggS\x00", "fLaC\x00", "\x1A\x45\xDF\xA3"}, ".mp3 .aac .wav .avi"},
+		{"an executable", adviceNone, 0, []string{"\x7FELF", "MZ\x90\x00", "\xCA\xFE\xBA\xBE", "\xCF\xFA\xED\xFE", "\x00asm"}, ".exe .dll"},
 		{"a font", adviceNone, 0, nil, ".ttf .otf .woff .woff2"},
 	}
 }
 
 func refuse(name, advice string) error {
-	return failf(ReasonUnsupported, "this is %s, which is not read; %s", name, advice)
+	return failf(ReasonUnsupported, "this is %s, which is not supported; %s", name, advice)
 }
 
 // refuseBinary gives the error for a source that is no text, and nil for one that is.
@@ -81,9 +81,9 @@ func (j *job) refuseBinary() error {
 		}
 	}
 	if j.declaredKind() != kindUnknown {
-		return failf(ReasonUnsupported, "the file is not what its name or type says: it may be damaged or encrypted; save it again from the program that made it")
+		return failf(ReasonUnsupported, "the content does not match the file's extension or media type, and may be corrupt or encrypted; save it again from the original application")
 	}
-	return failf(ReasonUnsupported, "this is no text, and no kind of document that is known; %s", adviceExport)
+	return failf(ReasonUnsupported, "the file is neither text nor a supported document type; %s", adviceExport)
 }
 
 // refuse names a zip file that holds none of the formats that are read.
@@ -98,13 +98,13 @@ func (a *archive) refuse() error {
 	}
 	switch {
 	case has("Index/Document.iwa"), a.has("Index.zip"), a.has("index.apxl"), has("QuickLook/"):
-		return refuse("a document of Pages, Numbers or Keynote", "export it as docx, xlsx, pptx or PDF and add that")
+		return refuse("a Pages, Numbers or Keynote document", "export it as docx, xlsx, pptx or PDF")
 	case has("visio/"):
 		return refuse("a Visio drawing", adviceExport)
 	case a.has("FixedDocSeq.fdseq"), a.has("FixedDocumentSequence.fdseq"):
-		return refuse("an XPS document", "convert it to PDF and add that")
+		return refuse("an XPS document", "convert it to PDF")
 	case a.has("META-INF/MANIFEST.MF"):
-		return refuse("a program", adviceNone)
+		return refuse("an executable", adviceNone)
 	}
 	return refuse("a zip archive", adviceUnpack)
 }
@@ -117,13 +117,13 @@ func (c *compound) refuse() error {
 	case len(c.names("quill/")) > 0:
 		return refuse("a Publisher document", adviceExport)
 	case c.has("hwpsummaryinformation"):
-		return refuse("a document of Hangul (hwp)", adviceExport)
+		return refuse("a Hangul document (hwp)", adviceExport)
 	case c.has("matost"), c.has("wksssworkbook"), c.job.extension() == ".wps":
-		return refuse("a document of Works", adviceExport)
+		return refuse("a Works document", adviceExport)
 	case c.job.extension() == ".mpp":
-		return refuse("a plan of Project", adviceExport)
+		return refuse("a Microsoft Project file", adviceExport)
 	case c.has("drmcontent"):
-		return failf(ReasonEncrypted, "the document is under rights management; save a copy without it")
+		return failf(ReasonEncrypted, "the document is protected by rights management (IRM); save an unprotected copy")
 	}
-	return refuse("an office file of before 2007 that is none of Word, Excel, PowerPoint or Outlook", adviceExport)
+	return refuse("a pre-2007 Office file other than Word, Excel, PowerPoint or Outlook", adviceExport)
 }

@@ -39,7 +39,7 @@ func (r *rtfReader) object() error {
 	case !compound && !strings.EqualFold(class, "Package"):
 		return r.addObject(b, nil, unknownObject())
 	case int64(size) > r.job.lim.WholeBytes:
-		return r.addObject(b, nil, failf(ReasonTooLarge, "it has more than %d bytes", r.job.lim.WholeBytes))
+		return r.addObject(b, nil, failf(ReasonTooLarge, "it is larger than %d bytes", r.job.lim.WholeBytes))
 	}
 	data = slices.Concat(data, r.hexData(size-len(data)))
 	if compound {

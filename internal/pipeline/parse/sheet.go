@@ -50,14 +50,14 @@ func (j *job) newWorkbook() *workbook {
 }
 
 func damagedWorkbook(what string) error {
-	return failf(ReasonMalformed, "the workbook is damaged (%s); open it in Excel or LibreOffice and save it again", what)
+	return failf(ReasonMalformed, "the workbook is corrupt (%s); open it in Excel or LibreOffice and save it again", what)
 }
 
 // appendBounded keeps the lists of a workbook, whose entries take few bytes in a file, from
 // taking all memory.
 func appendBounded[T any](list *[]T, entry T) error {
 	if len(*list) >= maxSheetList {
-		return failf(ReasonTooLarge, "the workbook has more than %d texts, styles or merged ranges; split it", maxSheetList)
+		return failf(ReasonTooLarge, "the workbook has more than %d strings, styles or merged ranges; split it", maxSheetList)
 	}
 	*list = append(*list, entry)
 	return nil
@@ -104,7 +104,7 @@ func (w *workbook) writtenNumber(text string, f numberFormat) string {
 
 func (w *workbook) sharedText(i int) string {
 	if i < 0 || i >= len(w.shared) {
-		w.warn("cells whose text is missing from the file were left out")
+		w.warn("cells whose text is missing from the file were skipped")
 		return ""
 	}
 	return w.shared[i]
@@ -175,7 +175,7 @@ func cellName(row, column int) string {
 func (w *workbook) sheet(name string, hidden bool, read func() error) error {
 	defer func() { w.cells, w.merges, w.asides, w.listed = w.cells[:0], nil, nil, false }()
 	if hidden {
-		w.warn(fmt.Sprintf("the hidden sheet %.40q was left out", name))
+		w.warn(fmt.Sprintf("the hidden sheet %.40q was skipped", name))
 		return nil
 	}
 	if err := w.b.nextPage(); err != nil {
@@ -222,7 +222,7 @@ func (w *workbook) table() error {
 			return err
 		}
 		if w.slots+l.slots > maxSlots {
-			return failf(ReasonTooLarge, "the tables of the workbook have more than %d cells, empty ones included; split it", maxSlots)
+			return failf(ReasonTooLarge, "the workbook's tables have more than %d cells, including empty ones; split it", maxSlots)
 		}
 		if n%aliveEvery == 0 {
 			if err := w.job.alive(); err != nil {

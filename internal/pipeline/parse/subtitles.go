@@ -48,7 +48,7 @@ func (j *job) parseSubtitles(t decoded) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	if !r.vtt && !slices.ContainsFunc(r.cues, func(c subtitleCue) bool { return c.end > 0 }) {
-		t.warnings = append(t.warnings, "the file has no times as subtitles have, and was read as plain text")
+		t.warnings = append(t.warnings, "the file has no subtitle timestamps and was read as plain text")
 		return j.parsePlain(t)
 	}
 	b := j.newBuilder()
@@ -56,7 +56,7 @@ func (j *job) parseSubtitles(t decoded) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	if r.notes {
-		t.warnings = append(t.warnings, "notes in the subtitles were left out")
+		t.warnings = append(t.warnings, "notes in the subtitles were skipped")
 	}
 	if r.vtt {
 		return b.doneText(typeVTT, t, ""), nil

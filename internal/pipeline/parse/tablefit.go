@@ -1,7 +1,7 @@
 package parse
 
 // unevenTable is the warning for a header that its rows do not fit.
-const unevenTable = "a table looks like a form or a plan rather than a list: its values may stand behind the wrong names; to be sure, give it one row of names above one value in each column"
+const unevenTable = "a table has an irregular layout, so values may be matched to the wrong headers; give it one header row and one value in each column"
 
 // fitRows is how many rows below a header are weighed.
 const fitRows = 64

@@ -87,9 +87,9 @@ func TestCSVIsReadAsPeopleSaveIt_K4(t *testing.T) {
 
 func TestCSVTellsWhatItHadToGuess_K4(t *testing.T) {
 	for src, c := range map[string]struct{ text, warning string }{
-		"Item,Count\n\"Pens,12\nInk,3\n": {"Item: \"Pens; Count: 12\nItem: Ink; Count: 3", "row 2 is not closed"},
+		"Item,Count\n\"Pens,12\nInk,3\n": {"Item: \"Pens; Count: 12\nItem: Ink; Count: 3", "unclosed quotation mark in row 2"},
 		"Item,Count\nPens,12\nInk,3,5\n": {"Item: Pens; Count: 12\nItem: Ink; Count: 3; 5", "more fields"},
-		"Grain,Taste\nRye,sour\n":        {"Grain: Rye; Taste: sour", "taken as the names"},
+		"Grain,Taste\nRye,sour\n":        {"Grain: Rye; Taste: sour", "used as the header"},
 	} {
 		if p := mustParse(t, "a.csv", "", []byte(src)); p.Text != c.text || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], c.warning) {
 			t.Errorf("%q: %q %v", src, p.Text, p.Warnings)

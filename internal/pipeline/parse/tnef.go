@@ -32,7 +32,7 @@ func (j *job) parseTNEF() (*pipeline.Parsed, error) {
 	m, whole := readTNEF(data, j.lim.ArchiveEntries)
 	out, err := j.parseMAPI(m, typeTNEF)
 	if err == nil && !whole {
-		out.Warnings = append(out.Warnings, "the file is cut short or damaged, and was read in part")
+		out.Warnings = append(out.Warnings, "the file is truncated or corrupt and was only partly read")
 	}
 	return out, err
 }

@@ -81,7 +81,7 @@ func (j *job) parseFlatOPC(t decoded) (*pipeline.Parsed, error) {
 		if e.Name.Local == "binaryData" {
 			data, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(content), ""))
 			if err != nil {
-				t.warnings = append(t.warnings, fmt.Sprintf("the part %.100s is damaged and was left out", name))
+				t.warnings = append(t.warnings, fmt.Sprintf("the part %.100s is corrupt and was skipped", name))
 			}
 			content = string(data)
 		}

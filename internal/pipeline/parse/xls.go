@@ -129,7 +129,7 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 	for n := 1; ; n++ {
 		r, end, ok := x.next(at)
 		if x.left -= end - at; !ok || x.left < 0 || depth == 0 && r.kind != biffBOF {
-			return damagedWorkbook("a sheet is cut short or not in its place")
+			return damagedWorkbook("a sheet is truncated or misplaced")
 		}
 		var err error
 		switch {
@@ -146,7 +146,7 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 			}
 		case depth == 1 && !chart, r.kind == biffChartText, r.kind == biffObjectText:
 			if err = f(&r); r.short {
-				x.warn("parts of the workbook are damaged, so text may be missing")
+				x.warn("parts of the workbook are corrupt, so text may be missing")
 			}
 		}
 		if at = end; err == nil && n%4096 == 0 {

@@ -74,7 +74,7 @@ func (x xlsbReader) records(part string, f func(*sheetRecord) error) (err error)
 			return err
 		}
 		if err != nil {
-			return damagedWorkbook("a part is cut short")
+			return damagedWorkbook("a part is truncated")
 		}
 		r := sheetRecord{kind: int(kind), data: body.Bytes()}
 		if err := f(&r); err != nil {

@@ -65,7 +65,7 @@ func (w *workbook) readPacked(mediaType string, read packedParts) (*pipeline.Par
 func (w *workbook) packedSheet(s packedSheet, to relation, read packedParts) error {
 	a := w.job.zip
 	if !s.hidden && (!a.has(to.target) || !w.first(to.target)) {
-		w.warn(fmt.Sprintf("the sheet %.40q was left out: it is not in the file", s.name))
+		w.warn(fmt.Sprintf("the sheet %.40q was skipped: it is missing from the file", s.name))
 		return nil
 	}
 	var rels map[string]relation
@@ -256,7 +256,7 @@ func (x xlsxReader) cell(w *xmlWalk, c xml.StartElement) (string, error) {
 	return unescapeCell(value), nil
 }
 
-const warnNoResults = "formulas whose results are not in the file were left out; open it in Excel or LibreOffice and save it again"
+const warnNoResults = "formulas without cached results were skipped; open the file in Excel or LibreOffice and save it again"
 
 // cellAddress reads "B7".
 func cellAddress(ref string) (row, column int, ok bool) {

@@ -19,7 +19,7 @@ func (j *job) parseXML(t decoded) (*pipeline.Parsed, error) {
 	t.text = withoutXMLDeclaration(t.text)
 	out, err := j.xmlReader(t.text)(t)
 	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
-		return nil, fail(ReasonMalformed, fmt.Sprintf("the XML is not well-formed in line %d: %.100s", syntax.Line, syntax.Msg), syntax)
+		return nil, fail(ReasonMalformed, fmt.Sprintf("the XML is not well-formed at line %d: %.100s", syntax.Line, syntax.Msg), syntax)
 	}
 	return out, err
 }

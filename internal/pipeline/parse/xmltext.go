@@ -25,7 +25,7 @@ func (j *job) parseAnyXML(t decoded) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	if w.encoded {
-		t.warnings = append(t.warnings, "data in base64 was left out")
+		t.warnings = append(t.warnings, "base64 data was skipped")
 	}
 	return w.b.doneText(typeXML, t, w.title), nil
 }

@@ -65,11 +65,11 @@ type Config struct {
 // complete checks c, fills its defaults and returns the address of requests.
 func (c Config) complete() (Config, string, error) {
 	if !slices.Contains(Providers(), c.Provider) {
-		return c, "", fmt.Errorf("no provider %q", c.Provider)
+		return c, "", fmt.Errorf("unknown provider %q", c.Provider)
 	}
 	c.BaseURL = cmp.Or(c.BaseURL, addresses[c.Provider])
 	if c.BaseURL == "" {
-		return c, "", fmt.Errorf("%s needs an address", c.Provider)
+		return c, "", fmt.Errorf("%s requires a URL", c.Provider)
 	}
 	u, err := service.Address(c.BaseURL)
 	if err != nil {
@@ -78,11 +78,11 @@ func (c Config) complete() (Config, string, error) {
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	switch {
 	case u.RawQuery != "":
-		return c, "", errors.New("the address must not have parameters")
+		return c, "", errors.New("the URL must not have query parameters")
 	case c.Model == "" && c.Provider != TEI:
-		return c, "", errors.New("no model named")
+		return c, "", errors.New("model is required")
 	case c.Timeout < 0:
-		return c, "", errors.New("negative timeout")
+		return c, "", errors.New("timeout must not be negative")
 	}
 	u.Path = strings.TrimSuffix(u.Path, "/") + "/rerank"
 	return c, u.String(), nil
@@ -111,7 +111,7 @@ func New(config Config) (*Reranker, error) {
 	client := service.Client{Name: "reranking service", Settings: "rerank", Stage: "rerank", Prefix: "RERANKER", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
 	r := &Reranker{config: config, client: client.Open()}
 	r.calls = config.Breakers.For(breaker.ExternalAPI, "reranking").By(breaker.Rules{Repeat: service.Hiccup, Kind: pipeline.ReasonOf})
-	r.watch = service.NewWatch("reranking service", "hits keep the order that they have without it", r.calls, func(ctx context.Context) error {
+	r.watch = service.NewWatch("reranking service", "search results are not reranked", r.calls, func(ctx context.Context) error {
 		_, err := r.ask(ctx, "hello", []string{"hello"}, probeLimit)
 		return err
 	}, config.Log)
@@ -220,7 +220,7 @@ func read(data []byte, n int) ([]float64, error) {
 	for _, r := range results {
 		score := cmp.Or(r.Relevance, r.Score)
 		if r.Index < 0 || r.Index >= n || seen[r.Index] || score == nil {
-			return nil, fmt.Errorf("index %d is out of range, doubled or without a score", r.Index)
+			return nil, fmt.Errorf("index %d is out of range, duplicated or has no score", r.Index)
 		}
 		out[r.Index], seen[r.Index] = *score, true
 	}

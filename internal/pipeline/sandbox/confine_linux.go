@@ -43,7 +43,7 @@ func confine(h hello) error {
 	}
 	if err := dropSystemCalls(len(h.Program) > 0); err != nil {
 		// Kernels and containers without seccomp exist; the limits above hold.
-		fmt.Fprintf(os.Stderr, "network and exec are not dropped: %v\n", err)
+		fmt.Fprintf(os.Stderr, "failed to disable network and exec: %v\n", err)
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func become(h hello) error {
 		return fmt.Errorf("death signal: %w", err)
 	}
 	if os.Getppid() != server {
-		return errors.New("the server has ended")
+		return errors.New("the server has exited")
 	}
 	if err := confine(h); err != nil {
 		return fmt.Errorf("confine program: %w", err)

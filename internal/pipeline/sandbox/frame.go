@@ -22,7 +22,7 @@ import (
 const maxHeader = 1 << 20
 
 // errProtocol is an answer that no sound worker gives.
-var errProtocol = errors.New("worker broke the protocol")
+var errProtocol = errors.New("parse worker protocol violation")
 
 // jobFrame announces a job.
 type jobFrame struct {
@@ -133,7 +133,7 @@ func readAnswer(r io.Reader, id uint64, lim parse.Limits, asked func(pages int) 
 		}
 	}
 	if a.ID != id || (a.Error == nil) == (a.Parsed == nil) || a.Text < 0 || a.Text > lim.TextBytes || a.Blocks < 0 || a.Blocks > lim.Blocks {
-		return nil, nil, fmt.Errorf("%w: impossible answer", errProtocol)
+		return nil, nil, fmt.Errorf("%w: invalid response", errProtocol)
 	}
 	if a.Error != nil {
 		return nil, a.Error.toError(), nil

@@ -68,7 +68,7 @@ func (r *recognition) reply(ctx context.Context, pages int) (failed, broken erro
 		return nil, err
 	}
 	if parse.PictureType(data) == "" {
-		return nil, fmt.Errorf("%w: no picture", errProtocol)
+		return nil, fmt.Errorf("%w: no image", errProtocol)
 	}
 	r.pages += pages
 	var reply replyFrame
@@ -77,7 +77,7 @@ func (r *recognition) reply(ctx context.Context, pages int) (failed, broken erro
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case known && !e.Retryable:
-		r.cfg.Logger.Debug("a picture is not recognised", "err", err)
+		r.cfg.Logger.Debug("OCR failed on an image", "err", err)
 		reply.Error = toErrorFrame(err)
 	case err != nil:
 		return err, err
@@ -94,7 +94,7 @@ func (r *recognition) recognize(job context.Context, p parse.Picture) ([]parse.R
 			return pages, err
 		}
 	}
-	return nil, parseError(parse.OCRTimeUsedUp, fmt.Sprintf("OCR took longer than %v (ocr.document_time); divide the file", r.cfg.OCRTime), false, nil)
+	return nil, parseError(parse.OCRTimeUsedUp, fmt.Sprintf("OCR exceeded the time limit of %v (ocr.document_time); split the file", r.cfg.OCRTime), false, nil)
 }
 
 // grace is the time that a job has beyond its limits.

@@ -69,7 +69,7 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 	span.Number("source.bytes", int(r.Size))
 	defer func() { span.End(pipeline.FailureOf(err)) }()
 	if r.Size > p.cfg.Limits.SourceBytes {
-		return nil, parseError(parse.ReasonTooLarge, fmt.Sprintf("the file has %d bytes, at most %d are read", r.Size, p.cfg.Limits.SourceBytes), false, nil)
+		return nil, parseError(parse.ReasonTooLarge, fmt.Sprintf("the file is %d bytes; the limit is %d", r.Size, p.cfg.Limits.SourceBytes), false, nil)
 	}
 	if err := p.enter(); err != nil {
 		return nil, err
@@ -200,15 +200,15 @@ func (p *Pool) causeOf(ctx context.Context, v verdict, broken error, starved boo
 	case verdictMemory:
 		return outOfMemory(p.cfg, broken)
 	case verdictCPU:
-		return parseError(parse.ReasonTimeout, fmt.Sprintf("parsing took more than %v of processor time", p.cfg.CPUTime), false, broken)
+		return parseError(parse.ReasonTimeout, fmt.Sprintf("parsing exceeded the CPU time limit of %v", p.cfg.CPUTime), false, broken)
 	case verdictWall:
-		return parseError(parse.ReasonTimeout, fmt.Sprintf("parsing took longer than %v", p.cfg.WallTime), true, broken)
+		return parseError(parse.ReasonTimeout, fmt.Sprintf("parsing timed out after %v", p.cfg.WallTime), true, broken)
 	case verdictCancelled:
 		if p.ctx.Err() != nil {
 			return ErrClosed
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return parseError(parse.ReasonTimeout, "parsing took longer than the deadline", true, ctx.Err())
+			return parseError(parse.ReasonTimeout, "parsing exceeded the deadline", true, ctx.Err())
 		}
 		return fmt.Errorf("parse: %w", ctx.Err())
 	}
@@ -219,7 +219,7 @@ func (p *Pool) causeOf(ctx context.Context, v verdict, broken error, starved boo
 }
 
 func outOfMemory(c Config, cause error) error {
-	return parseError(parse.ReasonOutOfMemory, fmt.Sprintf("parsing needs more than %d MiB of memory", c.MemoryBytes>>20), false, cause)
+	return parseError(parse.ReasonOutOfMemory, fmt.Sprintf("parsing exceeded the memory limit of %d MiB", c.MemoryBytes>>20), false, cause)
 }
 
 func parseError(reason, message string, retryable bool, cause error) error {
@@ -275,7 +275,7 @@ func (p *Pool) replace(old *process) {
 	defer p.users.Done()
 	fresh, err := startProcess(p.spawner, p.cfg)
 	if err != nil {
-		p.cfg.Logger.Warn("start parse worker", "err", err) // the next job tries again, and tells
+		p.cfg.Logger.Warn("failed to start a parse worker", "err", err) // the next job tries again, and tells
 	} else {
 		p.mu.Lock()
 		keep := !p.closed && len(p.idle) < p.cfg.Size

@@ -84,7 +84,7 @@ func startProcess(s *spawner, c Config) (*process, error) {
 	}
 	if err := writeJSON(p.stdin, c.hello()); err != nil {
 		p.stop(c)
-		return nil, fmt.Errorf("greet worker: %w", err)
+		return nil, fmt.Errorf("worker handshake: %w", err)
 	}
 	return p, nil
 }

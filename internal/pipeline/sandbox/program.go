@@ -47,7 +47,7 @@ func (p *Pool) Run(ctx context.Context, program Program) ([]byte, error) {
 	close(stop)
 	switch v := <-judged; {
 	case out.over:
-		return nil, parseError(parse.ReasonTextTooLarge, "the picture has too much text", false, err)
+		return nil, parseError(parse.ReasonTextTooLarge, "the image contains too much text", false, err)
 	case err == nil:
 		return out.data, nil
 	case p.ctx.Err() != nil:
@@ -57,7 +57,7 @@ func (p *Pool) Run(ctx context.Context, program Program) ([]byte, error) {
 	case v == verdictMemory:
 		return nil, outOfMemory(cfg, err)
 	case v != verdictNone:
-		return nil, parseError(parse.ReasonTimeout, fmt.Sprintf("reading a picture took more than %v", program.CPUTime), v == verdictWall, err)
+		return nil, parseError(parse.ReasonTimeout, fmt.Sprintf("OCR of an image took more than %v", program.CPUTime), v == verdictWall, err)
 	}
 	return nil, fmt.Errorf("%w: %w: %s", ErrProgramFailed, err, clip(w.stderr.take()))
 }

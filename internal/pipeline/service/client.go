@@ -55,7 +55,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 func Address(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil {
-		return nil, errors.New("the address must be http(s)://host[/path] without credentials")
+		return nil, errors.New("the URL must be http(s)://host[/path] without credentials")
 	}
 	return u, nil
 }
@@ -136,7 +136,7 @@ func (c *Client) request(ctx context.Context, method, address string, body io.Re
 
 // BadAnswer is the error of an answer that makes no sense.
 func (c *Client) BadAnswer(err error) error {
-	return c.Error("BAD_RESPONSE", err, "gave an answer that cannot be used. An operator must see whether %s.url leads to it.", c.Settings)
+	return c.Error("BAD_RESPONSE", err, "returned an invalid response. Check %s.url in the server configuration.", c.Settings)
 }
 
 // Error is what is wrong with the service: "The NAME" goes on with the message.
@@ -153,11 +153,11 @@ func (c *Client) Broken(parent, within context.Context, err error) error {
 	}
 	switch {
 	case parent.Err() != nil:
-		return fmt.Errorf("ask %s: %w", c.Name, context.Cause(parent))
+		return fmt.Errorf("call %s: %w", c.Name, context.Cause(parent))
 	case errors.Is(err, context.DeadlineExceeded):
-		return c.Error("TIMEOUT", err, "did not answer in time.")
+		return c.Error("TIMEOUT", err, "timed out.")
 	}
-	return c.Error("UNAVAILABLE", err, "cannot be reached. An operator must see whether it runs, and whether %s.url leads to it.", c.Settings)
+	return c.Error("UNAVAILABLE", err, "is unreachable. Check that it is running and that %s.url is correct.", c.Settings)
 }
 
 // statusError is for an answer other than 200.
@@ -168,14 +168,14 @@ func (c *Client) statusError(resp *http.Response) error {
 	}
 	switch code := resp.StatusCode; {
 	case code == http.StatusTooManyRequests:
-		return c.Error("RATE_LIMITED", cause, "limits the rate of requests.")
+		return c.Error("RATE_LIMITED", cause, "is rate limiting requests.")
 	case code == http.StatusUnauthorized || code == http.StatusForbidden:
-		return c.Error("UNAUTHORIZED", cause, "refuses the key. An operator must put %s.api_key_file or %s right.", c.Settings, c.keyVariable())
+		return c.Error("UNAUTHORIZED", cause, "rejected the API key. Check %s.api_key_file or %s on the server.", c.Settings, c.keyVariable())
 	case code == http.StatusNotFound:
-		return c.Error("NOT_FOUND", cause, "does not have the model %q. An operator must add it there, or put %s.model or %[2]s.url right.", c.Model, c.Settings)
+		return c.Error("NOT_FOUND", cause, "does not have the model %q. Install the model there, or correct %s.model or %[2]s.url.", c.Model, c.Settings)
 	case code >= http.StatusInternalServerError || code == http.StatusRequestTimeout || code == http.StatusFailedDependency:
 		return c.Error("UNAVAILABLE", cause, "failed with status %d.", code)
 	default:
-		return c.Error("REJECTED", cause, "refuses all requests with status %d. An operator must see what its own log or its account page says.", code)
+		return c.Error("REJECTED", cause, "rejects all requests with status %d. Check the service's logs or account status.", code)
 	}
 }

@@ -64,7 +64,7 @@ func (w *Watch) Works() {
 		w.now = Outage{Back: w.worked}
 		w.breaker.Back()
 		w.stop()
-		w.log.Info(w.name + " is back")
+		w.log.Info(w.name + " has recovered")
 	}
 }
 
@@ -92,7 +92,7 @@ func (w *Watch) Away(err error) {
 // or when it wants to be. Whoever calls it holds the lock.
 func (w *Watch) note(err error, usual time.Duration) time.Duration {
 	if w.now.Err == nil || pipeline.ReasonOf(w.now.Err) != pipeline.ReasonOf(err) {
-		w.log.Warn(w.name+" is away; "+w.meanwhile, "error", err)
+		w.log.Warn(w.name+" is unavailable; "+w.meanwhile, "error", err)
 	}
 	asked, _ := RetryAfter(err)
 	pause := max(usual, asked)

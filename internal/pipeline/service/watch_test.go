@@ -55,7 +55,7 @@ func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
 		if s := w.State(); s.Err != nil || s.Back.Sub(start) != want[3] {
 			t.Errorf("in the end: %v, back after %v", s.Err, s.Back.Sub(start))
 		}
-		if text := log.String(); strings.Count(text, "\n") != 3 || !strings.Contains(text, "mail service is away; letters wait") || !strings.Contains(text, "is back") {
+		if text := log.String(); strings.Count(text, "\n") != 3 || !strings.Contains(text, "mail service is unavailable; letters wait") || !strings.Contains(text, "has recovered") {
 			t.Errorf("log:\n%s", text)
 		}
 		if s := b.State(); s.Phase != breaker.Closed {

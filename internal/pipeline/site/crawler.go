@@ -151,11 +151,11 @@ func (c *Crawler) get(ctx context.Context, u *url.URL, delay time.Duration, know
 func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Known, w io.Writer) (fetch.Meta, error) {
 	u := cleaned(p.URL)
 	if u == nil {
-		return fetch.Meta{}, notFound("the address cannot be read")
+		return fetch.Meta{}, notFound("the URL is malformed")
 	}
 	meta, err := c.get(ctx, u, l.robots.delay, known, w)
 	if err == nil && !l.scope.has(cleaned(meta.FinalURL)) {
-		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Message: fmt.Sprintf("the page leads out of the site, to %.500s", meta.FinalURL)}
+		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Message: fmt.Sprintf("the page redirects outside the site, to %.500s", meta.FinalURL)}
 	}
 	return meta, err
 }

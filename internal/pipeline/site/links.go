@@ -26,7 +26,7 @@ const (
 // may be others that nothing leads to, so the listing is partial.
 func (c *Crawler) follow(ctx context.Context, l *Listing, start *url.URL) error {
 	l.Partial, l.most = true, min(l.most, maxLinked)
-	l.note("the site has no sitemap: its pages were found by their links")
+	l.note("the site has no sitemap, so its pages were found by following links")
 	l.add(Page{URL: start.String()})
 	var none []string
 	for done := 0; done < len(l.Pages); {

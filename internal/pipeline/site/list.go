@@ -67,7 +67,7 @@ func (l *Listing) Allows(address string) bool {
 func (c *Crawler) List(ctx context.Context, address string, most int) (*Listing, error) {
 	u := cleaned(address)
 	if u == nil || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, notFound("the address is not http or https")
+		return nil, notFound("the URL must use http or https")
 	}
 	if most <= 0 {
 		most = MaxPages
@@ -80,10 +80,10 @@ func (c *Crawler) List(ctx context.Context, address string, most int) (*Listing,
 		return nil, err
 	}
 	if len(l.Pages) == 0 && len(l.Forbidden) > 0 {
-		return nil, &pipeline.Error{Stage: "list", Reason: ReasonForbidden, Message: "robots.txt asks not to fetch any page of the site"}
+		return nil, &pipeline.Error{Stage: "list", Reason: ReasonForbidden, Message: "robots.txt disallows every page of the site"}
 	}
 	if l.cut {
-		l.note("only the first %d pages are taken", l.most)
+		l.note("only the first %d pages are synced", l.most)
 	}
 	return l, nil
 }
@@ -161,7 +161,7 @@ func (l *Listing) checkFound(u *url.URL) error {
 		}
 	}
 	return &pipeline.Error{Stage: "list", Reason: ReasonSitemap,
-		Message: fmt.Sprintf("the sitemap lists no page below %s://%s%s; it has pages of %s", u.Scheme, u.Host, l.scope.folder, most)}
+		Message: fmt.Sprintf("the sitemap lists no pages under %s://%s%s; its pages are under %s", u.Scheme, u.Host, l.scope.folder, most)}
 }
 
 // add takes a page that is listed, if it belongs to the site and there is room.
@@ -191,7 +191,7 @@ func (l *Listing) add(p Page) {
 }
 
 // errFull ends a download of which enough is there.
-var errFull = errors.New("site: enough was read")
+var errFull = errors.New("site: stopped reading")
 
 // limited keeps the beginning of what is written.
 type limited struct {

@@ -24,7 +24,7 @@ func isNoSitemap(err error) bool { return pipeline.ReasonOf(err) == ReasonSitema
 func (c *Crawler) sitemap(ctx context.Context, l *Listing, at *url.URL, depth int) error {
 	if l.left == 0 || depth > maxDepth {
 		l.Partial = true
-		l.note("more than %d sitemaps, or indexes in indexes: the others are not read", maxSitemaps)
+		l.note("more than %d sitemaps, or nested sitemap indexes: the rest were skipped", maxSitemaps)
 		return nil
 	}
 	l.left--
@@ -45,7 +45,7 @@ func (c *Crawler) sitemap(ctx context.Context, l *Listing, at *url.URL, depth in
 		}
 		if err := c.sitemap(ctx, l, u, depth+1); err != nil {
 			l.Partial = true
-			l.note("%.200s was not read: %s", u, messageOf(err))
+			l.note("%.200s was skipped: %s", u, messageOf(err))
 		}
 	}
 	return ctx.Err()
@@ -56,7 +56,7 @@ func messageOf(err error) string {
 	if e, ok := errors.AsType[*pipeline.Error](err); ok {
 		return e.Message
 	}
-	return "it failed"
+	return "unknown error"
 }
 
 // read takes what one file lists, while it arrives.
@@ -83,7 +83,7 @@ func parse(r io.Reader, l *Listing, inner *[]string) error {
 	if magic, _ := in.Peek(2); string(magic) == "\x1f\x8b" {
 		unpacked, err := gzip.NewReader(in)
 		if err != nil {
-			return sitemapError("it is no gzip")
+			return sitemapError("invalid gzip data")
 		}
 		in = bufio.NewReader(unpacked)
 	}
@@ -95,7 +95,7 @@ func parse(r io.Reader, l *Listing, inner *[]string) error {
 	err := parseXML(body, l, inner)
 	if body.N == 0 {
 		l.Partial = true
-		l.note("a sitemap has more than %d MiB: the rest is not read", maxSitemap>>20)
+		l.note("a sitemap is larger than %d MiB: the rest was skipped", maxSitemap>>20)
 		return nil
 	}
 	return err
@@ -115,7 +115,7 @@ func parseLines(r io.Reader, l *Listing) error {
 		}
 	}
 	if lines.Err() != nil || !found {
-		return sitemapError("it lists no address")
+		return sitemapError("it lists no URLs")
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 			return nil
 		}
 		if err != nil {
-			return sitemapError("it is no XML")
+			return sitemapError("invalid XML")
 		}
 		start, ok := t.(xml.StartElement)
 		if !ok {
@@ -173,7 +173,7 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 		name := start.Name.Local
 		if root == "" {
 			if root = name; root != "urlset" && root != "sitemapindex" {
-				return sitemapError("it is another kind of file")
+				return sitemapError("the file is not a sitemap")
 			}
 			continue
 		}
@@ -182,7 +182,7 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 			continue
 		}
 		if err := d.DecodeElement(&e, &start); err != nil {
-			return sitemapError("it is no XML")
+			return sitemapError("invalid XML")
 		}
 		if name == "sitemap" {
 			if len(*inner) < maxSitemaps+1 {

@@ -103,7 +103,7 @@ func (c *Codec) Unpack(stored []byte, packed bool, sum uint32) ([]byte, error) {
 		}
 	}
 	if c.Sum(b) != sum {
-		return nil, fmt.Errorf("%w: checksum differs", journal.ErrCorrupt)
+		return nil, fmt.Errorf("%w: checksum mismatch", journal.ErrCorrupt)
 	}
 	return b, nil
 }
@@ -125,7 +125,7 @@ func (c *Codec) Vectors(v *journal.Vectors) ([]byte, error) {
 		return c.PackVectors(v.Data)
 	}
 	if !Sealed(v.Sealed) {
-		return nil, fmt.Errorf("codec: vectors said to be sealed are not")
+		return nil, fmt.Errorf("codec: vectors are marked as encrypted but are not")
 	}
 	return v.Sealed, nil
 }
@@ -183,7 +183,7 @@ func (c *Codec) UnpackVectors(b []byte) ([][]float32, error) {
 	}
 	body, tail := b[:len(b)-vectorTail], b[len(b)-vectorTail:]
 	if c.Sum(body) != binary.LittleEndian.Uint32(tail) {
-		return nil, fmt.Errorf("%w: vectors: checksum differs", journal.ErrCorrupt)
+		return nil, fmt.Errorf("%w: vectors: checksum mismatch", journal.ErrCorrupt)
 	}
 	windows := int(binary.LittleEndian.Uint16(body[2:]))
 	dims := int(binary.LittleEndian.Uint32(body[4:]))

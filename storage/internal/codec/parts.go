@@ -55,7 +55,7 @@ func (r *partReader) ask(buf []byte) {
 	go func() {
 		data, err := r.Fetch(n, buf)
 		if err == nil && len(data) == 0 {
-			err = fmt.Errorf("%w: %s lacks parts", journal.ErrCorrupt, r.Name)
+			err = fmt.Errorf("%w: %s has missing parts", journal.ErrCorrupt, r.Name)
 		}
 		done <- fetched{data, err}
 	}()

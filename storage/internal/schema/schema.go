@@ -15,7 +15,7 @@ import (
 
 // ErrChanged says that a migration which a database has is another than the one of the
 // same number that this binary knows.
-var ErrChanged = errors.New("schema: a migration was changed after the database had run it")
+var ErrChanged = errors.New("schema: a migration was modified after it was applied")
 
 // Migration is one file.
 type Migration struct {

@@ -82,7 +82,7 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
   await expect(owned("n1").or(owned("n2"))).toHaveCount(bases.length);
 
   process.kill(Number(cluster.nodes[1]?.pid), "SIGKILL");
-  await expect(card("n2")).toContainText(/dead|does not answer/);
+  await expect(card("n2")).toContainText(/dead|not responding/);
   // It is started again, and takes a share.
   await expect(card("n2")).toContainText(/live.*started.*Partitions[45]\d %/);
 });

@@ -52,7 +52,7 @@ test("C8 J1: use, content and unanswered questions; a viewer sees no questions",
   await press(page, "Add as test question", "link");
   await expect(page.getByRole("textbox", { name: "Question" })).toHaveValue("Zebras?");
   await press(page, "Save");
-  await expect(page.getByRole("alert")).toContainText("needs a document");
+  await expect(page.getByRole("alert")).toContainText("requires an expected document");
 
   await open("/kbs/office/quality/unanswered", { tenant: server.caller(admin.tenant, "viewer") });
   await expect(page.getByRole("heading", { name: "Index health" })).toBeVisible();

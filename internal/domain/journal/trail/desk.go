@@ -99,11 +99,11 @@ func (d *Desk) blame(ctx context.Context, tenant string, err error) {
 	switch {
 	case errors.Is(err, journal.ErrChain):
 		d.broken.Add(1)
-		d.Logger.Error("the audit of a tenant contradicts its last checkpoint: it is not signed, and nothing of it retired; look at granary audit verify",
+		d.Logger.Error("tenant's audit log does not match its last checkpoint; signing and retention are paused; run granary audit verify",
 			"tenant", tenant, "error", err)
 	case ctx.Err() == nil:
 		d.failed.Add(1)
-		d.Logger.Warn("no checkpoint of an audit", "tenant", tenant, "error", err)
+		d.Logger.Warn("failed to create an audit log checkpoint", "tenant", tenant, "error", err)
 	}
 }
 
@@ -176,7 +176,7 @@ func (d *Desk) each(ctx context.Context, do func(tenant string)) {
 		if err != nil {
 			if ctx.Err() == nil {
 				d.failed.Add(1)
-				d.Logger.Warn("no checkpoints of audits", "error", err)
+				d.Logger.Warn("failed to create audit log checkpoints", "error", err)
 			}
 			return
 		}

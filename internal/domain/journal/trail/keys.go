@@ -65,7 +65,7 @@ func ParseSigner(text []byte) (*Signer, error) {
 			k, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 			key, ok := k.(ed25519.PrivateKey)
 			if err != nil || !ok || s.key != nil {
-				return nil, fmt.Errorf("%w: one private key is needed", ErrKey)
+				return nil, fmt.Errorf("%w: exactly one private key is required", ErrKey)
 			}
 			s.key = key
 		case "PUBLIC KEY":
@@ -73,12 +73,12 @@ func ParseSigner(text []byte) (*Signer, error) {
 				return nil, err
 			}
 		default:
-			return nil, fmt.Errorf("%w: a block %q", ErrKey, block.Type)
+			return nil, fmt.Errorf("%w: unexpected block %q", ErrKey, block.Type)
 		}
 	}
 	public, ok := s.key.Public().(ed25519.PublicKey)
 	if len(s.key) == 0 || !ok {
-		return nil, fmt.Errorf("%w: there is no private key", ErrKey)
+		return nil, fmt.Errorf("%w: no private key found", ErrKey)
 	}
 	s.public[keyID(public)] = public
 	return s, nil
@@ -93,14 +93,14 @@ func ParsePublicKeys(text []byte) (PublicKeys, error) {
 			break
 		}
 		if block.Type != "PUBLIC KEY" {
-			return nil, fmt.Errorf("%w: a block %q", ErrKey, block.Type)
+			return nil, fmt.Errorf("%w: unexpected block %q", ErrKey, block.Type)
 		}
 		if err := out.add(block.Bytes); err != nil {
 			return nil, err
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("%w: there is no public key", ErrKey)
+		return nil, fmt.Errorf("%w: no public key found", ErrKey)
 	}
 	return out, nil
 }
@@ -109,7 +109,7 @@ func (p PublicKeys) add(der []byte) error {
 	k, err := x509.ParsePKIXPublicKey(der)
 	key, ok := k.(ed25519.PublicKey)
 	if err != nil || !ok {
-		return fmt.Errorf("%w: a public key", ErrKey)
+		return fmt.Errorf("%w: invalid public key", ErrKey)
 	}
 	p[keyID(key)] = key
 	return nil

@@ -98,7 +98,7 @@ func (m *Maker) folded(ctx context.Context, tenant string) (last journal.Checkpo
 		return last, s, err
 	}
 	if len(page) == 0 || page[0].Number != head.Seq || !bytes.Equal(hashOf(page[0]), head.Hash) {
-		return last, s, fmt.Errorf("%w: checkpoint %d of tenant %s is not the one that was made", journal.ErrChain, head.Seq, tenant)
+		return last, s, fmt.Errorf("%w: checkpoint %d of tenant %s does not match its recorded hash", journal.ErrChain, head.Seq, tenant)
 	}
 	last = page[0]
 	b, err := parseBody(last)
@@ -124,7 +124,7 @@ func (m *Maker) folded(ctx context.Context, tenant string) (last journal.Checkpo
 		}
 	}
 	if !bytes.Equal(s.heads.root(), b.Root) {
-		return last, s, fmt.Errorf("%w: the checkpoints of tenant %s do not add up", journal.ErrChain, tenant)
+		return last, s, fmt.Errorf("%w: the checkpoints of tenant %s are inconsistent", journal.ErrChain, tenant)
 	}
 	return last, s, nil
 }
@@ -217,7 +217,7 @@ func (m *Maker) continues(ctx context.Context, tenant string, was, now Head) err
 	if was.Seq == 0 {
 		return nil
 	}
-	broken := fmt.Errorf("%w: %s of tenant %s does not go on from what the last checkpoint has of it", journal.ErrChain, was.Chain, tenant)
+	broken := fmt.Errorf("%w: %s of tenant %s does not continue from the last checkpoint", journal.ErrChain, was.Chain, tenant)
 	if now.Seq < was.Seq || now.Erased < was.Erased {
 		return broken
 	}

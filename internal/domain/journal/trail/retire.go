@@ -187,7 +187,7 @@ func (m *Maker) dueOf(ctx context.Context, tenant, stream string, h Head, before
 				return to, false, err
 			}
 			if a.Seq == h.Seq && !bytes.Equal(a.Hash, h.Hash) {
-				return to, false, fmt.Errorf("%w: %s of tenant %s is not what the last checkpoint has of it", journal.ErrChain, h.Chain, tenant)
+				return to, false, fmt.Errorf("%w: %s of tenant %s does not match the last checkpoint", journal.ErrChain, h.Chain, tenant)
 			}
 		}
 		if len(page) < pageLength {
@@ -211,7 +211,7 @@ func (m *Maker) dueCheckpoints(ctx context.Context, tenant string, base int64, b
 			case err != nil:
 				return 0, false, err
 			case c.Number != after+1, prev != nil && !bytes.Equal(b.Prev, prev):
-				return 0, false, fmt.Errorf("%w: checkpoint %d of tenant %s is missing, or another", journal.ErrChain, after+1, tenant)
+				return 0, false, fmt.Errorf("%w: checkpoint %d of tenant %s is missing or was replaced", journal.ErrChain, after+1, tenant)
 			case !b.Time.Before(before):
 				return full, false, nil
 			}

@@ -187,7 +187,7 @@ func TestI1_RemovedSwappedForgedAndReplayedRowsAreNamed(t *testing.T) {
 			if r := w.verify(); !names(r, c.chain, c.seq) || r.Problems[0].Chain != c.chain {
 				w.Errorf("%s: %v", c.what, r.Problems)
 			}
-			if strings.Contains(c.what, "set back") { // what contradicts the last checkpoint is not signed
+			if strings.Contains(c.what, "rolled back") { // what contradicts the last checkpoint is not signed
 				w.accesses("n#3", 1)
 				if _, _, err := w.maker.Make(w.Context(), "acme"); !errors.Is(err, journal.ErrChain) {
 					w.Errorf("%s: the next checkpoint: %v", c.what, err)

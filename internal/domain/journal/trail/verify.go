@@ -67,11 +67,11 @@ func (r *Report) Expect(known string) {
 	number, hash, ok := strings.Cut(known, ":")
 	n, err := strconv.ParseInt(number, 10, 64)
 	if !ok || err != nil {
-		r.Problems = append(r.Problems, Problem{Chain: "checkpoints", What: "what was expected is not number:hash"})
+		r.Problems = append(r.Problems, Problem{Chain: "checkpoints", What: "the expected checkpoint must have the form number:hash"})
 		return
 	}
 	if got, there := r.hashes[n]; !there || hex.EncodeToString(got) != strings.ToLower(hash) {
-		r.Problems = append(r.Problems, Problem{Chain: "checkpoints", Seq: n, What: "is not the one that is known from before: the store was set back, or made again"})
+		r.Problems = append(r.Problems, Problem{Chain: "checkpoints", Seq: n, What: "does not match the expected checkpoint: the store was rolled back or recreated"})
 	}
 }
 
@@ -132,11 +132,11 @@ func (v *Verifier) problem(chain string, seq int64, format string, args ...any) 
 // Add takes the next item.
 func (v *Verifier) Add(i Item) {
 	if v.ended {
-		v.problem("export", v.items, "there is more behind its end")
+		v.problem("export", v.items, "unexpected data after the end marker")
 		return
 	}
 	if (i.Header != nil) == v.begun {
-		v.problem("export", v.items, "the header is not the first item, or not the only one")
+		v.problem("export", v.items, "the header is duplicated or is not the first item")
 		return
 	}
 	switch {
@@ -155,7 +155,7 @@ func (v *Verifier) Add(i Item) {
 	case i.Access != nil:
 		v.access(i.Access)
 	case i.Unreadable != nil:
-		v.problem(i.Unreadable.Chain, i.Unreadable.Seq, "the row cannot be opened: it was changed, or belongs elsewhere")
+		v.problem(i.Unreadable.Chain, i.Unreadable.Seq, "the row cannot be decrypted: it was modified or moved")
 		if v.cur != nil && v.cur.chain == i.Unreadable.Chain {
 			v.cur.at = journal.Chain{Seq: i.Unreadable.Seq}
 			v.cur.broken = true
@@ -164,7 +164,7 @@ func (v *Verifier) Add(i Item) {
 		v.end(*i.End)
 		return
 	default:
-		v.problem("export", v.items, "an item that says nothing")
+		v.problem("export", v.items, "empty item")
 	}
 	v.items++
 }
@@ -172,7 +172,7 @@ func (v *Verifier) Add(i Item) {
 func (v *Verifier) header(h Header) {
 	v.begun, v.want, v.report.Tenant = true, h, h.Tenant
 	if h.Format != Format {
-		v.problem("export", 0, "its format is %q, this verifier knows %q", h.Format, Format)
+		v.problem("export", 0, "unsupported format %q; this verifier reads %q", h.Format, Format)
 	}
 }
 
@@ -194,7 +194,7 @@ func (v *Verifier) checkpoint(c Checkpoint) {
 	case !known:
 		v.problem("checkpoints", c.Number, "signed with the unknown key %q", c.KeyID)
 	case !ed25519.Verify(key, signed(c.Body), c.Signature):
-		v.problem("checkpoints", c.Number, "the signature is not of this checkpoint")
+		v.problem("checkpoints", c.Number, "invalid checkpoint signature")
 	}
 	b, err := parseBody(full)
 	switch {
@@ -202,17 +202,17 @@ func (v *Verifier) checkpoint(c Checkpoint) {
 		v.problem("checkpoints", c.Number, "cannot be read")
 		return
 	case b.Tenant != v.report.Tenant:
-		v.problem("checkpoints", c.Number, "is of tenant %q", b.Tenant)
+		v.problem("checkpoints", c.Number, "belongs to tenant %q", b.Tenant)
 		return
 	case b.Number != c.Number:
-		v.problem("checkpoints", c.Number, "is checkpoint %d: an old one stands in its place", b.Number)
+		v.problem("checkpoints", c.Number, "was replaced with checkpoint %d", b.Number)
 		return
 	case c.Number == v.report.First && c.Number > 1 && b.FullAt != b.Number:
-		v.problem("checkpoints", c.Number, "does not say enough to begin with, and the one before it is missing")
+		v.problem("checkpoints", c.Number, "cannot be verified without the previous checkpoint, which is missing")
 	case !bytes.Equal(b.Prev, v.prev) && (c.Number != v.report.First || c.Number == 1):
-		v.problem("checkpoints", c.Number, "does not follow the one before it")
+		v.problem("checkpoints", c.Number, "does not link to the previous checkpoint")
 	case b.Time.Before(v.last.Time):
-		v.problem("checkpoints", c.Number, "is older than the one before it")
+		v.problem("checkpoints", c.Number, "is older than the previous checkpoint")
 	}
 	if c.Number == v.report.First {
 		v.report.FirstTime = b.Time
@@ -232,7 +232,7 @@ func (v *Verifier) fold(b body) {
 	for _, h := range b.Heads {
 		was := v.folds[h.Chain]
 		if h.Seq < was.Seq || h.Erased < max(was.Erased, v.over[h.Chain].Seq) {
-			v.problem("checkpoints", b.Number, "%s goes back from %d to %d", h.Chain, was.Seq, h.Seq)
+			v.problem("checkpoints", b.Number, "%s moves backwards from %d to %d", h.Chain, was.Seq, h.Seq)
 		}
 		v.folds[h.Chain] = h
 		if v.marks[h.Chain] == nil {
@@ -243,7 +243,7 @@ func (v *Verifier) fold(b body) {
 		}
 	}
 	if b.Chains != len(v.folds) || !bytes.Equal(b.Root, v.folds.root()) {
-		v.problem("checkpoints", b.Number, "the heads do not add up to what it says of all chains")
+		v.problem("checkpoints", b.Number, "the chain heads do not match the checkpoint's digest")
 	}
 }
 
@@ -254,15 +254,15 @@ func (v *Verifier) checkpointsEnd() {
 	}
 	v.noted = true
 	if first := v.report.First; first > 1 && first > v.last.Base {
-		v.problem("checkpoints", 1, "missing, and all up to %d: none says that they are retired", first-1)
+		v.problem("checkpoints", 1, "missing up to %d, and no checkpoint records their removal by retention", first-1)
 	}
 	switch {
 	case v.report.Last < v.want.Checkpoints:
-		v.problem("checkpoints", v.report.Last+1, "missing: %d were made", v.want.Checkpoints)
+		v.problem("checkpoints", v.report.Last+1, "missing: %d were created", v.want.Checkpoints)
 	case v.report.Last == v.want.Checkpoints && !bytes.Equal(v.report.LastHash, v.want.Hash):
-		v.problem("checkpoints", v.report.Last, "is not the one that was made")
+		v.problem("checkpoints", v.report.Last, "does not match its recorded hash")
 	case v.want.Checkpoints == 0 && v.report.Last > 1:
-		v.problem("checkpoints", v.report.Last, "the note of how many were made is gone")
+		v.problem("checkpoints", v.report.Last, "the record of the checkpoint count is missing")
 	}
 }
 
@@ -280,10 +280,10 @@ func (v *Verifier) shut() {
 	switch {
 	case w == nil:
 	case w.stream.Stream == "":
-		v.problem("export", v.items, "%s has no end", w.chain)
+		v.problem("export", v.items, "%s has no end marker", w.chain)
 	default:
 		if w.at.Seq < w.stream.Seq {
-			v.problem(w.chain, w.at.Seq+1, "the tail is missing: the head of the stream has %d", w.stream.Seq)
+			v.problem(w.chain, w.at.Seq+1, "the tail is missing: the stream head is at %d", w.stream.Seq)
 		}
 		v.tail(w)
 	}
@@ -293,7 +293,7 @@ func (v *Verifier) shut() {
 func (v *Verifier) compare(seq int64, hash []byte) {
 	m, ok := v.marks[v.cur.chain][seq]
 	if ok && !bytes.Equal(m.hash, hash) {
-		v.problem(v.cur.chain, seq, "is not what checkpoint %d says stood here", m.checkpoint)
+		v.problem(v.cur.chain, seq, "does not match checkpoint %d", m.checkpoint)
 	}
 	if ok && seq == v.folds[v.cur.chain].Seq {
 		v.report.Uncovered -= seq - v.cur.from
@@ -306,7 +306,7 @@ func (v *Verifier) end(e End) {
 	v.shut()
 	v.ended = true
 	if e.Items != v.items {
-		v.problem("export", v.items, "%d items of %d are there", v.items, e.Items)
+		v.problem("export", v.items, "found %d of %d items", v.items, e.Items)
 	}
 	for _, chain := range sortedKeys(v.over) {
 		if !v.seen[chain] {
@@ -315,7 +315,7 @@ func (v *Verifier) end(e End) {
 	}
 	for _, chain := range sortedKeys(v.folds) {
 		if !v.seen[chain] {
-			v.problem(chain, 1, "the chain is missing: checkpoint %d has it up to %d", v.marks[chain][v.folds[chain].Seq].checkpoint, v.folds[chain].Seq)
+			v.problem(chain, 1, "the chain is missing: checkpoint %d covers it up to %d", v.marks[chain][v.folds[chain].Seq].checkpoint, v.folds[chain].Seq)
 		}
 	}
 }
@@ -323,7 +323,7 @@ func (v *Verifier) end(e End) {
 // Report gives what was found, when all items were added.
 func (v *Verifier) Report() *Report {
 	if !v.ended {
-		v.problem("export", v.items, "it was cut: there is no end")
+		v.problem("export", v.items, "truncated: the end marker is missing")
 		v.ended = true
 	}
 	v.report.Uncovered = max(0, v.report.Uncovered)
@@ -348,11 +348,11 @@ func Read(r io.Reader, keys PublicKeys) (*Report, error) {
 		case err == nil:
 			v.Add(i)
 		case errors.As(err, &syntax), errors.As(err, &wrong), errors.Is(err, io.ErrUnexpectedEOF), v.begun:
-			v.problem("export", v.items, "cannot be read on from here: %v", err)
+			v.problem("export", v.items, "unreadable from this point: %v", err)
 			v.ended = true
 			return v.Report(), nil
 		default:
-			return nil, fmt.Errorf("trail: not an export: %w", err)
+			return nil, fmt.Errorf("trail: not an audit log export: %w", err)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func (v *Verifier) journal(j Journal) {
 		v.compare(j.Erased, j.Anchor)
 	}
 	if folded := v.folds[w.chain]; j.Erased < folded.Erased {
-		v.problem(w.chain, j.Erased, "a checkpoint says it was erased up to %d", folded.Erased)
+		v.problem(w.chain, j.Erased, "a checkpoint records it as erased up to %d", folded.Erased)
 	}
 }
 
@@ -40,14 +40,14 @@ func (v *Verifier) event(e *Event) {
 		v.problem(w.chain, e.Seq, "the event has no hash")
 	case w.broken: // what it follows cannot be known
 	case !bytes.Equal(e.link(w.at.Hash, id), e.Hash):
-		v.problem(w.chain, e.Seq, "what the event says, or what is before it, is not under its hash")
+		v.problem(w.chain, e.Seq, "hash mismatch: this event or an earlier one was modified")
 	}
 	v.step(e.Seq, e.Hash)
 	if e.Seq == w.row.Head && !bytes.Equal(e.Hash, w.row.Hash) {
-		v.problem(w.chain, e.Seq, "the owner row has another hash of it")
+		v.problem(w.chain, e.Seq, "the hash does not match the owner row")
 	}
 	if e.Seq == w.row.Snapshot && len(w.row.SnapshotHash) > 0 && !bytes.Equal(e.Hash, w.row.SnapshotHash) {
-		v.problem(w.chain, e.Seq, "the snapshot has another hash of it")
+		v.problem(w.chain, e.Seq, "the hash does not match the snapshot")
 	}
 }
 
@@ -59,7 +59,7 @@ func (v *Verifier) gap(w *walk, seq int64) {
 	case seq == w.at.Seq+2:
 		v.problem(w.chain, seq-1, "is missing")
 	default:
-		v.problem(w.chain, w.at.Seq+1, "is missing, and all up to %d", seq-1)
+		v.problem(w.chain, w.at.Seq+1, "missing up to %d", seq-1)
 	}
 	w.broken = true
 }
@@ -73,7 +73,7 @@ func (v *Verifier) step(seq int64, hash []byte) {
 func (v *Verifier) journalEnd(end Journal) {
 	w := v.cur
 	if w == nil || w.row.Kind != end.Kind || w.row.ID != end.ID {
-		v.problem("export", v.items, "the end of a journal outside of it")
+		v.problem("export", v.items, "a journal end marker outside of its journal")
 		return
 	}
 	v.cur = nil
@@ -83,20 +83,20 @@ func (v *Verifier) journalEnd(end Journal) {
 	}
 	switch {
 	case w.at.Seq > end.Head:
-		v.problem(w.chain, end.Head+1, "goes on to %d, its owner row ends at %d", w.at.Seq, end.Head)
+		v.problem(w.chain, end.Head+1, "continues to %d, but its owner row ends at %d", w.at.Seq, end.Head)
 	case w.at.Seq < w.row.Head:
-		v.problem(w.chain, w.at.Seq+1, "the tail is missing: the owner row has %d", w.row.Head)
+		v.problem(w.chain, w.at.Seq+1, "the tail is missing: the owner row is at %d", w.row.Head)
 	}
 	v.tail(w)
 	if w.row.Snapshot > w.at.Seq {
-		v.problem(w.chain, w.row.Snapshot, "the snapshot is of a place the journal has not reached")
+		v.problem(w.chain, w.row.Snapshot, "the snapshot is ahead of the journal")
 	}
 }
 
 // tail tells what checkpoints have beyond the end of a chain.
 func (v *Verifier) tail(w *walk) {
 	if folded := v.folds[w.chain]; folded.Seq > w.at.Seq {
-		v.problem(w.chain, w.at.Seq+1, "the tail is missing: checkpoint %d has %d", v.marks[w.chain][folded.Seq].checkpoint, folded.Seq)
+		v.problem(w.chain, w.at.Seq+1, "the tail is missing: checkpoint %d is at %d", v.marks[w.chain][folded.Seq].checkpoint, folded.Seq)
 	}
 }
 
@@ -139,10 +139,10 @@ func (v *Verifier) access(a *Access) {
 		v.gap(w, a.Seq)
 	}
 	if !w.broken && !bytes.Equal(a.link(w.at.Hash, v.report.Tenant, w.stream.Stream), a.Hash) {
-		v.problem(w.chain, a.Seq, "what the record says, or what is before it, is not under its hash")
+		v.problem(w.chain, a.Seq, "hash mismatch: this record or an earlier one was modified")
 	}
 	v.step(a.Seq, a.Hash)
 	if a.Seq == w.stream.Seq && !bytes.Equal(a.Hash, w.stream.Hash) {
-		v.problem(w.chain, a.Seq, "the head of the stream has another hash of it")
+		v.problem(w.chain, a.Seq, "the hash does not match the stream head")
 	}
 }
