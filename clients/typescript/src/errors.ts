@@ -95,7 +95,9 @@ export class AddFailed<Added> extends Error {
     readonly failures: Map<string, unknown>,
   ) {
     const [first] = failures;
-    super(`${failures.size} of ${added.length + failures.size} sources failed; first error: ${first?.[0]}: ${first?.[1]}`);
+    super(
+      `${failures.size} of ${added.length + failures.size} sources failed; first error: ${first?.[0]}: ${first?.[1]}`,
+    );
   }
 }
 

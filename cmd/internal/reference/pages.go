@@ -198,6 +198,8 @@ func limits(s *schema) (all []string) {
 			all = append(all, fmt.Sprintf("%d to %d %s", least, most, what))
 		case most > 0:
 			all = append(all, fmt.Sprintf("at most %d %s", most, what))
+		case least == 1:
+			all = append(all, "not empty")
 		case least > 0:
 			all = append(all, fmt.Sprintf("at least %d %s", least, what))
 		}
