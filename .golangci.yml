@@ -40,13 +40,78 @@ linters:
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
             - {pkg: github.com/asynkron/protoactor-go, desc: "only in actors and cluster"}
         actors:
-          files: ["**/actors/*.go", "**/actors/supervise/*.go", "!$test"]
+          files: ["**/actors/*.go", "**/actors/**/*.go", "!$test"]
           deny:
             - {pkg: granary.dev/granary/cluster, desc: "actors and cluster never import each other"}
             - {pkg: granary.dev/granary/gateway, desc: "nothing imports upwards"}
             - {pkg: granary.dev/granary/storage, desc: "ports are declared beside their consumer"}
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
-        tokens:
+        # Each package below actors may import only these others of them.
+        actors-wire:
+          files: ["**/actors/internal/wire/*.go", "!$test"]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-storeio:
+          files: ["**/actors/internal/storeio/*.go", "!$test"]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-models:
+          files: ["**/actors/models/*.go", "!$test"]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-sched:
+          files: ["**/actors/sched/*.go", "!$test"]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-supervise:
+          files: ["**/actors/supervise/*.go", "!$test"]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-grain:
+          files: ["**/actors/grain/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/internal/wire]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-ingest:
+          files: ["**/actors/ingest/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/models, granary.dev/granary/actors/sched, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-retrieval:
+          files: ["**/actors/retrieval/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/models, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-webhook:
+          files: ["**/actors/webhook/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-kbindex:
+          files: ["**/actors/kbindex/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-sitesync:
+          files: ["**/actors/sitesync/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-drafts:
+          files: ["**/actors/drafts/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/models, granary.dev/granary/actors/sched, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-tenantgrain:
+          files: ["**/actors/tenantgrain/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/models, granary.dev/granary/actors/sched, granary.dev/granary/actors/webhook, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-kbgrain:
+          files: ["**/actors/kbgrain/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sitesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        internal:
+          files: ["**/internal/{domain,pipeline,search,breaker,cache,tracing}/**", "!$test"]
+          deny:
+            - {pkg: granary.dev/granary/actors, desc: "plain packages know no actor"}
+        ratelimit:
           files: ["**/actors/ratelimit/*.go", "!$test"]
           list-mode: strict
           allow: [$gostd, granary.dev/granary/internal/domain/kb]
@@ -68,6 +133,11 @@ linters:
         cluster:
           files: ["**/cluster/*.go", "!$test"]
           deny:
+            - {pkg: granary.dev/granary/internal/domain, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/pipeline, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/search, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/cache, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/breaker, desc: "the cluster knows no grain by name"}
             - {pkg: granary.dev/granary/actors, desc: "actors and cluster never import each other"}
             - {pkg: granary.dev/granary/gateway, desc: "nothing imports upwards"}
             - {pkg: granary.dev/granary/storage, desc: "nothing imports upwards"}
@@ -75,6 +145,11 @@ linters:
         transport:
           files: ["**/cluster/transport/*.go", "!$test"]
           deny:
+            - {pkg: granary.dev/granary/internal/domain, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/pipeline, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/search, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/cache, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/breaker, desc: "the cluster knows no grain by name"}
             - {pkg: granary.dev/granary/actors, desc: "the transport knows addresses and encoded messages"}
             - {pkg: granary.dev/granary/cluster, desc: "nothing imports upwards"}
             - {pkg: granary.dev/granary/gateway, desc: "nothing imports upwards"}
@@ -84,6 +159,11 @@ linters:
         gossip:
           files: ["**/cluster/gossip/*.go", "!$test"]
           deny:
+            - {pkg: granary.dev/granary/internal/domain, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/pipeline, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/search, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/cache, desc: "the cluster knows no grain by name"}
+            - {pkg: granary.dev/granary/internal/breaker, desc: "the cluster knows no grain by name"}
             - {pkg: granary.dev/granary/actors, desc: "actors and cluster never import each other"}
             - {pkg: granary.dev/granary/gateway, desc: "nothing imports upwards"}
             - {pkg: granary.dev/granary/storage, desc: "nothing imports upwards"}
@@ -92,6 +172,7 @@ linters:
         storage:
           files: ["**/storage/**/*.go", "!$test"]
           deny:
+            - {pkg: granary.dev/granary/actors, desc: "adapters know the ports and the domain only"}
             - {pkg: granary.dev/granary/internal/search, desc: "adapters know the ports and the domain only"}
             - {pkg: granary.dev/granary/internal/pipeline, desc: "adapters know the ports and the domain only"}
             - {pkg: granary.dev/granary/gateway, desc: "nothing imports upwards"}
@@ -103,6 +184,7 @@ linters:
           deny:
             - {pkg: granary.dev/granary/cluster, desc: "the gateway reaches grains through its own port"}
             - {pkg: granary.dev/granary/storage, desc: "ports are declared beside their consumer"}
+            - {pkg: granary.dev/granary/actors, desc: "the gateway knows the API and the domain's errors"}
             - {pkg: granary.dev/granary/internal/search, desc: "the gateway knows the API and the domain's errors"}
             - {pkg: granary.dev/granary/internal/pipeline, desc: "the gateway knows the API and the domain's errors"}
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
@@ -138,6 +220,11 @@ linters:
           allow: [granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/journal/trail, granary.dev/granary/cluster/scaling/backtest,
             granary.dev/granary/gateway/mcp/tools, granary.dev/granary/internal/domain/quality$]
           deny:
+            - {pkg: granary.dev/granary/internal/domain, desc: "the command line is a client of the public API"}
+            - {pkg: granary.dev/granary/internal/pipeline, desc: "the command line is a client of the public API"}
+            - {pkg: granary.dev/granary/internal/search, desc: "the command line is a client of the public API"}
+            - {pkg: granary.dev/granary/internal/cache, desc: "the command line is a client of the public API"}
+            - {pkg: granary.dev/granary/internal/breaker, desc: "the command line is a client of the public API"}
             - {pkg: granary.dev/granary/actors, desc: "the command line is a client of the public API"}
             - {pkg: granary.dev/granary/gateway, desc: "the command line is a client of the public API"}
             - {pkg: granary.dev/granary/cluster, desc: "the command line is a client of the public API"}

@@ -21,6 +21,7 @@ import (
 // D1: a search that is asked again gets what it would get without a cache, whatever was
 // written, deleted, set or has expired meanwhile. An explained search is never cached.
 func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble(t, setup{cached: true, waker: true}, func(t *testing.T, w *world) {
@@ -44,6 +45,7 @@ func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
 
 // D1: other questions get the texts of hits from memory, and these go with their document.
 func TestTextsOfHitsAreKeptUntilTheNextChange_D1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{cached: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		if err := c.addFor("doc", page("alpha beta", 2), time.Hour); err != nil {
@@ -73,6 +75,7 @@ func TestTextsOfHitsAreKeptUntilTheNextChange_D1(t *testing.T) {
 // D1: the same holds where the node's own memory keeps nothing, and what a search found comes
 // from the cache that nodes share, some of it put there by an earlier life of the node.
 func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			shared := &storagetest.SharedCache{}

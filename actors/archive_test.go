@@ -19,6 +19,7 @@ func (c *client) export(r *nodev1.ReadExport) (*nodev1.ExportPage, error) {
 // kept until it was read, what was deleted is not; and an export that nobody reads any
 // more keeps nothing.
 func TestExportIsOfOneRevision_I3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		var blobs []string
@@ -63,6 +64,7 @@ func TestExportIsOfOneRevision_I3(t *testing.T) {
 // I3: an import that nobody carries on erases what it has made, also after a crash;
 // one that ended stays.
 func TestAnImportThatIsCutOffErasesItself_I3(t *testing.T) {
+	t.Parallel()
 	begin := func(c *client) *granaryv1.KnowledgeBase {
 		r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{
 			Archive: "hash", Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: c.id}}}})

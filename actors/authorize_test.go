@@ -45,6 +45,7 @@ func (w *world) listedFor(workspace string, grants ...*nodev1.Grant) map[string]
 }
 
 func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.workspaces("legal")
 		c := w.kb("plans")
@@ -111,6 +112,7 @@ func sameAnswer(a, b error) bool {
 }
 
 func TestMovingAKnowledgeBaseNeedsAnAdminOfBothWorkspacesAndTheListFollows_B1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.workspaces("legal")
 		c := w.created("plans")

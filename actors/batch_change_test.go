@@ -35,6 +35,7 @@ func (c *client) addAllReady(ids ...string) {
 }
 
 func TestJ1_AListIsCountedAndBeginsAnywhere(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("a")
 		c.addAllReady("Note1", "plan", "note2", "NOTE3")
@@ -59,6 +60,7 @@ func TestJ1_AListIsCountedAndBeginsAnywhere(t *testing.T) {
 }
 
 func TestJ1_ManyDocumentsAreChangedButForThoseThatAreNotMeant(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("a")
 		c.addAllReady("note1", "note2", "plan")
@@ -85,6 +87,7 @@ func TestJ1_ManyDocumentsAreChangedButForThoseThatAreNotMeant(t *testing.T) {
 }
 
 func TestJ1_MetadataOfManyIsEditedPageByPageAndKeepsTheRest(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("a")
 		for i := range 40 {

@@ -57,6 +57,7 @@ func lastOf(name string) string {
 }
 
 func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{children: 1}, func(t *testing.T, w *world) {
 		c := w.created("a")
 		c.mustAdd("other", page("other", 1))
@@ -105,6 +106,7 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 }
 
 func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		names := []string{"e", "b", "d", "a", "c"}
 		c := w.created("notes")
@@ -166,6 +168,7 @@ func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *te
 }
 
 func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
+	t.Parallel()
 	const day = 10 * time.Minute // nobody waits for real ones
 	bubble(t, setup{waker: true, idle: 5 * time.Minute, trim: 2 * time.Minute}, func(t *testing.T, w *world) {
 		c, plain := w.kb("a"), w.created("plain")

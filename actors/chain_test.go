@@ -33,6 +33,7 @@ func (w *world) wantChain(id string) {
 }
 
 func TestJournalIsOneHashChainThroughLoadsSnapshotsAndErasures_I1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		c := w.kb("notes")
 		if _, err := c.create(); err != nil {
@@ -77,6 +78,7 @@ func TestJournalIsOneHashChainThroughLoadsSnapshotsAndErasures_I1(t *testing.T) 
 }
 
 func TestEventsSayFromWhereTheyWereCaused_I1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		m := &nodev1.KnowledgeBaseCall{Header: &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true, RequestId: "r-1", Remote: "192.0.2.7"},
 			Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes"}}}
@@ -96,6 +98,7 @@ func TestEventsSayFromWhereTheyWereCaused_I1(t *testing.T) {
 }
 
 func TestGrainWithABrokenChainIsQuarantinedAlone_I1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		sick, well := w.kb("sick"), w.kb("well")
 		for _, c := range []*client{sick, well} {

@@ -26,6 +26,7 @@ func retryable(reason string) error {
 // A5: a parser that panics costs its own document, after some tries, and
 // nothing else.
 func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		tries := 0
@@ -52,6 +53,7 @@ func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
 // A5: retryable errors are tried again after a growing wait, the last one is
 // kept and shown meanwhile, and after the last try the version fails with it.
 func TestRetriesBackOffAndKeepTheLastError_A5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{retry: kb.RetryPolicy{Attempts: 3, Initial: 5 * time.Second, Max: time.Minute}}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		var tries []time.Time
@@ -84,6 +86,7 @@ func TestRetriesBackOffAndKeepTheLastError_A5(t *testing.T) {
 
 // Retry-After counts when it is longer than the own wait.
 func TestRetryAfterIsHonoured(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		var tries []time.Time
@@ -103,6 +106,7 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 
 // Documents that wait for different times are each tried at theirs.
 func TestEachDocumentIsRetriedAtItsOwnTime(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		waits := []time.Duration{10 * time.Second, 40 * time.Minute, time.Minute}
@@ -131,6 +135,7 @@ func TestEachDocumentIsRetriedAtItsOwnTime(t *testing.T) {
 // C4, E3: with the embedder down a document waits with the reason and the time
 // of the next try, is found by its words, and queries say that words answered.
 func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		down := func(op, func() error) error { return retryable("EMBEDDER_UNAVAILABLE") }
@@ -166,6 +171,7 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 // an embedded batch and its checkpoint, the embedder works at most 2 % more than
 // once per chunk.
 func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
+	t.Parallel()
 	const n = 2000
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
@@ -210,6 +216,7 @@ func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
 // A5: a document that takes the process down five times is quarantined, visible
 // and retryable; others are not.
 func TestCrashingDocumentIsQuarantined_A5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		for n := 1; n <= kb.MaxCrashes; n++ {
@@ -237,6 +244,7 @@ func TestCrashingDocumentIsQuarantined_A5(t *testing.T) {
 
 // An outage of the store is no crash of the document that was being processed.
 func TestStoreOutagesDoNotQuarantine_A5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		h := w.faults.hold("Parse", nil)
@@ -261,6 +269,7 @@ func TestStoreOutagesDoNotQuarantine_A5(t *testing.T) {
 
 // An orderly stop is no crash, and the next node goes on with the same run.
 func TestRestartsDoNotQuarantine_A4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		for i := range 2 * kb.MaxCrashes {

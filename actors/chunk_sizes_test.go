@@ -7,6 +7,7 @@ import (
 )
 
 func TestSizesInTokensAreKeptAndBecomeWords_L1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		call := c.addCall("long", "One sentence has some words. Another one has a few more words than that.")

@@ -37,6 +37,7 @@ func (g *gone) snapshot() map[string]bool {
 // before it began and was not touched, in one version, and nothing that was
 // deleted before it began.
 func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.kb("notes")
 		created, err := c.create()

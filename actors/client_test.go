@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -45,9 +45,9 @@ func (p *peer) created(id string) *client {
 
 func (c *client) send(ctx context.Context, m proto.Message) (proto.Message, error) {
 	if c.p != nil {
-		return c.p.Ask(ctx, actors.KindKB, tenant, c.id, m)
+		return c.p.Ask(ctx, grain.KindKB, tenant, c.id, m)
 	}
-	return c.w.ask(ctx, actors.KindKB, c.id, m)
+	return c.w.ask(ctx, grain.KindKB, c.id, m)
 }
 
 func (c *client) disk() *embedded.Store {

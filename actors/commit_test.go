@@ -16,6 +16,7 @@ import (
 // INV4, INV7: an outage of the store is told as such, changes nothing, and is over
 // with the next call.
 func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("kept", page("alpha", 1))
@@ -44,6 +45,7 @@ func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
 // INV5: a commit in doubt is found out about before its caller hears of it; the
 // same key gives one application and one response, whether it had happened or not.
 func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
+	t.Parallel()
 	for _, applied := range []bool{false, true} {
 		t.Run(fmt.Sprintf("applied=%v", applied), func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
@@ -73,6 +75,7 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 
 // INV5: many tries at once under one key are one application.
 func TestKeyedTriesAtOnceApplyOnce_INV5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		m := keyed(c.addCall("", page("alpha", 1)), "k1")
@@ -103,6 +106,7 @@ func TestKeyedTriesAtOnceApplyOnce_INV5(t *testing.T) {
 // INV1, INV7: an activation whose grain was taken over can neither commit nor
 // answer, and the next one continues from the journal.
 func TestFencedActivationCannotCommit_INV1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("before", page("alpha", 1))
@@ -138,6 +142,7 @@ func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 
 // Commits are pipelined: what comes while one is under way becomes one batch.
 func TestWaitingWritesBecomeOneCommit(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{children: 1}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		parsing := w.faults.hold("Parse", nil)

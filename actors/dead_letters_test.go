@@ -47,6 +47,7 @@ func failing(retryable bool) hook {
 // A7, A5: work that the system gave up is listed until somebody has it tried
 // again, replaces it or deletes it; what failed for what it is is not.
 func TestGivenUpWorkIsListedUntilItIsTakenUp_A7(t *testing.T) {
+	t.Parallel()
 	for how, c := range map[string]struct {
 		end  func(c *client) error
 		gone bool
@@ -86,6 +87,7 @@ func TestGivenUpWorkIsListedUntilItIsTakenUp_A7(t *testing.T) {
 
 // A5: so is a document that takes the process down, and one whose run crashes.
 func TestCrashesEndAsDeadLetters_A5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		for range kb.MaxCrashes {
@@ -116,6 +118,7 @@ func TestCrashesEndAsDeadLetters_A5(t *testing.T) {
 
 // Within one commit the last word about a document counts.
 func TestLastWordOfABatchCounts_A7(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{retry: kb.RetryPolicy{Attempts: 1, Initial: time.Second, Max: time.Second}}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		w.faults.on("Parse", failing(true))

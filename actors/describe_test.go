@@ -55,6 +55,7 @@ func (c *client) wantDescribed() {
 }
 
 func TestFiltersSeeANewDescriptionAtOnceAndForGood_K1(t *testing.T) {
+	t.Parallel()
 	for name, later := range map[string]func(w *world){
 		"at once":           func(*world) {},
 		"after a restart":   func(w *world) { w.restart() },
@@ -82,6 +83,7 @@ func TestFiltersSeeANewDescriptionAtOnceAndForGood_K1(t *testing.T) {
 }
 
 func TestADescriptionThatChangesDuringProcessingCounts_K1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		parsing, embedding := w.faults.hold("Parse", nil), w.faults.hold("Passages", nil)
@@ -100,6 +102,7 @@ func TestADescriptionThatChangesDuringProcessingCounts_K1(t *testing.T) {
 }
 
 func TestANewDescriptionIsHandedOver_K1(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c, d := a.created("notes"), b.kb("notes")
 		c.mustAdd("doc", page("alpha", 2))

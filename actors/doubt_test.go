@@ -24,6 +24,7 @@ func unknown(t *testing.T, what string, err error) {
 // INV4, INV5, INV7: after a commit without an answer the grain is acquired anew, and
 // the callers are told what became of it; with or without a key.
 func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
+	t.Parallel()
 	for _, key := range []bool{false, true} {
 		for _, applied := range []bool{false, true} {
 			t.Run(fmt.Sprintf("key=%v applied=%v", key, applied), func(t *testing.T) {
@@ -81,6 +82,7 @@ func countEvents(t *testing.T, r *realm, id, typ string) int {
 // What waits beside a commit in doubt was never sent: it is sent on, and so are
 // reads; what comes later waits for the next activation.
 func TestOnlyWhatWasSentIsInDoubt_INV7(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		c := a.created("notes")
 		h := a.faults.stubborn("Append", carrying("document.added"))
@@ -121,6 +123,7 @@ func TestOnlyWhatWasSentIsInDoubt_INV7(t *testing.T) {
 // Whoever cannot acquire cannot know: OUTCOME_UNKNOWN, within the time that is
 // kept for finding out.
 func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"placed elsewhere", "store out"} {
 		t.Run(how, func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, _ *peer) {
@@ -152,6 +155,7 @@ func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 // recorded, or that nothing was applied, unless records were erased meanwhile.
 // Without a key nobody knows.
 func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
+	t.Parallel()
 	for _, fate := range []string{"applied", "not applied", "applied and erased"} {
 		t.Run(fate, func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, _ *peer) {
@@ -235,6 +239,7 @@ func linked(t *testing.T, r *realm, e journal.Event) journal.Event {
 // A node that ends with a commit under way says that it does not know; calls
 // that were not sent are sent on.
 func TestHardStopLeavesOnlySentWritesInDoubt_INV7(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		c := a.created("notes")
 		c.mustAdd("doc", page("alpha", 1))

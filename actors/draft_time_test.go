@@ -11,6 +11,7 @@ import (
 // C3: an estimate tells how long the documents of a draft take, whatever their number and size: from
 // a few of their texts while the node has processed nothing, then by what it did.
 func TestC3_AnEstimateTellsTheTime(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		for name, takes := range map[string]func(o op) time.Duration{
 			"Parse":      func(op) time.Duration { return 5 * time.Millisecond },
@@ -58,6 +59,7 @@ func TestC3_AnEstimateTellsTheTime(t *testing.T) {
 // C3: the first file of its kind is read again, to tell its time without that of loading the parser;
 // not so one that takes long.
 func TestC3_AnEstimateReadsNoLongFileTwice(t *testing.T) {
+	t.Parallel()
 	for takes, times := range map[time.Duration]int{time.Second: 2, time.Minute: 1} {
 		bubble(t, setup{}, func(t *testing.T, w *world) {
 			w.faults.on("Parse", func(_ op, do func() error) error {

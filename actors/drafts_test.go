@@ -79,6 +79,7 @@ func (w *world) looseBlobs() []string {
 
 // C3: a draft outlives the node that made it, and ends with its time. What a tenant may have is counted until then.
 func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		if err := c.newDraft("may", 0); err != nil {
@@ -130,6 +131,7 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 // C3: all documents of a draft come in one commit, whose answer is the same for the same
 // request; what nobody needs afterwards goes.
 func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("old", page("old", 2))
@@ -197,6 +199,7 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 
 // C3, I3: with its knowledge base, a draft goes with all it has; so do sources that are taken out.
 func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		for _, id := range []string{"may", "june"} {
@@ -241,6 +244,7 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 
 // C3: what takes longer than a call is read on behind it, once, and the next call finds it.
 func TestC3_ReadingGoesOnBehindTheAnswer(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		if err := c.newDraft("may", 0); err != nil {

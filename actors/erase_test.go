@@ -21,6 +21,7 @@ const steps = 60
 // is finished by the next one; the name is free then, and whoever takes it sees
 // nothing of before, while epochs and revisions go on.
 func TestDeletionOutlivesACrashAtEachStep_INV10(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		n := 1
 		for done := false; !done; n += stride() {
@@ -190,6 +191,7 @@ func checkReceipts(t *testing.T, w *world, head *int64, want ...kb.Receipt) {
 // I3, INV10: the erasure of documents outlives a crash at each operation of the
 // store; each gets its receipt once, and no count is lost to the crash.
 func TestErasureOfDocumentsIsProvedThroughCrashes_I3(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		n := 1
 		for done := false; !done; n += stride() {
@@ -260,6 +262,7 @@ func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 
 // A failing store delays the erasure of a document, and the grain insists.
 func TestErasureInsists_C4(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"DeleteAttempts", "DeleteBlob"} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
@@ -300,6 +303,7 @@ func TestErasureInsists_C4(t *testing.T) {
 // A document that was being deleted when the process died is erased by the next
 // one, with rows its journal did not speak of any more.
 func TestErasureOfADocumentOutlivesACrash_INV10(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		c := w.kb("notes")
 		created, err := c.create()
@@ -330,6 +334,7 @@ func TestErasureOfADocumentOutlivesACrash_INV10(t *testing.T) {
 
 // INV10: what was unfinished when the process died goes on without anybody's call.
 func TestUnfinishedWorkGoesOnByItself_INV10(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		const kbs = 30
 		for _, stage := range []string{"Parse", "Passages"} {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -20,6 +20,7 @@ import (
 // INV3: whoever follows the events from a cursor gets each once, in order, while
 // others commit, and each answer is committed.
 func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		const docs = 40
@@ -60,6 +61,7 @@ func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
 // A reader waits for news, not longer than it asked, and a cursor of the future
 // is refused.
 func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		synctest.Wait()
@@ -90,6 +92,7 @@ func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
 
 // Progress is told to those who ask for it, each step once per cursor.
 func TestProgressFollowsItsCursor_C4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		embedding := w.faults.hold("Passages", nil)
@@ -124,6 +127,7 @@ func TestProgressFollowsItsCursor_C4(t *testing.T) {
 // Readers beyond the limit are told at once where things stand and may poll;
 // those within keep their place, and the node's stop answers them all.
 func TestWatchersAreBoundedAndAnsweredAtTheEnd(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		synctest.Wait()
@@ -159,6 +163,7 @@ func TestWatchersAreBoundedAndAnsweredAtTheEnd(t *testing.T) {
 // C7: who changed the tenant's settings finds them applied in knowledge bases
 // that had cached the former ones.
 func TestTenantSettingsArePushed_C7(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		var all []*client
 		for i := range 5 {
@@ -187,7 +192,7 @@ func TestTenantSettingsArePushed_C7(t *testing.T) {
 
 // stubbornTenant refuses the first calls of one kind.
 type stubbornTenant struct {
-	actors.Asker
+	grain.Asker
 	mu     sync.Mutex
 	refuse int
 	match  func(*nodev1.TenantCall) bool
@@ -218,7 +223,8 @@ func (w *world) listed() []string {
 // C1, INV10: a knowledge base whose tenant could not be told of it is listed
 // nevertheless, without anybody's call.
 func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
-	s := setup{waker: true, asker: func(a actors.Asker) actors.Asker {
+	t.Parallel()
+	s := setup{waker: true, asker: func(a grain.Asker) grain.Asker {
 		return &stubbornTenant{Asker: a, refuse: 2, match: func(m *nodev1.TenantCall) bool { return m.GetRegister() != nil }}
 	}}
 	bubble(t, s, func(t *testing.T, w *world) {
@@ -244,7 +250,8 @@ func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
 // C1: a deleted knowledge base leaves its tenant's list also when the tenant
 // could not be told at first.
 func TestUnlistingHappensThoughTheTenantRefusedAtFirst(t *testing.T) {
-	s := setup{asker: func(a actors.Asker) actors.Asker {
+	t.Parallel()
+	s := setup{asker: func(a grain.Asker) grain.Asker {
 		return &stubbornTenant{Asker: a, refuse: 3, match: func(m *nodev1.TenantCall) bool { return m.GetUnregister() != nil }}
 	}}
 	bubble(t, s, func(t *testing.T, w *world) {

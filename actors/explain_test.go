@@ -9,6 +9,7 @@ import (
 
 // D3: an explained search says which way was taken, why, and how long each step took.
 func TestAnExplainedSearchTellsItsWay_D3(t *testing.T) {
+	t.Parallel()
 	ways := map[string]func(*granaryv1.SearchRequest){
 		"words":          func(r *granaryv1.SearchRequest) { r.Retrieval.Mode = ptr(granaryv1.SearchMode_SEARCH_MODE_KEYWORD) },
 		"exact":          func(*granaryv1.SearchRequest) {},

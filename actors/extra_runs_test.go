@@ -14,6 +14,7 @@ import (
 // K5, P3: of a long queue more small documents are at work, if the tier has room. While they
 // all wait for the embedder, a large one still finds the place that is kept for words.
 func TestExtraRunsTakeNobodysPlace_K5(t *testing.T) {
+	t.Parallel()
 	for tier, want := range map[kb.Tier]int{kb.TierStarter: 4 - 1, kb.TierEnterprise: 4 - 1 + 24 - 1} {
 		bubble(t, setup{children: 4, slots: 64, tier: tier}, func(t *testing.T, w *world) {
 			const docs = 100
@@ -48,6 +49,7 @@ func TestExtraRunsTakeNobodysPlace_K5(t *testing.T) {
 // P3: the steps of a backlog may wait for each other's commits. What a caller waits for may not,
 // nor may a document that comes alone.
 func TestOnlyTheWritesOfABacklogAreUnhurried(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{children: 4, slots: 64, tier: kb.TierEnterprise}, func(t *testing.T, w *world) {
 		const docs = 100
 		var unhurried atomic.Int32

@@ -7,7 +7,7 @@ import (
 	"math"
 	"strings"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -99,7 +99,7 @@ func (p *points) DeleteScopePoints(ctx context.Context, s journal.Scope, but ...
 // parser takes each paragraph for a block.
 type parser struct{ f *faults }
 
-func (p parser) Parse(ctx context.Context, r actors.ParseRequest) (out *pipeline.Parsed, err error) {
+func (p parser) Parse(ctx context.Context, r ingest.ParseRequest) (out *pipeline.Parsed, err error) {
 	data, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err
@@ -125,10 +125,10 @@ func (p parser) Parse(ctx context.Context, r actors.ParseRequest) (out *pipeline
 // Pages below /tagged/ have an ETag, their text.
 type fetcher struct{ f *faults }
 
-func (f fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (out actors.Fetched, err error) {
+func (f fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (out ingest.Fetched, err error) {
 	err = f.f.run(op{ctx: ctx, name: "Fetch"}, func() error {
 		text := f.f.page(from.URL)
-		out = actors.Fetched{MediaType: "text/plain", FileName: "page.txt"}
+		out = ingest.Fetched{MediaType: "text/plain", FileName: "page.txt"}
 		if strings.Contains(from.URL, "/tagged/") {
 			out.ETag, out.Unchanged = text, text == from.ETag
 		}

@@ -78,6 +78,7 @@ func (w *world) wantCounted(want int64) {
 }
 
 func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		text := page("alpha", 3)
 		f, size := w.addFile("alpha.txt", text), int64(len(text))
@@ -148,6 +149,7 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 
 // A node may die at any step: a file that somebody deleted goes, with its documents.
 func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		for n, over := 1, false; !over; n += stride() {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
@@ -192,6 +194,7 @@ func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 
 // Whoever attaches a file that is deleted in the same moment has no document of it left.
 func TestL1_AFileThatIsDeletedLeavesNoDocumentBehind(t *testing.T) {
+	t.Parallel()
 	for after := range 12 {
 		bubble(t, setup{}, func(t *testing.T, w *world) {
 			c := w.created("a")
@@ -223,6 +226,7 @@ func TestL1_AFileThatIsDeletedLeavesNoDocumentBehind(t *testing.T) {
 }
 
 func TestL1_FilesEndWithTheirTimeByThemselves(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true, idle: 10 * time.Minute, trim: 5 * time.Minute}, func(t *testing.T, w *world) {
 		c := w.created("a")
 		ending := func(after time.Duration) kb.File {
@@ -273,6 +277,7 @@ func TestL1_FilesEndWithTheirTimeByThemselves(t *testing.T) {
 }
 
 func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("a")
 		if err := c.addSized("d1", starterBytes/2); err != nil { // it is granted more than that
@@ -306,6 +311,7 @@ func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 
 // Who has a role in the whole tenant may use all files, others those that they brought.
 func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("a")
 		f := w.addFile("alpha.txt", page("alpha", 1))

@@ -12,6 +12,7 @@ import (
 // L1: what somebody found can be read for some minutes, although the document has changed, and
 // no longer than the document is there.
 func TestL1_AFormerVersionCanBeReadForAWhile(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{cached: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		text := func(version int64) *granaryv1.GetDocumentTextResponse {

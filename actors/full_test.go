@@ -12,6 +12,7 @@ import (
 
 // C4, A5: a full disk is no document's fault, however long it lasts.
 func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	bubble(t, setup{full: full.Load}, func(t *testing.T, w *world) {
 		c := w.created("handbook")
@@ -40,6 +41,7 @@ func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
 }
 
 func TestARunThatFindsTheDiskFullAgainAndAgainIsNotGivenUp(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("handbook")
 		w.faults.on("PutVectors", func(op, func() error) error { return journal.ErrFull })

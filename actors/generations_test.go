@@ -107,6 +107,7 @@ func (c *client) searching(texts ...string) (end func()) {
 
 // N1: searches that run all through swaps and rollbacks do not fail, and none mixes models.
 func TestSearchesGoOnWhileGenerationsTakeTurns_N1(t *testing.T) {
+	t.Parallel()
 	for name, outside := range map[string]bool{"vectors in the index": false, "in a store of their own": true} {
 		t.Run(name, func(t *testing.T) { takeTurns(t, setup{newModel: true, outside: outside}) })
 	}
@@ -151,6 +152,7 @@ func takeTurns(t *testing.T, s setup) {
 // crash in the middle, which repeats nothing that was finished. What people add, change and
 // delete meanwhile is in the new generation too.
 func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		const documents = 20
@@ -213,6 +215,7 @@ func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 // N1: kb rebuild cuts all documents by the settings in force. One that cannot be read again
 // keeps its chunks, and is named.
 func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("good", page("alpha", 4))
@@ -271,6 +274,7 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 // N1: a rebuild is paused, goes on and is given up; then nothing is left of it, and the server
 // does not begin with it again by itself.
 func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		for i := range 5 {
@@ -331,6 +335,7 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 // N1: what was added since the promotion is found by its words after a rollback, which the
 // answer says, until it has vectors of the older model.
 func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("old", searched+" old")
@@ -360,6 +365,7 @@ func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
 // N1, H3: while nodes are upgraded one after the other, none begins by itself what the others
 // cannot read.
 func TestANodeOfSeveralWaitsWithANewModel_N1_H3(t *testing.T) {
+	t.Parallel()
 	pairWith(t, "", func(t *testing.T, r *realm, a, b *peer) {
 		r.first.Store(true)
 		a.created("notes")

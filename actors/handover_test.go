@@ -8,7 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -44,6 +45,7 @@ func (p *peer) holds(id string) bool {
 // A4: a grain goes to another node with its state and its work; callers see a
 // delay and no error, and followers go on where they were.
 func TestHandOverLosesNothing_A4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c, d := a.created("notes"), b.kb("notes")
 		h := a.faults.hold("Passages", nil)
@@ -75,6 +77,7 @@ func TestHandOverLosesNothing_A4(t *testing.T) {
 // Calls that wait for something are sent on at once; what is on its way to the
 // journal is answered.
 func TestHandOverSendsWaitingCallsOn_A4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c := a.created("notes")
 		commit := a.faults.stubborn("Append", carrying("document.added"))
@@ -118,6 +121,7 @@ func TestHandOverSendsWaitingCallsOn_A4(t *testing.T) {
 
 // Whatever a grain is doing, a hand-over ends in time.
 func TestHandOverEndsInTime_A4(t *testing.T) {
+	t.Parallel()
 	hang := func(o op, _ func() error) error { <-o.ctx.Done(); return o.ctx.Err() }
 	for name, c := range map[string]struct {
 		start func(t *testing.T, a *peer, c *client)
@@ -190,6 +194,7 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 
 // INV10: what the last owner was erasing is finished by the next one.
 func TestErasureGoesOnElsewhere_INV10(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c := a.created("notes")
 		c.mustAdd("doc", page("alpha", 2))
@@ -214,10 +219,11 @@ func TestErasureGoesOnElsewhere_INV10(t *testing.T) {
 // A write that is committed is acknowledged although what was to follow it
 // does not come about here.
 func TestCommittedWriteIsAcknowledgedAtHandOver_INV4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c := a.kb("notes")
 		a.faults.on("Append", func(o op, do func() error) error {
-			if o.grain.Kind == actors.KindTenant {
+			if o.grain.Kind == grain.KindTenant {
 				time.Sleep(4 * time.Second)
 			}
 			return do()
@@ -251,6 +257,7 @@ func countEventsOrNone(r *realm, typ string) (n int) {
 
 // The slots of paused runs are free at once.
 func TestHandOverGivesSlotsBack_B4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c := a.created("notes")
 		a.faults.on("Passages", func(o op, _ func() error) error { <-o.ctx.Done(); return o.ctx.Err() })
@@ -262,7 +269,7 @@ func TestHandOverGivesSlotsBack_B4(t *testing.T) {
 		var free []func()
 		for i := range 4 { // as many as there are; nobody alone gets all
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			release, err := a.slots.Acquire(ctx, fmt.Sprint("other", i), "kb", 4, actors.Work{})
+			release, err := a.slots.Acquire(ctx, fmt.Sprint("other", i), "kb", 4, sched.Work{})
 			cancel()
 			if err != nil {
 				t.Fatal("a slot is held after the hand-over")
@@ -281,6 +288,7 @@ func TestHandOverGivesSlotsBack_B4(t *testing.T) {
 // A small grain is handed over without a word to the store but its release; a
 // large one takes its index and its state along.
 func TestHandOverSavesOnlyWhatPays_A4(t *testing.T) {
+	t.Parallel()
 	for _, docs := range []int{3, 80} {
 		t.Run(fmt.Sprint(docs), func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, b *peer) {
@@ -314,9 +322,10 @@ func TestHandOverSavesOnlyWhatPays_A4(t *testing.T) {
 
 // A tenant is handed over with its settings and its list.
 func TestTenantIsHandedOver_A4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		a.created("notes")
-		id := journal.Identity{Kind: actors.KindTenant, Tenant: tenant, ID: tenant}
+		id := journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
 		r.place(id, "n2")
 		renewAll(t, a, b)
 		synctest.Wait()
@@ -326,7 +335,7 @@ func TestTenantIsHandedOver_A4(t *testing.T) {
 			}
 		}
 		for _, p := range []*peer{a, b} {
-			reply, err := p.Ask(t.Context(), actors.KindTenant, tenant, tenant, &nodev1.TenantCall{
+			reply, err := p.Ask(t.Context(), grain.KindTenant, tenant, tenant, &nodev1.TenantCall{
 				Header:    &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true},
 				Operation: &nodev1.TenantCall_List{List: &granaryv1.ListKnowledgeBasesRequest{}}})
 			if err != nil || len(reply.(*nodev1.TenantReply).GetList().GetKnowledgeBases()) != 1 {
@@ -339,6 +348,7 @@ func TestTenantIsHandedOver_A4(t *testing.T) {
 // INV9: an owner that was replaced while it listed leftovers collects nothing of
 // its successor's.
 func TestReplacedOwnerCollectsNothing_INV9(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c := a.created("notes")
 		h := a.faults.stubborn("Passages", nil)
@@ -372,6 +382,7 @@ func TestReplacedOwnerCollectsNothing_INV9(t *testing.T) {
 // A run that finds its owner replaced ends the activation, and the document is
 // the next owner's business.
 func TestFencedRunEndsTheActivation_INV1(t *testing.T) {
+	t.Parallel()
 	for _, write := range []string{"PutChunks", "PutVectors"} {
 		t.Run(write, func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, _ *peer) {

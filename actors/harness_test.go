@@ -16,6 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
@@ -63,8 +66,8 @@ type setup struct {
 
 	waker    bool
 	tier     kb.Tier
-	metered  bool                            // calls and vector operations are counted
-	asker    func(actors.Asker) actors.Asker // decorates what the grains ask with
+	metered  bool                          // calls and vector operations are counted
+	asker    func(grain.Asker) grain.Asker // decorates what the grains ask with
 	trim     time.Duration
 	idle     time.Duration
 	full     func() bool         // the disk is
@@ -75,7 +78,7 @@ type setup struct {
 	shared   journal.SharedCache // and nothing but what is there: its own memory keeps nothing
 	outage   func() service.Outage
 	outside  bool // new knowledge bases have their vectors in a store of their own
-	reranker actors.Reranker
+	reranker retrieval.Reranker
 	indexes  int64 // bytes for all of them; 0: no cap
 
 	largeIndex int // in chunks
@@ -126,24 +129,24 @@ func (w *world) start() {
 	w.faults = newFaults()
 	f := w.faults
 	ask := &asker{}
-	var grainAsker actors.Asker = ask
+	var grainAsker grain.Asker = ask
 	if w.setup.asker != nil {
 		grainAsker = w.setup.asker(ask)
 	}
 	log := slog.New(slog.NewTextHandler(testWriter{w.t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	deps := actors.Deps{ReceiptKey: receiptKey(), Receipts: w.disk, Node: "node-1", Store: &store{w.disk, f, &w.wakeups}, Blobs: &blobs{w.disk, f}, Counters: w.disk, Directory: w.disk, Shelf: w.disk, Files: &fileRows{w.disk, f}, Shredder: shredder{f, &w.shredded},
+	deps := actors.Config{ReceiptKey: receiptKey(), Receipts: w.disk, Node: "node-1", Store: &store{w.disk, f, &w.wakeups}, Blobs: &blobs{w.disk, f}, Counters: w.disk, Directory: w.disk, Shelf: w.disk, Files: &fileRows{w.disk, f}, Shredder: shredder{f, &w.shredded},
 		Chunks: &chunks{w.disk, f}, Asker: grainAsker, Parser: parser{f}, Fetcher: fetcher{f}, Sites: site.New(w.web), Courier: w.mail, Embedder: embedder{f: f},
-		Slots: actors.NewScheduler(orDefault(w.setup.slots, 4)), EmbedSlots: actors.NewScheduler(orDefault(w.setup.slots, 4)), Logger: log, Tier: w.setup.tier,
+		Slots: sched.NewScheduler(orDefault(w.setup.slots, 4)), EmbedSlots: sched.NewScheduler(orDefault(w.setup.slots, 4)), Logger: log, Tier: w.setup.tier,
 		ChildrenPerKB: w.setup.children, Retry: w.setup.retry, Jitter: func() float64 { return 0 }, Meters: w.meters(), Full: w.setup.full, Outage: w.setup.outage, Reranker: w.setup.reranker}
 	deps.Indexes, deps.LargeIndex, deps.LongJournal = w.capIndexes(log), w.setup.largeIndex, w.setup.longJournal
 	if w.setup.outside {
 		deps.Vectors, deps.NewVectors = &points{w.points, f}, kb.VectorsQdrant
 	}
 	if w.setup.second {
-		deps.Second = second{f}
+		deps.Rescorer = second{f}
 	}
 	if w.setup.newModel {
-		deps.Embedder, deps.Former = embedder{f, "/next"}, embedder{f: f}
+		deps.Embedder, deps.LegacyEmbedder = embedder{f, "/next"}, embedder{f: f}
 	}
 	if w.setup.replaced {
 		deps.Embedder = embedder{f, "/next"}
@@ -162,13 +165,13 @@ func (w *world) start() {
 		}
 		deps.Cache = w.cache
 	}
-	w.grains = actors.NewGrains(deps)
+	w.grains = actors.New(deps)
 	sweep := time.Duration(0) // the node's own
 	if w.setup.trim+w.setup.idle == 0 {
 		sweep = time.Hour // it would look for idle grains in vain, for days
 	}
 	w.node, err = cluster.New(cluster.Config{Name: "node-1", Logger: log, MailboxSize: 2048,
-		Kinds:         []cluster.Kind{{Name: actors.KindTenant, New: w.grains.New}, {Name: actors.KindKB, New: w.grains.New}},
+		Kinds:         []cluster.Kind{{Name: grain.KindTenant, New: w.grains.New}, {Name: grain.KindKB, New: w.grains.New}},
 		SweepInterval: sweep, TrimAfter: orDefault(w.setup.trim, 1000*time.Hour), IdleTimeout: orDefault(w.setup.idle, 2000*time.Hour)})
 	if err != nil {
 		w.t.Fatal(err)
@@ -271,7 +274,7 @@ const tenant = "acme"
 func (w *world) tenantCall(m *nodev1.TenantCall) *nodev1.TenantReply {
 	w.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true}
-	r, err := w.ask(w.t.Context(), actors.KindTenant, tenant, m)
+	r, err := w.ask(w.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
 		w.t.Fatalf("tenant: %v", err)
 	}
@@ -279,7 +282,7 @@ func (w *world) tenantCall(m *nodev1.TenantCall) *nodev1.TenantReply {
 }
 
 func identity(id string) journal.Identity {
-	return journal.Identity{Kind: actors.KindKB, Tenant: tenant, ID: id}
+	return journal.Identity{Kind: grain.KindKB, Tenant: tenant, ID: id}
 }
 
 // owner reads the owner row of a knowledge base.

@@ -62,6 +62,7 @@ type history struct {
 // revisions never go back, what was acknowledged is in the journal once, what was
 // refused is not, and in the end everything is served and finished.
 func TestHistoriesOfTwoNodes_INV6(t *testing.T) {
+	t.Parallel()
 	seeds, first := 8, uint64(1)
 	if n, err := strconv.Atoi(os.Getenv("GRANARY_HISTORIES")); err == nil {
 		seeds = n

@@ -98,6 +98,7 @@ func linearizable(steps []step) bool {
 
 // The checker tells good histories from bad ones.
 func TestCheckerKnowsGoodFromBad(t *testing.T) {
+	t.Parallel()
 	op := func(kind string, b, e, v int64, result string) step {
 		return step{kind: kind, begin: b, end: e, version: v, result: result}
 	}
@@ -126,6 +127,7 @@ func TestCheckerKnowsGoodFromBad(t *testing.T) {
 // INV6, INV4, INV5: with a store that fails before and after commits and owners that
 // are fenced, each document's history is linearizable.
 func TestHistoriesAreLinearizable_INV6(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {

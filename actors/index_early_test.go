@@ -30,6 +30,7 @@ func (c *client) wantAnswer(found <-chan answer, want ...string) {
 }
 
 func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
+	t.Parallel()
 	for long, want := range map[int64]int{1: 1, 1000: 0} {
 		bubble(t, setup{longJournal: long}, func(t *testing.T, w *world) {
 			c := w.saved(2)
@@ -59,6 +60,7 @@ func (w *world) wakeBySearch(c *client) <-chan answer {
 }
 
 func TestWhatIsDeletedWhileTheIndexIsReadEarlyIsNotFound_INV8(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
 		c := w.saved(3)
 		read, goOn := make(chan struct{}), make(chan struct{})
@@ -81,6 +83,7 @@ func TestWhatIsDeletedWhileTheIndexIsReadEarlyIsNotFound_INV8(t *testing.T) {
 }
 
 func TestAnEarlyReadThatFailsIsMadeAgain(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
 		c := w.saved(2)
 		w.faults.on("LoadIndex", func(op, func() error) error {
@@ -95,6 +98,7 @@ func TestAnEarlyReadThatFailsIsMadeAgain(t *testing.T) {
 }
 
 func TestAnEarlyReadOfAFormerIncarnationIsNotUsed_INV8(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
 		c := w.saved(2)
 		former, err := w.disk.LoadIndex(t.Context(), identity("notes"))

@@ -34,6 +34,7 @@ func (w *world) filled(name, word string) *client {
 }
 
 func TestColdIndexGivesWayAndComesBackFromItsSnapshot_N2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{indexes: 1}, func(t *testing.T, w *world) {
 		cold := w.filled("cold", "alpha")
 		time.Sleep(5 * time.Second)
@@ -60,6 +61,7 @@ func TestColdIndexGivesWayAndComesBackFromItsSnapshot_N2(t *testing.T) {
 }
 
 func TestIndexStaysForASearchUnderWay_N2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{indexes: 1}, func(t *testing.T, w *world) {
 		slow := w.filled("slow", "alpha")
 		texts := w.faults.hold("ChunksByRef", nil)
@@ -81,6 +83,7 @@ func TestIndexStaysForASearchUnderWay_N2(t *testing.T) {
 }
 
 func TestLargeIndexIsSavedOnTheWay_N2(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(*world){
 		"a crash after it": func(w *world) {
 			time.Sleep(10 * time.Second)
@@ -108,6 +111,7 @@ func TestLargeIndexIsSavedOnTheWay_N2(t *testing.T) {
 }
 
 func TestNoLaterSnapshotHasWordsOfAnErasedDocument_I3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		for _, word := range []string{"alpha", "beta", "gamma", "delta", "omega"} {

@@ -29,6 +29,7 @@ func (c *client) wantFound(query string, want ...string) {
 // C5: a document is found by its words while its vectors are still being made,
 // and by both from then on.
 func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		embedding := w.faults.hold("Passages", nil)
@@ -55,6 +56,7 @@ func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
 // C2, INV8: the former version is found until the next one is whole, and then the
 // next one only, at once.
 func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("doc", page("common old", 3))
@@ -87,6 +89,7 @@ func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 // INV8: a document deleted while a search is between the index and the texts is
 // not in its answer, whole knowledge bases included.
 func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
+	t.Parallel()
 	for _, what := range []string{"document", "knowledge base"} {
 		t.Run(what, func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
@@ -128,6 +131,7 @@ func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
 
 // A search never misses a document because it got its next version meanwhile.
 func TestSearchUnderWayFindsTheReplacedDocument(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("doc", page("alpha one", 2))
@@ -148,6 +152,7 @@ func TestSearchUnderWayFindsTheReplacedDocument(t *testing.T) {
 
 // What happens while the index is read from the rows is in the first answer.
 func TestChangesDuringTheLoadOfTheIndexCount(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		for i := range 4 {
@@ -185,6 +190,7 @@ func TestChangesDuringTheLoadOfTheIndexCount(t *testing.T) {
 
 // A cold index gets ready under steady ingestion: each commit brings its own part.
 func TestIndexGetsReadyUnderSteadyIngestion(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("first", page("alpha", 1))
@@ -213,6 +219,7 @@ func TestIndexGetsReadyUnderSteadyIngestion(t *testing.T) {
 // An idle knowledge base gives its index back and takes it from the snapshot
 // when somebody searches again, without reading a row.
 func TestIdleIndexComesBackFromItsSnapshot_P5(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"trim", "passivate"} {
 		t.Run(kind, func(t *testing.T) {
 			s := setup{trim: time.Minute, idle: 100 * time.Hour}
@@ -248,6 +255,7 @@ func TestIdleIndexComesBackFromItsSnapshot_P5(t *testing.T) {
 
 // A damaged snapshot of the index costs a read of the rows and nothing else.
 func TestDamagedIndexSnapshotFallsBackToRows(t *testing.T) {
+	t.Parallel()
 	for name, damage := range map[string]func([]byte) []byte{
 		"empty": func([]byte) []byte { return nil }, "cut": func(b []byte) []byte { return b[:len(b)/2] },
 		"header": func(b []byte) []byte { return append([]byte{255, 255, 255, 255}, b[4:]...) },
@@ -273,6 +281,7 @@ func TestDamagedIndexSnapshotFallsBackToRows(t *testing.T) {
 // Rows that are missing although the journal speaks of them are an error of that
 // search, never an answer without them.
 func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.kb("notes")
 		created, err := c.create()
@@ -293,6 +302,7 @@ func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
 
 // C5: a search may ask for a revision still to come.
 func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		embedding := w.faults.hold("Passages", nil)
@@ -346,6 +356,7 @@ func (c *client) askFor(d time.Duration, m *nodev1.KnowledgeBaseCall) <-chan ans
 // An index that a former version stored answers at once, follows changes while it is made
 // anew, and finds by the new rules then.
 func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{trim: time.Minute, idle: 100 * time.Hour}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("doc", page("alpha omega", 2))
@@ -391,6 +402,7 @@ func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 // Phrases are looked for in the texts. If these cannot be read, an answer that may be
 // stale does without.
 func TestPhrasesAreLookedForInTheTexts_K3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("a", "alpha beta gamma")

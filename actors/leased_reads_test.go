@@ -75,6 +75,7 @@ func allReads(c *client) map[string]*nodev1.KnowledgeBaseCall {
 
 // INV6: with a lease and a proof every read is answered from memory.
 func TestLeasedReadsAskNobody_INV6(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
 		c := a.created("notes")
 		c.mustAdd("doc", page("alpha", 2))
@@ -98,6 +99,7 @@ func TestLeasedReadsAskNobody_INV6(t *testing.T) {
 // INV6: without a valid lease the store is asked first, once for all reads that
 // came before; with the lease back, the first good answer is a new proof.
 func TestReadsWithoutALeaseAreVerified_INV6(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
 		c := a.created("notes")
 		c.mustAdd("doc", page("alpha", 2))
@@ -146,6 +148,7 @@ func TestReadsWithoutALeaseAreVerified_INV6(t *testing.T) {
 
 // INV6: an answer that took so long that the lease was lost meanwhile proves nothing.
 func TestLateAnswersProveNothing_INV6(t *testing.T) {
+	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"Acquire": describeCall(), "Append": renameCall("new"), "Verify": describeCall()} {
 		t.Run(name, func(t *testing.T) {
 			pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
@@ -189,6 +192,7 @@ func TestLateAnswersProveNothing_INV6(t *testing.T) {
 
 // INV6: an owner that was replaced answers no kind of read, and its activation ends.
 func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c := a.created("notes")
 		c.mustAdd("doc", page("alpha", 2))
@@ -247,6 +251,7 @@ func backTo(t *testing.T, r *realm, a, b *peer) {
 // A store that does not answer is told as such, hurts no later read, and does
 // not end the activation.
 func TestUnverifiedReadsAreUnavailable(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		a.created("notes")
 		time.Sleep(ttl)
@@ -269,6 +274,7 @@ func TestUnverifiedReadsAreUnavailable(t *testing.T) {
 // A name nobody wrote to has no fence: the store is asked at each read, and a
 // row that another node made ends the activation.
 func TestUnwrittenNamesAreLookedUpAgain_INV6(t *testing.T) {
+	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"describe": describeCall(), "get": getCall("doc"),
 		"refused write": cancelCall("doc"), "events": eventsCall(0), "search": searchCall("x", 0)} {
 		t.Run(name, func(t *testing.T) {
@@ -297,6 +303,7 @@ func TestUnwrittenNamesAreLookedUpAgain_INV6(t *testing.T) {
 
 // The first write to a name makes the row that its own readers find.
 func TestReadersOfAFirstWriteWaitForIt(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
 		c := a.kb("notes")
 		h := a.faults.hold("Append", ofKB)
@@ -327,6 +334,7 @@ func TestReadersOfAFirstWriteWaitForIt(t *testing.T) {
 // store (the next owner may have collected them) make no answer that lacks them:
 // the read is sent again.
 func TestRowsGoneMeanwhileAreNoAnswer_INV9(t *testing.T) {
+	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"chunks": chunksCall("doc"), "text": textCall("doc"), "search": searchCall("alpha", 0)} {
 		t.Run(name, func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, _ *peer) {

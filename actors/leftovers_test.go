@@ -39,6 +39,7 @@ func (c *client) uploaded(id, text string) (string, error) {
 // I3, INV10: a process that dies at any operation of a replacement leaves nothing of the
 // replaced version for good, though no document refers to it any more.
 func TestAReplacedSourceOutlivesNoCrash_I3(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		for n, over := 1, false; !over; n += stride() {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
@@ -101,6 +102,7 @@ func replacedDuringExport(t *testing.T, w *world) (c *client, old string) {
 
 // I3: what an export held is collected when its process dies, and when it is left.
 func TestAnExportHoldsNothingBeyondItsEnd_I3(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(*world){"crash": (*world).crash, "restart": (*world).restart,
 		"nobody reads it": func(*world) { time.Sleep(5 * time.Minute) }} {
 		t.Run(name, func(t *testing.T) {
@@ -124,6 +126,7 @@ func TestAnExportHoldsNothingBeyondItsEnd_I3(t *testing.T) {
 // I3: the erasure of a document, or of the whole, does not wait for an export: what it
 // held of former versions is gone when the receipt says so.
 func TestAnErasureTakesWhatAnExportHolds_I3(t *testing.T) {
+	t.Parallel()
 	for name, erase := range map[string]func(*client) error{"document": func(c *client) error { return c.remove("doc") }, "knowledge base": (*client).deleteKB} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
@@ -144,6 +147,7 @@ func TestAnErasureTakesWhatAnExportHolds_I3(t *testing.T) {
 // I3: a document is not said to be erased while a former version of it cannot be
 // removed, nor while nobody has looked for what a crash left of one.
 func TestNoReceiptBeforeFormerVersionsAreGone_I3(t *testing.T) {
+	t.Parallel()
 	for name, between := range map[string]func(*world){"failing store": func(*world) {}, "and a crash": (*world).crash} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {

@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -15,7 +16,7 @@ import (
 )
 
 // meters is what the node counts with, if the test wants it to.
-func (w *world) meters() actors.Meters {
+func (w *world) meters() ingest.Meters {
 	if !w.setup.metered {
 		return nil
 	}
@@ -26,7 +27,7 @@ func (w *world) meters() actors.Meters {
 type lessor struct{ w *world }
 
 func (l lessor) Lease(ctx context.Context, _ string, m kb.Meter, from string, q kb.TokenRequest) (kb.TokenLease, string, error) {
-	r, err := l.w.ask(ctx, actors.KindTenant, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_LeaseTokens{LeaseTokens: &nodev1.LeaseTokens{
+	r, err := l.w.ask(ctx, grain.KindTenant, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_LeaseTokens{LeaseTokens: &nodev1.LeaseTokens{
 		Meter: string(m), Holder: q.Holder, Lessor: from, Seq: q.Seq, Window: q.Window, Held: q.Held, Used: q.Used, Want: q.Want,
 		Background: q.Background, Credit: q.Credit, Charged: q.Charged}}})
 	if err != nil {
@@ -50,6 +51,7 @@ func (c *client) searchBy(mode granaryv1.SearchMode) (*granaryv1.SearchResponse,
 // B4: documents beyond the tenant's vector operations wait, say why, and are not failed;
 // searches have a part of each minute for themselves.
 func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{metered: true, children: 8}, func(t *testing.T, w *world) { // starter: 100 a minute
 		c := w.created("notes")
 		nextMinute()
@@ -99,6 +101,7 @@ func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 }
 
 func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{metered: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("d", page("alpha", 1))

@@ -36,6 +36,7 @@ func (c *client) setModel(model string) error {
 
 // A knowledge base whose own settings name a model keeps it when the server has a newer one.
 func TestAKnowledgeBaseKeepsTheModelThatItNames_I5_N1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		former := w.created("former")
 		if err := former.setModel(model); err != nil {
@@ -78,6 +79,7 @@ func refused(err error, reason string) bool {
 // N1: a server that got another model answers by words, says so, and embeds what is there
 // anew by itself. For how long a document is kept does not change by that.
 func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		if err := c.keep(24*time.Hour, granaryv1.RetentionBasis_RETENTION_BASIS_LAST_VERSION); err != nil {
@@ -133,6 +135,7 @@ func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
 // N1: a knowledge base gets another model of the server's, and can go back. Meanwhile it
 // answers by the one that it has.
 func TestAKnowledgeBaseChangesItsModel_N1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		const documents = 6

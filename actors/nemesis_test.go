@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -181,5 +181,5 @@ func (p *peer) name() string {
 
 // tenantIdentity is the tenant's own grain.
 func tenantIdentity() journal.Identity {
-	return journal.Identity{Kind: actors.KindTenant, Tenant: tenant, ID: tenant}
+	return journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
 }

@@ -14,6 +14,7 @@ import (
 
 // C4, E3: a document waits for the embedding service for as long as it is away.
 func TestNoOutageIsLongEnoughToFailADocument_E3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		w.faults.on("Passages", func(op, func() error) error { return retryable("EMBEDDER_NOT_FOUND") })
@@ -48,6 +49,7 @@ func (s *watched) set(o service.Outage) {
 // E3: while a service is known to be away nobody asks it, documents say what they wait for,
 // and all go on as soon as it is back, not when their time is over.
 func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
+	t.Parallel()
 	s := &watched{}
 	bubble(t, setup{outage: s.get}, func(t *testing.T, w *world) {
 		c := w.created("notes")
@@ -84,6 +86,7 @@ func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 
 // E3: what the service refuses is found by its words, and the document says which it is.
 func TestARefusedChunkIsNamedAndFoundByWords_E3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("doc", page("alpha", 2)+page(unembeddable, 1)+page("beta", 1))

@@ -100,6 +100,7 @@ func (c *client) changeAtRandom(see func(int64) map[string]string) map[int64]map
 }
 
 func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T) {
+	t.Parallel()
 	for _, outside := range []bool{false, true} {
 		bubble(t, setup{outside: outside, waker: outside}, func(t *testing.T, w *world) {
 			c := w.created("notes").keepVersions(24 * time.Hour)
@@ -141,6 +142,7 @@ func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T
 }
 
 func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		end  func(*client)
 		left int
@@ -181,6 +183,7 @@ func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 }
 
 func TestWithoutTheSettingThePastEndsAtTheLastReplacement_N3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		first := c.version("a", "harvest one")
@@ -201,6 +204,7 @@ func TestWithoutTheSettingThePastEndsAtTheLastReplacement_N3(t *testing.T) {
 }
 
 func TestGenerationsThatDoNotServeAreSearchedByTheirOwnModel_N3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
 		c := w.created("notes").keepVersions(time.Hour)
 		first := c.version("a", "harvest one")

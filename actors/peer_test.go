@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -29,7 +30,7 @@ type peer struct {
 	faults *faults
 	grains *actors.Grains
 	host   *host
-	slots  *actors.Scheduler
+	slots  *sched.Scheduler
 
 	mu       sync.Mutex
 	id       protocol.NodeID
@@ -44,7 +45,7 @@ type peer struct {
 	poke     chan struct{}
 }
 
-// Claim implements actors.Ownership.
+// Claim implements grain.Ownership.
 func (p *peer) Claim(id journal.Identity) (journal.Claim, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,7 +60,7 @@ func (p *peer) Claim(id journal.Identity) (journal.Claim, bool) {
 	return c, true
 }
 
-// Lease implements actors.Ownership.
+// Lease implements grain.Ownership.
 func (p *peer) Lease() (uint64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,10 +71,10 @@ func (p *peer) Lease() (uint64, bool) {
 // out ends with the next renewal.
 func (p *peer) valid() bool { return p.held && time.Since(p.sent) < ttl*9/10 }
 
-// Lone implements actors.Ownership.
+// Lone implements grain.Ownership.
 func (*peer) Lone() bool { return false }
 
-// Outdated implements actors.Ownership.
+// Outdated implements grain.Ownership.
 func (p *peer) Outdated() {
 	p.mu.Lock()
 	p.outdated++
@@ -97,8 +98,8 @@ func (p *peer) boot() {
 	f := p.faults
 	g := guarded{Store: p.r.disk, ChunkStore: p.r.disk, r: p.r}
 	log := slog.New(slog.NewTextHandler(testWriter{p.t}, &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", p.id.Name)
-	p.slots = actors.NewScheduler(4)
-	deps := actors.Deps{Vectors: &points{p.r.points, f}, NewVectors: p.r.newVectors, ReceiptKey: receiptKey(), Receipts: p.r.disk, Node: p.id.Name, Store: &store{g, f, nil}, Blobs: &blobs{p.r.disk, f}, Counters: p.r.disk, Directory: p.r.disk, Shelf: p.r.disk, Files: &fileRows{p.r.disk, f},
+	p.slots = sched.NewScheduler(4)
+	deps := actors.Config{Vectors: &points{p.r.points, f}, NewVectors: p.r.newVectors, ReceiptKey: receiptKey(), Receipts: p.r.disk, Node: p.id.Name, Store: &store{g, f, nil}, Blobs: &blobs{p.r.disk, f}, Counters: p.r.disk, Directory: p.r.disk, Shelf: p.r.disk, Files: &fileRows{p.r.disk, f},
 		Chunks: &chunks{g, f}, Asker: p, Owner: p, Parser: parser{f}, Fetcher: fetcher{f}, Embedder: embedder{f: f},
 		Slots: p.slots, Logger: log, Jitter: func() float64 { return 0 }, Format: func() int {
 			if p.r.first.Load() {
@@ -107,9 +108,9 @@ func (p *peer) boot() {
 			return kb.FormatNewest
 		}}
 	if p.r.newModel {
-		deps.Embedder, deps.Former = embedder{f, "/next"}, embedder{f: f}
+		deps.Embedder, deps.LegacyEmbedder = embedder{f, "/next"}, embedder{f: f}
 	}
-	p.grains = actors.NewGrains(deps)
+	p.grains = actors.New(deps)
 	p.host = newHost(p.grains)
 }
 
@@ -188,7 +189,7 @@ func notApplied(err error) bool {
 	return errors.As(err, &n) && n.NotApplied()
 }
 
-// Ask implements actors.Asker: it sends to the owner by this node's view, and
+// Ask implements grain.Asker: it sends to the owner by this node's view, and
 // again while nothing was applied and there is time.
 func (p *peer) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
 	ident := journal.Identity{Kind: kind, Tenant: tenant, ID: id}

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -85,6 +85,7 @@ func slotRows(t *testing.T, disk journal.CounterStore) (sum int64, holders []str
 // B4, A5: the limit of concurrent processing is the tenant's, over all its knowledge
 // bases; a document that waits for it says so.
 func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{slots: 64, children: 8}, func(t *testing.T, w *world) { // starter: 5
 		g := &gauge{took: time.Second}
 		g.on(w.faults)
@@ -126,6 +127,7 @@ func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 
 // A5: places come back however runs end.
 func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{slots: 64, children: 8, waker: true}, func(t *testing.T, w *world) {
 		r := rand.New(rand.NewPCG(1, 2))
 		g := &gauge{took: 50 * time.Millisecond}
@@ -173,6 +175,7 @@ func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 // B4: two nodes share the limit, a node that dies gives its places back within the time
 // of a lease, and a tenant that moves knows what was granted.
 func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		g := &gauge{took: 2 * time.Second}
 		g.on(a.faults)
@@ -221,6 +224,7 @@ func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
 // B4: what a node says of places it had until it was given up for lost counts no more:
 // others have them by then.
 func TestPlacesOfALostNodeAreNotBelievedWhenItSpeaksAgain_B4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		version := int64(0)
 		lease := func(holder string, held, used, want int64) int64 {
@@ -228,7 +232,7 @@ func TestPlacesOfALostNodeAreNotBelievedWhenItSpeaksAgain_B4(t *testing.T) {
 			version++
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			reply, err := a.host.ask(ctx, journal.Identity{Kind: actors.KindTenant, Tenant: tenant, ID: tenant}, &nodev1.TenantCall{
+			reply, err := a.host.ask(ctx, journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, &nodev1.TenantCall{
 				Header:    &nodev1.Header{Tenant: tenant, Principal: "system", Internal: true},
 				Operation: &nodev1.TenantCall_LeasePlaces{LeasePlaces: &nodev1.LeasePlaces{Holder: holder, Version: version, Held: held, Used: used, Want: want}}})
 			if err != nil {

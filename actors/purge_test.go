@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -24,9 +24,9 @@ type shredder struct {
 	destroyed *atomic.Int64
 }
 
-// Destroy implements actors.Shredder.
+// Destroy implements tenantgrain.Shredder.
 func (s shredder) Destroy(ctx context.Context, tenant string) error {
-	return s.f.run(op{ctx: ctx, name: "Destroy", grain: journal.Identity{Kind: actors.KindTenant, Tenant: tenant, ID: tenant}}, func() error {
+	return s.f.run(op{ctx: ctx, name: "Destroy", grain: journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}}, func() error {
 		s.destroyed.Add(1)
 		return nil
 	})
@@ -36,7 +36,7 @@ func (s shredder) Destroy(ctx context.Context, tenant string) error {
 func (w *world) admin(m *nodev1.TenantCall) (*granaryv1.Tenant, error) {
 	w.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "operator:olga", Internal: true}
-	r, err := w.ask(w.t.Context(), actors.KindTenant, tenant, m)
+	r, err := w.ask(w.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (w *world) nothingOfTheTenant(uid string, sources []string) {
 		w.t.Errorf("still known: %v", a)
 	}
 	checkErased(w.t, w, uid, sources)
-	if e, err := w.disk.Events(w.t.Context(), journal.Identity{Kind: actors.KindTenant, Tenant: tenant, ID: tenant}, 0, 10); err != nil || len(e) != 0 {
+	if e, err := w.disk.Events(w.t.Context(), journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, 0, 10); err != nil || len(e) != 0 {
 		w.t.Errorf("events of the tenant are left: %v %v", e, err)
 	}
 	if v, err := w.disk.GetShelf(w.t.Context(), tenant, "draft"); !errors.Is(err, journal.ErrNotFound) {
@@ -115,6 +115,7 @@ func (w *world) nothingOfTheTenant(uid string, sources []string) {
 }
 
 func TestADeletedTenantIsErasedAtItsTimeByItself_I3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true, idle: 10 * time.Minute, trim: 5 * time.Minute}, func(t *testing.T, w *world) {
 		_, uid, sources := w.settleTenant()
 		if _, err := w.admin(deleteTenant(40 * time.Minute)); err != nil {
@@ -157,6 +158,7 @@ func (w *world) onePurgeReceipt(by string) {
 }
 
 func TestACrashAtAnyStepOfAPurgeLosesNoneOfIt_I3(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		for n, over := 1, false; !over; n += stride() {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
@@ -197,6 +199,7 @@ func TestACrashAtAnyStepOfAPurgeLosesNoneOfIt_I3(t *testing.T) {
 }
 
 func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		if _, err := w.admin(suspendTenant()); err != nil {

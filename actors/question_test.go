@@ -11,6 +11,7 @@ import (
 // D1: a question that was asked a moment ago is not embedded; equal ones that come together
 // are embedded once. Each search counts as a vector operation all the same (B4).
 func TestRepeatedQuestionsAreEmbeddedOnce_D1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{cached: true, metered: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("doc", page("alpha", 3))

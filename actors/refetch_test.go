@@ -28,6 +28,7 @@ func idOf(d *granaryv1.Document) string {
 // again when it has changed, from a site that says whether a page changed and from one that
 // does not.
 func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
+	t.Parallel()
 	for name, url := range map[string]string{"with an ETag": "https://example.org/tagged/page", "without": "https://example.org/page"} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
@@ -69,6 +70,7 @@ func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
 }
 
 func TestAPageThatIsBeingEmbeddedGoesOnWhenItIsAddedAgain_K1(t *testing.T) {
+	t.Parallel()
 	const url = "https://example.org/page"
 	for name, edited := range map[string]bool{"unchanged": false, "changed": true} {
 		t.Run(name, func(t *testing.T) {

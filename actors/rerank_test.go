@@ -34,6 +34,7 @@ func (j *judge) Scores(_ context.Context, _ string, texts []string) ([]float64, 
 // E4: a reranker decides the order of hits, also of such as would not be shown without it.
 // When it is away the answer has the order that it has without one, and says so.
 func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
+	t.Parallel()
 	j := &judge{likes: "number 17 "}
 	bubble(t, setup{reranker: j, cached: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")

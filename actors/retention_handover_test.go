@@ -32,6 +32,7 @@ func serveBoth(t *testing.T, a, b *peer) (stop, end func()) {
 // I3: what expires at its time also does when its owner has handed over, left or died before
 // it, without anybody's call: by its own time to live, and by a retention.
 func TestADocumentExpiresWithItsNextOwner_I3(t *testing.T) {
+	t.Parallel()
 	const ttl = 3 * time.Minute
 	for name, leave := range map[string]func(t *testing.T, r *realm, a, b *peer, stop func()){
 		"handed over": func(_ *testing.T, r *realm, a, b *peer, _ func()) { r.place(identity("notes"), b.id.Name) },

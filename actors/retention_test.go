@@ -34,6 +34,7 @@ func (c *client) keep(age time.Duration, from granaryv1.RetentionBasis) error {
 // without anybody's call, also when the node was restarted, crashed or had let the
 // knowledge base go meanwhile; its neighbour stays.
 func TestADocumentExpiresByItself_I3(t *testing.T) {
+	t.Parallel()
 	for name, between := range map[string]func(*world){
 		"active":     func(*world) {},
 		"passivated": func(*world) { time.Sleep(30 * time.Minute) },
@@ -81,6 +82,7 @@ func TestADocumentExpiresByItself_I3(t *testing.T) {
 // I3: nobody has to ask: the row of a knowledge base that rests is due when its
 // next document expires, and is gone when none does any more.
 func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true, idle: time.Minute}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		due := func() []time.Duration {
@@ -122,6 +124,7 @@ func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
 // I3: a retention holds for the documents that are there, by the basis it names,
 // and the earlier of two ends counts.
 func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("old", page("alpha old", 2))
@@ -161,6 +164,7 @@ func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
 // I3: also while the store cannot be written, and with thousands due at once, what
 // is over is neither found nor read.
 func TestWhatIsOverIsNotSeenBeforeItIsErased_I3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		const n = 300 // more than expire at a time

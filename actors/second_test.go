@@ -37,6 +37,7 @@ func (c *client) askedSecond(query string) bool {
 
 // C5: the second model comes after everything else, and does nothing twice.
 func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{second: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		hold := make(chan struct{})
@@ -80,6 +81,7 @@ func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
 
 // A node that stops in the middle keeps what the second model has done.
 func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{second: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		const documents = 10
@@ -106,6 +108,7 @@ func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
 
 // A document that takes the second model longer than an unused index stays in memory.
 func TestTheSecondModelEndsLongDocuments_C5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{second: true, trim: 5 * time.Minute}, func(t *testing.T, w *world) {
 		w.faults.on("Second", func(_ op, do func() error) error {
 			time.Sleep(time.Minute)

@@ -109,6 +109,7 @@ func (c *client) wantNames(want ...string) {
 // K2: a run adds pages that are new, makes those that changed the next version of their
 // document, deletes those that are gone, and leaves what it may not or cannot see.
 func TestASiteAndItsKnowledgeBaseAgree_K2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("own", "alpha of mine")
@@ -141,6 +142,7 @@ func TestASiteAndItsKnowledgeBaseAgree_K2(t *testing.T) {
 
 // K2: neither a site that cannot be read nor one that is suddenly empty takes documents away.
 func TestASiteThatFailsTakesNothingAway_K2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.follow(0)
@@ -163,6 +165,7 @@ func TestASiteThatFailsTakesNothingAway_K2(t *testing.T) {
 // K2: without its sitemap, which may come back, a site still says of each page whether it is
 // there; one that stops answering is left alone.
 func TestASiteWithoutItsSitemapKeepsItsPages_K2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.follow(0)
@@ -193,6 +196,7 @@ func TestASiteWithoutItsSitemapKeepsItsPages_K2(t *testing.T) {
 // K2: the document of a page that leads to its new address goes there, and is not processed
 // again; one that leads to a page which has a document is gone.
 func TestADocumentFollowsItsPage_K2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.follow(0)
@@ -223,6 +227,7 @@ func TestADocumentFollowsItsPage_K2(t *testing.T) {
 // K2: a run that was cut off goes on where the knowledge base wakes up, and its counts are
 // those of both halves.
 func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
+	t.Parallel()
 	for name, cut := range map[string]func(*world){"restarted": (*world).restart, "crashed": (*world).crash} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
@@ -267,6 +272,7 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 // K2: the schedule begins runs without anybody's call, whatever became of the node
 // meanwhile, and never two at a time.
 func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
+	t.Parallel()
 	for name, between := range map[string]func(*world){
 		"active":     func(*world) {},
 		"passivated": func(*world) { time.Sleep(30 * time.Minute) },
@@ -320,6 +326,7 @@ func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
 // K2: a site is followed no more with its documents or without them, and a knowledge base
 // is deleted while a site is being read.
 func TestASiteIsLetGo_K2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		w.web.set("/a", "alpha")

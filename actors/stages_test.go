@@ -40,6 +40,7 @@ var against = []struct {
 // C4: a run that is decided against in any stage changes nothing any more, and
 // what it wrote, even late, is gone when all is at rest.
 func TestRunDecidedAgainstLeavesNothing_C4(t *testing.T) {
+	t.Parallel()
 	for _, stage := range stages {
 		for _, decision := range against {
 			t.Run(stage.name+"/"+decision.name, func(t *testing.T) {
@@ -126,6 +127,7 @@ func checkDecision(t *testing.T, c *client, decision string) {
 
 // C2: what a fetch found to be a duplicate leaves no bytes behind.
 func TestFetchedDuplicateLeavesNoBlob_C2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("there", "same")

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -25,6 +25,7 @@ func unproven(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseCall {
 // Design 7: with the store down and the lease over, only a search that allows it
 // is answered, from memory, and says so.
 func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"refuses", "hangs"} {
 		t.Run(how, func(t *testing.T) {
 			pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
@@ -45,7 +46,7 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 				_, err = a.direct("notes", unproven(staleCall("alpha", 0)))
 				unavailable(t, "such a caller without a lease, verified", err, kb.ReasonUnavailable)
 				down := func(o op, do func() error) error {
-					if o.grain.Kind == actors.KindTenant {
+					if o.grain.Kind == grain.KindTenant {
 						return do()
 					}
 					if how == "hangs" {
@@ -90,6 +91,7 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 
 // A replaced owner does not answer stale searches once it knows.
 func TestStaleSearchOfAReplacedOwnerIsSentOn(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		c := a.created("notes")
 		c.mustAdd("doc", page("alpha", 2))

@@ -68,6 +68,7 @@ func (w *world) granted() (sum int64, rows int) {
 // B4: the limit is the tenant's, not each knowledge base's; what one holds and does not
 // use is there for the others; deletes give back.
 func TestStorageIsOneLimitForAllKnowledgeBases_B4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		a, b, d := w.created("a"), w.created("b"), w.created("d")
 		if err := a.addSized("one", 6_000_000_000); err != nil {
@@ -104,6 +105,7 @@ func TestStorageIsOneLimitForAllKnowledgeBases_B4(t *testing.T) {
 
 // B4: a next version counts what it changes; reprocessing changes nothing.
 func TestNextVersionsCountTheirDifference_B4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		for _, size := range []int64{9_000_000_000, 10_000_000_000, 1_000} {
@@ -125,6 +127,7 @@ func TestNextVersionsCountTheirDifference_B4(t *testing.T) {
 
 // C2, B4: of a thousand uploads with room for exactly one, exactly one wins.
 func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		bases := []*client{w.created("a"), w.created("b"), w.created("c")}
 		if err := bases[0].addSized("most", starterBytes-1_000); err != nil {
@@ -140,6 +143,7 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 
 // C2: the same of documents.
 func TestOneOfAThousandTakesTheLastPlace_C2(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("a")
 		for i := range 999 {
@@ -217,6 +221,7 @@ func (w *world) wantNoDrift() {
 // B4: crashes at any operation of the store, deletes, failures and lost answers leave
 // grants that are exactly what is used, and never more than the limit.
 func TestStorageNeitherLeaksNorDoubles_B4(t *testing.T) {
+	t.Parallel()
 	for seed := uint64(0); seed < 12; seed += uint64(stride()) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) { storageChaos(t, w, rand.New(rand.NewPCG(seed, 1))) })
@@ -267,6 +272,7 @@ func storageChaos(t *testing.T, w *world, r *rand.Rand) {
 
 // B4: the tenant recalls only from who it believes to have bytes to spare, so it hears of all that are freed.
 func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		bytes int64
 		anew  bool
@@ -301,6 +307,7 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 
 // B4: a deleted knowledge base gives its bytes back, and its grant goes.
 func TestDeletedKnowledgeBaseReturnsItsStorage_B4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		a, b := w.created("a"), w.created("b")
 		if err := a.addSized("one", 9_000_000_000); err != nil {

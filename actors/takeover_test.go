@@ -26,6 +26,7 @@ func renewAll(t *testing.T, peers ...*peer) {
 // A3, A4: who takes a grain over waits while its last owner may answer reads, and
 // no longer: until it releases, or its time is over.
 func TestTakeoverWaitsForTheLastOwner_A4(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		after   time.Duration
 		release bool
@@ -59,6 +60,7 @@ func TestTakeoverWaitsForTheLastOwner_A4(t *testing.T) {
 
 // The first write to a name takes it over too, by the same rules.
 func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		r.place(identity("notes"), "n2")
 		renewAll(t, b)
@@ -77,6 +79,7 @@ func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
 
 // A view that moved on is asked for, and the load goes on with it.
 func TestOutdatedViewIsReportedAndFollowed_A4(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		a.created("notes")
 		a.host.drain(func(id journal.Identity) bool { return id == identity("notes") })
@@ -97,6 +100,7 @@ func TestOutdatedViewIsReportedAndFollowed_A4(t *testing.T) {
 // A load that waits ends as soon as the node's view gives the grain away, and
 // its callers are sent on.
 func TestLoadEndsWhenTheGrainIsPlacedElsewhere_A4(t *testing.T) {
+	t.Parallel()
 	for _, drained := range []bool{false, true} {
 		t.Run(fmt.Sprintf("drained=%v", drained), func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, b *peer) {
@@ -127,6 +131,7 @@ func TestLoadEndsWhenTheGrainIsPlacedElsewhere_A4(t *testing.T) {
 
 // What is acquired for nobody is given back, so that the next owner need not wait.
 func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"drain", "stop", "view"} {
 		t.Run(how, func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, b *peer) {
@@ -165,6 +170,7 @@ func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
 // INV5: what a caller asked for and gave up while the grain was being loaded is not
 // done behind its back: with its key it may have been refused elsewhere since.
 func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		c := a.created("notes")
 		a.host.drain(func(id journal.Identity) bool { return id == identity("notes") })
@@ -191,6 +197,7 @@ func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
 // A load that reads what a successor changed meanwhile is no damage: the caller
 // is sent on.
 func TestLoadBehindASuccessorIsNoDamage_A4(t *testing.T) {
+	t.Parallel()
 	for _, step := range []string{"LoadSnapshot", "Events"} {
 		t.Run(step, func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, _ *peer) {
@@ -243,6 +250,7 @@ func succeed(t *testing.T, r *realm, what string) {
 
 // E5: a node that died holds nobody up longer than its lease.
 func TestDeadOwnerIsSucceeded_E5(t *testing.T) {
+	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		c := a.created("notes")
 		h := a.faults.stubborn("Parse", nil)

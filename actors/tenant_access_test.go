@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -29,7 +29,7 @@ func (w *world) workspaces(ids ...string) {
 func (w *world) tenantAs(m *nodev1.TenantCall, grants ...*nodev1.Grant) (*nodev1.TenantReply, error) {
 	w.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "somebody", Grants: grants}
-	r, err := w.ask(w.t.Context(), actors.KindTenant, tenant, m)
+	r, err := w.ask(w.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +49,7 @@ func createKey(id string, expires time.Time, grants ...*granaryv1.AccessGrant) *
 }
 
 func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		admin := &nodev1.Grant{Role: "admin"}
 		r, err := w.tenantAs(createKey("k1", time.Now().Add(time.Hour), &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: "docs"}), admin)
@@ -97,6 +98,7 @@ func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 
 // Who is asked for and not there leaves no trace: it takes no row to be refused.
 func TestAskingForAccessWritesNothing_B1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		if a := w.accessOf("mallory", "no-such-key"); !a.GetUnknownTenant() || a.GetKey() != nil {
 			t.Errorf("%v", a)
@@ -108,6 +110,7 @@ func TestAskingForAccessWritesNothing_B1(t *testing.T) {
 }
 
 func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.workspaces("legal", "sales")
 		admin := &nodev1.Grant{Role: "admin"}
@@ -143,6 +146,7 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 }
 
 func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.workspaces("legal", "sales")
 		for name, c := range map[string]struct {
@@ -177,6 +181,7 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 // A tenant of the same name is served from its first moment on, also by knowledge
 // bases that knew the former one.
 func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		if _, err := w.admin(deleteTenant(0)); err != nil {
@@ -196,6 +201,7 @@ func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
 
 // A change of tier is in force where documents are counted when it is answered.
 func TestANewLimitIsInForceWhenItIsAnswered_B4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("d1", page("alpha", 1))

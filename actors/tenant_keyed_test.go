@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -23,7 +23,7 @@ func (w *world) underKey(ctx context.Context, key string, m *nodev1.TenantCall) 
 	if changed := m.GetCreateTenant() != nil || m.GetSuspendTenant() != nil || m.GetUpdateTenant() != nil; changed {
 		m.Header.Internal = true
 	}
-	r, err := w.ask(ctx, actors.KindTenant, tenant, m)
+	r, err := w.ask(ctx, grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func newWorkspace(id string) *nodev1.TenantCall {
 
 func (w *world) tenantEvents() int {
 	w.t.Helper()
-	page, err := w.disk.Events(w.t.Context(), journal.Identity{Tenant: tenant, Kind: actors.KindTenant, ID: tenant}, 0, 1000)
+	page, err := w.disk.Events(w.t.Context(), journal.Identity{Tenant: tenant, Kind: grain.KindTenant, ID: tenant}, 0, 1000)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -46,6 +46,7 @@ func (w *world) tenantEvents() int {
 // INV5: a change of a tenant under a key is applied once, and answered alike, whoever was
 // the owner in between; but another request under the key is refused.
 func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
+	t.Parallel()
 	rename := func(name string) *nodev1.TenantCall {
 		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWorkspace{UpdateWorkspace: &granaryv1.Workspace{Name: "legal", DisplayName: name}}}
 	}
@@ -103,6 +104,7 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 
 // INV5: those that come while the first is under way hear what it heard.
 func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.workspaces("first") // the tenant has an owner row, so that keys are looked up
 		answers := make(chan *nodev1.TenantReply, 5)
@@ -129,7 +131,8 @@ func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
 // INV5, INV7: with a commit in doubt, a failing look-up, or an owner that leaves meanwhile,
 // everybody gets an answer, and the next try under the key applies it once.
 func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
-	ofTenant := func(o op) bool { return o.grain.Kind == actors.KindTenant }
+	t.Parallel()
+	ofTenant := func(o op) bool { return o.grain.Kind == grain.KindTenant }
 	for name, fail := range map[string]func(w *world){
 		"in doubt, applied":     func(w *world) { w.faults.failOnce("Append", ofTenant, journal.ErrInDoubt, true) },
 		"in doubt, not applied": func(w *world) { w.faults.failOnce("Append", ofTenant, journal.ErrInDoubt, false) },
@@ -171,6 +174,7 @@ func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 
 // I3: what an archive brings is decided as a whole, in the place of what is there.
 func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
+	t.Parallel()
 	settings := func(roles ...string) *nodev1.TenantCall {
 		m := &nodev1.ImportSettings{Workspaces: []*granaryv1.Workspace{{Name: "workspaces/default"}, {Name: "workspaces/legal", DisplayName: "Legal"}}}
 		for i, role := range roles {

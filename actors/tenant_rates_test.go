@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -27,7 +27,7 @@ func (l *leaser) ask(want int64) (*nodev1.TokenLease, error) {
 	m := &nodev1.TenantCall{Header: &nodev1.Header{Tenant: tenant, Principal: "system"}, Operation: &nodev1.TenantCall_LeaseTokens{
 		LeaseTokens: &nodev1.LeaseTokens{Meter: string(kb.MeterCalls), Holder: l.id, Lessor: l.last.GetLessor(), Seq: l.seq,
 			Window: l.last.GetWindow(), Held: l.last.GetHeld(), Used: l.last.GetHeld(), Want: want}}}
-	r, err := l.w.ask(l.w.t.Context(), actors.KindTenant, tenant, m)
+	r, err := l.w.ask(l.w.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +75,7 @@ func (w *world) quota(metric string) *granaryv1.Quota {
 const callsPerHour = "api_calls_per_hour"
 
 func TestB4_TokensOutliveTheirOwner(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) { // starter: 1,000 calls an hour
 		a, b := w.leaser("a"), w.leaser("b")
 		a.drain(10)
@@ -109,6 +110,7 @@ func TestB4_TokensOutliveTheirOwner(t *testing.T) {
 }
 
 func TestB4_NoTokenWithoutItsCommit(t *testing.T) {
+	t.Parallel()
 	for name, applied := range map[string]bool{"applied": true, "not applied": false} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
@@ -136,6 +138,7 @@ func TestB4_NoTokenWithoutItsCommit(t *testing.T) {
 }
 
 func TestB4_WindowsFollowTheOwnersClock(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		a := w.leaser("a")
 		a.drain(1000)
@@ -164,11 +167,12 @@ func TestB4_WindowsFollowTheOwnersClock(t *testing.T) {
 }
 
 func TestB4_AnIdleTenantLeavesAndGivesBackWhatItReserved(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{idle: time.Minute}, func(t *testing.T, w *world) {
 		a := w.leaser("a")
 		a.drain(3)
 		time.Sleep(5 * time.Minute)
-		counters, err := w.disk.Counters(t.Context(), journal.Identity{Kind: actors.KindTenant, Tenant: tenant, ID: tenant})
+		counters, err := w.disk.Counters(t.Context(), journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant})
 		if err != nil || len(counters) != 2 || counters[0].Value != a.used {
 			t.Fatalf("counters are %+v, %v; %d tokens are used", counters, err, a.used)
 		}

@@ -10,6 +10,7 @@ import (
 // A knowledge base that another node reads from its journal shows the same times, and so
 // has the same ETag: they have no more digits than stores keep.
 func TestTimesAreWhatStoresKeep_A4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		time.Sleep(1234567 * time.Nanosecond)
 		c := w.created("notes")

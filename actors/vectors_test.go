@@ -27,6 +27,7 @@ func wantPoints(t *testing.T, what string, got func() int, after time.Duration, 
 // A9, C5: a knowledge base with its vectors in a store of their own is searched by both, also
 // after a restart, and leaves nothing there.
 func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{outside: true, waker: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("a", page("alpha", 3))
@@ -64,6 +65,7 @@ func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 // E3: without the store of vectors searches are answered by words and say so, documents wait
 // for it however long it takes, and no receipt says that something is gone which is not.
 func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{outside: true, waker: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("there", page("alpha", 2))
@@ -109,6 +111,7 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 // INV8: what a former owner writes late into the store of vectors, which has no fence, is
 // never found, and does not stay.
 func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
+	t.Parallel()
 	pairWith(t, kb.VectorsQdrant, func(t *testing.T, r *realm, a, b *peer) {
 		a.created("notes")
 		late := a.faults.stubborn("PutPoints", nil)
@@ -152,6 +155,7 @@ func (c *client) check(repair bool) *granaryv1.CheckKnowledgeBaseResponse {
 // E3: what the store of vectors lost is written again without embedding anything, and what
 // nobody needs there is removed; refused chunks are not missed.
 func TestACheckFindsAndRepairs_E3(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{outside: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("whole", page("alpha", 3))
@@ -189,6 +193,7 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 }
 
 func TestThereIsNothingToCheckOfEmbeddedVectors(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("doc", page("alpha", 3))
@@ -218,6 +223,7 @@ func (c *client) move(vectors string) {
 // A9, N1: vectors move to a store of their own and back while searches go on; nothing is embedded
 // again, and nothing stays behind.
 func TestVectorsMoveThereAndBack_A9(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{outside: true, waker: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("a", page("alpha", 3))

@@ -76,6 +76,7 @@ func removeCall(id string) *nodev1.KnowledgeBaseCall {
 // answers with the state before; when the commit then fails, nobody was told
 // that it had happened.
 func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
+	t.Parallel()
 	for _, commits := range []bool{true, false} {
 		t.Run(fmt.Sprintf("commits=%v", commits), func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
@@ -148,6 +149,7 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 
 // INV7, INV8: chunks of an attempt are shown when its event is committed, not before.
 func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
+	t.Parallel()
 	for _, event := range []string{"document.chunked", "document.indexed"} {
 		t.Run(event, func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
@@ -210,6 +212,7 @@ func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 // INV7: a knowledge base that is being created is not there before its commit,
 // for no kind of read.
 func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.kb("notes")
 		commit := w.faults.hold("Append", carrying("kb.created"))
@@ -243,6 +246,7 @@ func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 // A read of the store that fails is told as such and hurts nobody else; the
 // same call works afterwards.
 func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("doc", page("alpha", 2))
@@ -269,6 +273,7 @@ func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
 // A grain that cannot be loaded says so, to all who wait, and the next call
 // tries again.
 func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
+	t.Parallel()
 	for _, step := range []string{"Owner", "Acquire", "LoadSnapshot", "Events"} {
 		t.Run(step, func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
@@ -298,6 +303,7 @@ func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
 
 // Damage is not told as an outage: coming again does not help.
 func TestCorruptJournalIsInternal(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		time.Sleep(time.Minute) // work that is left over would wake it before the call does
@@ -315,6 +321,7 @@ func TestCorruptJournalIsInternal(t *testing.T) {
 
 // A caller that gives up is answered at once, and what it asked for happens once.
 func TestCallerThatGivesUpLosesNothing_INV4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		commit := w.faults.hold("Append", carrying("document.added"))

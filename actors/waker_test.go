@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -26,7 +27,7 @@ type rowStore struct {
 	rows []journal.DueWakeup // the most overdue first
 	err  error
 
-	owner actors.Ownership
+	owner grain.Ownership
 	kick  func()
 }
 
@@ -103,7 +104,7 @@ func waking(t *testing.T, s *rowStore, test func(t *testing.T, b *bell)) {
 				b.stuck[s.rows[i].Identity.ID] = true
 			}
 		}
-		w := actors.NewGrains(actors.Deps{Store: s, Asker: b, Owner: s.owner, Logger: slog.New(slog.DiscardHandler)}).Waker()
+		w := actors.New(actors.Config{Store: s, Asker: b, Owner: s.owner, Logger: slog.New(slog.DiscardHandler)}).Waker()
 		s.kick = w.Kick
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -126,6 +127,7 @@ func row(id, key string, due time.Duration) journal.DueWakeup {
 // INV10: the first look takes every row, whenever it is due; later ones what is
 // due, each grain once in ten seconds.
 func TestRowsAreWokenWhenDue_INV10(t *testing.T) {
+	t.Parallel()
 	s := &rowStore{rows: []journal.DueWakeup{row("now", "a", 0), row("now", "b", 0), row("soon", "a", 20*time.Second)}}
 	waking(t, s, func(t *testing.T, b *bell) {
 		if b.count("now") != 1 || b.count("soon") != 1 {
@@ -159,6 +161,7 @@ func TestRowsAreWokenWhenDue_INV10(t *testing.T) {
 
 // INV10: rows that stay, because their work does, hide no others.
 func TestWaitingWorkOfManyHidesNobodys_INV10(t *testing.T) {
+	t.Parallel()
 	const n = 3000
 	s := &rowStore{}
 	for i := range n {
@@ -176,6 +179,7 @@ func TestWaitingWorkOfManyHidesNobodys_INV10(t *testing.T) {
 
 // A grain that does not answer holds up no other.
 func TestGrainThatDoesNotAnswerHoldsUpNobody(t *testing.T) {
+	t.Parallel()
 	s := &rowStore{}
 	for i := range 8 {
 		s.rows = append(s.rows, row(fmt.Sprintf("stuck-%d", i), "stuck", 0))
@@ -194,6 +198,7 @@ func TestGrainThatDoesNotAnswerHoldsUpNobody(t *testing.T) {
 
 // A store that fails is asked again.
 func TestWakerOutlivesAStoreThatFails(t *testing.T) {
+	t.Parallel()
 	s := &rowStore{rows: []journal.DueWakeup{row("kb", "work", 0)}, err: journal.ErrUnavailable}
 	waking(t, s, func(t *testing.T, b *bell) {
 		time.Sleep(5 * time.Second)
@@ -213,6 +218,7 @@ func TestWakerOutlivesAStoreThatFails(t *testing.T) {
 // INV10: of several nodes each wakes its own; rows of others only when they are
 // long overdue, in case nobody does.
 func TestRowsAreWokenByTheirOwner_INV10(t *testing.T) {
+	t.Parallel()
 	s := &rowStore{rows: []journal.DueWakeup{row("mine", "a", 0), row("theirs", "a", 0), row("mine later", "a", 20*time.Second),
 		row("theirs later", "a", 20*time.Second)}, owner: &owning{ids: map[string]bool{"mine": true, "mine later": true}}}
 	waking(t, s, func(t *testing.T, b *bell) {
@@ -237,6 +243,7 @@ func TestRowsAreWokenByTheirOwner_INV10(t *testing.T) {
 // INV10: after a change of the view the grains that came to this node go on at
 // once, also where their rows are due later.
 func TestTakenOverWorkGoesOnAtOnce_INV10(t *testing.T) {
+	t.Parallel()
 	own := &owning{ids: map[string]bool{"mine": true}}
 	s := &rowStore{rows: []journal.DueWakeup{row("mine", "a", 0), row("new", "a", time.Hour), row("other", "a", time.Hour)}, owner: own}
 	waking(t, s, func(t *testing.T, b *bell) {
@@ -266,6 +273,7 @@ func TestTakenOverWorkGoesOnAtOnce_INV10(t *testing.T) {
 
 // INV10: the rows of others hide none of one's own, however many they are.
 func TestRowsOfOthersHideNothing_INV10(t *testing.T) {
+	t.Parallel()
 	const n = 5000
 	s := &rowStore{owner: &owning{ids: map[string]bool{"mine": true}}}
 	for i := range n {
@@ -285,6 +293,7 @@ func TestRowsOfOthersHideNothing_INV10(t *testing.T) {
 
 // INV10: the waker may tell of a row that was removed since it looked. The next work needs one all the same.
 func TestALateWakeCallCostsNoWorkItsRow_INV10(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		synctest.Wait()

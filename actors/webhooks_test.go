@@ -185,6 +185,7 @@ func (w *world) wantHeard(what string, url string, want ...string) {
 // C1: who has a webhook is told of what happens from then on, of each document in order, by
 // type of event and knowledge base; and nothing is stored once it was told.
 func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		before := w.created("before")
 		before.mustAdd("old", "alpha")
@@ -231,6 +232,7 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 // An address that takes nothing is tried less and less often, holds up nobody else, and gets
 // all of it in order when it is back.
 func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.mail.says(hooks+"away", always(0))
 		w.hook("away", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady}})
@@ -272,6 +274,7 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 // One event that is refused while others are taken holds up none of them, is tried for three
 // days, and can be sent again when the cause is mended.
 func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.mail.says(hooks+"a", func(h heard) int {
 			if strings.HasSuffix(h.Data.Document, "/bad") {
@@ -330,6 +333,7 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 // so; what happened meanwhile can be had when it is back. Who only refuses a single event, there
 // being no other, may take the next.
 func TestDeadAddressesAreDisabled(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.mail.says(hooks+"dead", always(503))
 		w.mail.says(hooks+"gone", always(410))
@@ -387,6 +391,7 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 
 // A planned stop lets the letter end that is under way, and the next owner goes on behind it.
 func TestAPlannedStopRepeatsNoLetter(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		w.hook("a", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentAdded}})
 		c := w.created("notes")
@@ -407,6 +412,7 @@ func TestAPlannedStopRepeatsNoLetter(t *testing.T) {
 // C1: whenever the node dies, a webhook hears of everything at least once, and of nothing
 // under two ids.
 func TestNoEventIsLostWhenANodeDiesAtAnyStep_C1(t *testing.T) {
+	t.Parallel()
 	for step := 1; ; step += 2 + stride() { // each costs a tenth of a second
 		over := false
 		bubble(t, setup{waker: true}, func(t *testing.T, w *world) {

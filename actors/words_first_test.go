@@ -39,6 +39,7 @@ func (f *faults) slowly(d time.Duration) {
 // by its words at once, in the same knowledge base or another one of the tenant, and answers
 // say what is on its way. Everything is READY in the end.
 func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
+	t.Parallel()
 	for _, bases := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d knowledge bases", bases), func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) { // starter: 5 at a time
@@ -84,6 +85,7 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 // K5: where only one document is processed at a time, a long one makes way between two
 // batches, and nothing of it is embedded twice.
 func TestLongDocumentMakesWayForWords_K5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{children: 1}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		w.faults.slowly(500 * time.Millisecond)
@@ -108,6 +110,7 @@ func TestLongDocumentMakesWayForWords_K5(t *testing.T) {
 // K5: an updated document is found as it was until its vectors are there, so these go
 // before those of documents that are found by words.
 func TestUpdateDoesNotWaitForLongDocuments_K5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{children: 4}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.mustAdd("doc", "the password is swordfish")
@@ -127,6 +130,7 @@ func TestUpdateDoesNotWaitForLongDocuments_K5(t *testing.T) {
 
 // K5: documents that come without end, and take long to fetch, do not keep vectors out.
 func TestStreamOfDocumentsDoesNotKeepVectorsOut_K5(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{children: 4}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		w.faults.on("Fetch", func(o op, do func() error) error {
@@ -153,6 +157,7 @@ func TestStreamOfDocumentsDoesNotKeepVectorsOut_K5(t *testing.T) {
 
 // A document that waits for others of its own knowledge base says so, too.
 func TestDocumentSaysThatItWaitsForOthersOfItsKnowledgeBase_B4(t *testing.T) {
+	t.Parallel()
 	bubble(t, setup{children: 2}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		h := w.faults.hold("Parse", nil)

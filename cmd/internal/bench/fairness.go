@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -21,7 +21,7 @@ const (
 // its tenant, added first, and looks at who got what until the first of the
 // others has all of its documents: until then all of them wait for service.
 func fairness(ctx context.Context, embedder *fixedEmbedder) error {
-	slots := actors.NewScheduler(0)
+	slots := sched.NewScheduler(0)
 	open, err := occupy(ctx, slots)
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (f *fairRun) fill(ctx context.Context, r *rig) error {
 
 // occupy takes all processing slots, so that a queue builds up behind them, and
 // gives what frees them; that may be called twice.
-func occupy(ctx context.Context, s *actors.Scheduler) (free func(), err error) {
+func occupy(ctx context.Context, s *sched.Scheduler) (free func(), err error) {
 	var held []func()
 	free = func() {
 		for _, release := range held {
@@ -110,9 +110,9 @@ func occupy(ctx context.Context, s *actors.Scheduler) (free func(), err error) {
 		}
 		held = nil
 	}
-	for i := range actors.DefaultSlots() {
+	for i := range sched.DefaultSlots() {
 		// Each for a tenant of its own: one alone never gets all.
-		release, err := s.Acquire(ctx, fmt.Sprint("occupier-", i), "occupier", 1, actors.Work{})
+		release, err := s.Acquire(ctx, fmt.Sprint("occupier-", i), "occupier", 1, sched.Work{})
 		if err != nil {
 			free()
 			return nil, err

@@ -28,8 +28,8 @@ type ingestFlags struct {
 	profile           string
 }
 
-// ingest measures ingestion.
-func ingest(ctx context.Context, args []string) error {
+// measureIngest measures ingestion.
+func measureIngest(ctx context.Context, args []string) error {
 	var f ingestFlags
 	fs := flag.NewFlagSet("ingest", flag.ContinueOnError)
 	fs.IntVar(&f.docs, "docs", 2000, "documents of each run (the goal speaks of 10000)")

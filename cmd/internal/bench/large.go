@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -83,7 +83,7 @@ func seedLarge(ctx context.Context, store *watchedStore, docs int) error {
 			&kb.DocumentChunked{ID: doc, Version: 1, Attempt: attempt, Chunks: chunksPerKB, Model: "fixed-cost", Content: content},
 			&kb.DocumentIndexed{ID: doc, Version: 1, Attempt: attempt, Chunks: chunksPerKB, Model: "fixed-cost", Content: content})
 	}
-	kbID := journal.Identity{Kind: actors.KindKB, Tenant: tenantName(0), ID: seededKB}
+	kbID := journal.Identity{Kind: grain.KindKB, Tenant: tenantName(0), ID: seededKB}
 	fence, _, err := store.Acquire(ctx, kbID, journal.Claim{Node: "seed"})
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func seedLarge(ctx context.Context, store *watchedStore, docs int) error {
 		return err
 	}
 	return errors.Join(
-		seedJournal(ctx, store, journal.Identity{Kind: actors.KindTenant, Tenant: tenantName(0), ID: tenantName(0)},
+		seedJournal(ctx, store, journal.Identity{Kind: grain.KindTenant, Tenant: tenantName(0), ID: tenantName(0)},
 			&kb.KBRegistered{ID: seededKB, UID: uid, Created: time.Now().UTC()}),
 		seedJournal(ctx, store, kbID, events...))
 }

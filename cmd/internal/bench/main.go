@@ -60,7 +60,7 @@ func run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		switch args[0] {
 		case "ingest", "p3":
-			return ingest(ctx, args[1:])
+			return measureIngest(ctx, args[1:])
 		case "idle", "p5":
 			return idle(ctx, args[1:])
 		case "placement":

@@ -14,6 +14,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -38,9 +42,9 @@ type rig struct {
 // rigConfig is what the measurements vary.
 type rigConfig struct {
 	dir       string
-	embedder  actors.Embedder
+	embedder  models.Embedder
 	onEvent   func(journal.Identity, journal.Event) // after its commit; must be quick
-	slots     *actors.Scheduler                     // nil: a new one
+	slots     *sched.Scheduler                      // nil: a new one
 	trimAfter time.Duration                         // 0: never in a run
 }
 
@@ -93,9 +97,9 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 	ask := &asker{}
 	slots := c.slots
 	if slots == nil {
-		slots = actors.NewScheduler(0)
+		slots = sched.NewScheduler(0)
 	}
-	r.grains = actors.NewGrains(actors.Deps{Node: "bench", Store: r.store, Blobs: r.store, Chunks: r.store, Counters: r.store, Receipts: r.store, Directory: r.store, Shelf: r.store, Asker: ask,
+	r.grains = actors.New(actors.Config{Node: "bench", Store: r.store, Blobs: r.store, Chunks: r.store, Counters: r.store, Receipts: r.store, Directory: r.store, Shelf: r.store, Asker: ask,
 		Parser: &parser{pool: r.pool}, Embedder: c.embedder, Slots: slots, Logger: logger, Tier: kb.TierEnterprise})
 	trim := c.trimAfter
 	if trim == 0 {
@@ -104,7 +108,7 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 	var err error
 	r.node, err = cluster.New(cluster.Config{Name: "bench", Logger: logger, TrimAfter: trim, IdleTimeout: never,
 		SweepInterval: 500 * time.Millisecond, DrainTimeout: 10 * time.Minute,
-		Kinds: []cluster.Kind{{Name: actors.KindTenant, New: r.grains.New}, {Name: actors.KindKB, New: r.grains.New}}})
+		Kinds: []cluster.Kind{{Name: grain.KindTenant, New: r.grains.New}, {Name: grain.KindKB, New: r.grains.New}}})
 	if err != nil {
 		return err
 	}
@@ -114,7 +118,7 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 	}
 	wakeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r.cancel, r.stopped = cancel, make(chan struct{})
-	go func(waker *actors.Waker, stopped chan struct{}) {
+	go func(waker *grain.Waker, stopped chan struct{}) {
 		defer close(stopped)
 		waker.Run(wakeCtx)
 	}(r.grains.Waker(), r.stopped)
@@ -142,7 +146,7 @@ func (r *rig) close(ctx context.Context) error {
 // callKB asks a knowledge base and unwraps an error it answers.
 func (r *rig) callKB(ctx context.Context, tenant, id string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "bench", Internal: true}
-	got, err := (&asker{node: r.node}).Ask(ctx, actors.KindKB, tenant, id, m)
+	got, err := (&asker{node: r.node}).Ask(ctx, grain.KindKB, tenant, id, m)
 	if err != nil {
 		return nil, err
 	}
@@ -223,7 +227,7 @@ func (s *watchedStore) Append(ctx context.Context, f journal.Fence, b journal.Ba
 // asker is the way between grains.
 type asker struct{ node *cluster.Node }
 
-// Ask implements actors.Asker. Full mailboxes are waited for by the cluster's
+// Ask implements grain.Asker. Full mailboxes are waited for by the cluster's
 // own retries; what is left of them ends a measurement.
 func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
 	return a.node.Ask(cluster.WithSafe(ctx), cluster.Identity{Kind: kind, Tenant: tenant, ID: id}, m)
@@ -232,8 +236,8 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 // parser runs parses in worker processes.
 type parser struct{ pool *sandbox.Pool }
 
-// Parse implements actors.Parser.
-func (p *parser) Parse(ctx context.Context, r actors.ParseRequest) (*pipeline.Parsed, error) {
+// Parse implements ingest.Parser.
+func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
 	data, err := io.ReadAll(io.LimitReader(r.Body, r.Size+1))
 	if err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -34,14 +34,14 @@ func seed(ctx context.Context, store *watchedStore, tenants int) error {
 	return inParallel(seeders, tenants, func(n int) error {
 		uid := uuid.NewString()
 		now := time.Now().UTC()
-		err := seedJournal(ctx, store, journal.Identity{Kind: actors.KindTenant, Tenant: tenantName(n), ID: tenantName(n)},
+		err := seedJournal(ctx, store, journal.Identity{Kind: grain.KindTenant, Tenant: tenantName(n), ID: tenantName(n)},
 			&kb.KBRegistered{ID: seededKB, UID: uid, Created: now})
 		if err != nil {
 			return err
 		}
 		scope := journal.Scope{Tenant: tenantName(n), UID: uid}
 		doc, attempt := uuid.Must(uuid.NewV7()).String(), uuid.NewString()
-		kbID := journal.Identity{Kind: actors.KindKB, Tenant: tenantName(n), ID: seededKB}
+		kbID := journal.Identity{Kind: grain.KindKB, Tenant: tenantName(n), ID: seededKB}
 		fence, _, err := store.Acquire(ctx, kbID, journal.Claim{Node: "seed"})
 		if err != nil {
 			return err

@@ -64,9 +64,9 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 	type s = actors.Stats
 	fields := []field[s]{
 		counter("granary_journal_broken_chains_total", "Journal loads that failed because the hash chain was modified externally.", func(s s) int64 { return s.BrokenChains }),
-		gauge("granary_processing_places_granted", "Concurrency permits that tenants have granted to this node.", func(s s) int64 { return s.Places.Granted }),
-		gauge("granary_processing_places_in_use", "Concurrency permits held by documents being processed.", func(s s) int64 { return s.Places.InUse }),
-		gauge("granary_processing_places_waiting", "Knowledge bases waiting for a concurrency permit.", func(s s) int64 { return s.Places.Waiting }),
+		gauge("granary_processing_places_granted", "Concurrency permits that tenants have granted to this node.", func(s s) int64 { return s.Permits.Granted }),
+		gauge("granary_processing_places_in_use", "Concurrency permits held by documents being processed.", func(s s) int64 { return s.Permits.InUse }),
+		gauge("granary_processing_places_waiting", "Knowledge bases waiting for a concurrency permit.", func(s s) int64 { return s.Permits.Waiting }),
 		gauge("granary_processing_slots", "Ingestion worker slots on this node.", func(s s) int64 { return s.Slots.Total }),
 		gauge("granary_processing_slots_in_use", "Ingestion worker slots in use.", func(s s) int64 { return s.Slots.InUse }),
 		gauge("granary_processing_slots_waiting", "Ingestion tasks waiting for a worker slot.", func(s s) int64 { return s.Slots.Waiting }),
@@ -76,7 +76,7 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 		gauge("granary_index_disk_bytes", "Size of the vectors that spilled to disk for lack of memory.", func(s s) int64 { return s.Indexes.OnDisk }),
 		counter("granary_index_evictions_total", "Search indexes evicted from memory to make room for others.", func(s s) int64 { return s.Indexes.GaveWay }),
 		gauge("granary_embedding_away", "1 while the embedding service is unavailable. Documents wait, and searches fall back to keyword search.",
-			func(s s) float64 { return truth(s.EmbedderAway) }),
+			func(s s) float64 { return truth(s.EmbedderUnavailable) }),
 	}
 	fields = append(fields, by("granary_processing_documents", "Ingestion queue depth on this node: waiting, running, retry (in backoff).",
 		"state", prometheus.GaugeValue,

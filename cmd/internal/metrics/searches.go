@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/retrieval"
 )
 
 // Searches measures searches where they are answered: on the nodes that have the knowledge bases.
@@ -34,7 +34,7 @@ func newSearches() *Searches {
 		"rerank": &s.rerank, "texts": &s.texts} {
 		*o = s.seconds.WithLabelValues(step)
 	}
-	for _, a := range actors.SearchAnswers() {
+	for _, a := range retrieval.SearchAnswers() {
 		s.answer[a] = s.answers.WithLabelValues(a)
 	}
 	return s
@@ -45,7 +45,7 @@ func (s *Searches) collectors() []prometheus.Collector {
 }
 
 // Searched counts a search. A step that it did not need is not measured.
-func (s *Searches) Searched(t *actors.SearchTold) {
+func (s *Searches) Searched(t *retrieval.SearchStats) {
 	observe(s.all, t.All, t.Trace)
 	ifAny(s.wait, t.Wait)
 	ifAny(s.embed, t.Embed)

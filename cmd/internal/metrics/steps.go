@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/ingest"
 )
 
 // Steps measures the processing of documents.
@@ -22,14 +22,14 @@ func newSteps() *Steps {
 		Help: "Duration of successful ingestion steps, excluding queueing: fetch, parse, chunks (storing), words (keyword indexing), vectors " +
 			"(embedding up to 20 chunks), index (writing to Qdrant). Also wait (before the first attempt) and document (a whole attempt, with queueing).",
 		Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120}}, []string{"step"})
-	for _, step := range actors.Steps() {
+	for _, step := range ingest.Steps() {
 		s.seconds.WithLabelValues(string(step))
 	}
 	return s
 }
 
 // Took counts a step.
-func (s *Steps) Took(step actors.Step, d time.Duration, trace string) {
+func (s *Steps) Took(step ingest.Step, d time.Duration, trace string) {
 	observe(s.seconds.WithLabelValues(string(step)), d, trace)
 }
 

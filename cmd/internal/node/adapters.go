@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -56,7 +56,7 @@ func repeatable(m proto.Message) bool {
 	return false
 }
 
-// Ask implements gateway.Grains and actors.Asker.
+// Ask implements gateway.Grains and grain.Asker.
 func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
 	if repeatable(m) {
 		ctx = cluster.WithSafe(ctx)
@@ -95,8 +95,8 @@ type parser struct {
 	dir  string           // for sources that do not go through memory
 }
 
-// Parse implements actors.Parser.
-func (p *parser) Parse(ctx context.Context, r actors.ParseRequest) (*pipeline.Parsed, error) {
+// Parse implements ingest.Parser.
+func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
 	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Size: r.Size, OCR: p.ocr}
 	if r.Size <= inMemory {
 		data, err := io.ReadAll(io.LimitReader(r.Body, r.Size+1))
@@ -129,11 +129,11 @@ func roomError(err error) error {
 // fetcher adapts package fetch.
 type fetcher struct{ f *fetch.Fetcher }
 
-// Fetch implements actors.Fetcher.
-func (a fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (actors.Fetched, error) {
+// Fetch implements ingest.Fetcher.
+func (a fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (ingest.Fetched, error) {
 	m, err := a.f.FetchChanged(ctx, from.URL, fetch.Known{ETag: from.ETag, LastModified: from.LastModified}, w)
 	if err != nil {
-		return actors.Fetched{}, err
+		return ingest.Fetched{}, err
 	}
-	return actors.Fetched{MediaType: m.MediaType, FileName: m.FileName, ETag: m.ETag, LastModified: m.LastModified, Unchanged: m.Unchanged}, nil
+	return ingest.Fetched{MediaType: m.MediaType, FileName: m.FileName, ETag: m.ETag, LastModified: m.LastModified, Unchanged: m.Unchanged}, nil
 }

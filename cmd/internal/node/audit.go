@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/internal/domain/journal/trail"
@@ -104,7 +104,7 @@ func (n *Node) signs(tenant string) bool {
 	if tenant == "" {
 		tenant = clusterAudit
 	}
-	p, err := n.cluster.Placement(cluster.Identity{Kind: actors.KindTenant, Tenant: tenant, ID: tenant})
+	p, err := n.cluster.Placement(cluster.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant})
 	return err == nil && p.Owner == n.cfg.Node
 }
 

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -23,7 +23,7 @@ func (l lessor) Lease(ctx context.Context, tenant string, m kb.Meter, from strin
 }
 
 func (l lessor) lease(ctx context.Context, tenant string, m kb.Meter, from string, q kb.TokenRequest) (kb.TokenLease, string, error) {
-	answer, err := l.ask.Ask(ctx, actors.KindTenant, tenant, tenant, &nodev1.TenantCall{
+	answer, err := l.ask.Ask(ctx, grain.KindTenant, tenant, tenant, &nodev1.TenantCall{
 		Header: &nodev1.Header{Tenant: tenant, Principal: "system"},
 		Operation: &nodev1.TenantCall_LeaseTokens{LeaseTokens: &nodev1.LeaseTokens{Meter: string(m), Holder: q.Holder, Lessor: from,
 			Seq: q.Seq, Window: q.Window, Held: q.Held, Used: q.Used, Want: q.Want, Background: q.Background,

@@ -18,7 +18,10 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/ratelimit"
+	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/transport"
@@ -165,8 +168,8 @@ func (n *Node) startGrains(ctx context.Context) error {
 	n.asker, n.work = &asker{}, newWork()
 	own := &ownership{}
 	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
-	deps := actors.Deps{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, Shelf: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
-		Parser: parse, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, Former: former, Reranker: reranker, Cache: n.cache, Slots: actors.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, Took: n.metrics.Steps.Took, Filled: n.metrics.Steps.Filled, Searched: n.searched, Usage: n.store}
+	deps := actors.Config{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, Shelf: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
+		Parser: parse, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, Took: n.metrics.Steps.Took, Filled: n.metrics.Steps.Filled, Searched: n.searched, Usage: n.store}
 	if err := n.openCourier(ctx); err != nil {
 		return err
 	}
@@ -177,10 +180,10 @@ func (n *Node) startGrains(ctx context.Context) error {
 	}
 	deps.Vectors, deps.NewVectors, deps.Tracer = vectors, ofNew, n.tracer
 	if remote, ok := embedder.(*embed.Remote); ok {
-		deps.EmbedSlots, deps.Outage = actors.NewScheduler(0), remote.Outage
+		deps.EmbedSlots, deps.Outage = sched.NewScheduler(0), remote.Outage
 	}
 	if e := n.cfg.Embedding; e.Provider == builtin && e.SecondModel == builtin {
-		deps.Second = embed.NewSecond()
+		deps.Rescorer = embed.NewSecond()
 	}
 	if n.cfg.shared() {
 		if err := n.openFormat(ctx); err != nil {
@@ -188,7 +191,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 		}
 		deps.Owner, deps.Gone, deps.Format = own, own.Gone, n.writes
 	}
-	n.grains = actors.NewGrains(deps)
+	n.grains = actors.New(deps)
 	waker := n.grains.Waker()
 	sharing, err := n.sharing(ctx, waker)
 	if err != nil {
@@ -223,7 +226,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 }
 
 // startWaker lets unfinished work go on without a client's call.
-func (n *Node) startWaker(w *actors.Waker) { n.beside("waker", w.Run) }
+func (n *Node) startWaker(w *grain.Waker) { n.beside("waker", w.Run) }
 
 // beside runs something until the node stops, under that name.
 func (n *Node) beside(name string, run func(context.Context)) {
@@ -300,7 +303,7 @@ func (n *Node) newFetcher() *fetch.Fetcher {
 
 // newEmbedders returns the embedder of new knowledge bases, and that of those which were made
 // with the former built-in model.
-func (n *Node) newEmbedders() (embedder, former actors.Embedder, err error) {
+func (n *Node) newEmbedders() (embedder, former models.Embedder, err error) {
 	if n.cfg.Embedding.Provider != builtin {
 		config := n.cfg.remote()
 		config.Log, config.Breakers = n.log, n.breakers

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/gateway"
@@ -136,9 +136,9 @@ func (o *operators) View(context.Context) (gateway.ClusterView, error) {
 
 // Placement implements gateway.Cluster.
 func (o *operators) Placement(ctx context.Context, tenant, name string) (gateway.ClusterPlacement, error) {
-	id := cluster.Identity{Kind: actors.KindKB, Tenant: tenant, ID: name}
+	id := cluster.Identity{Kind: grain.KindKB, Tenant: tenant, ID: name}
 	if name == "" {
-		id = cluster.Identity{Kind: actors.KindTenant, Tenant: tenant, ID: tenant}
+		id = cluster.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
 	}
 	p, err := o.n.cluster.Placement(id)
 	if err != nil {
@@ -329,7 +329,7 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 // DeadLetter implements gateway.Cluster: an operator must not process a document
 // again that is well.
 func (o *operators) DeadLetter(ctx context.Context, tenant, name, document string) error {
-	id := journal.Identity{Tenant: tenant, Kind: actors.KindKB, ID: name}
+	id := journal.Identity{Tenant: tenant, Kind: grain.KindKB, ID: name}
 	before := journal.DeadLetterRow{Identity: id, DeadLetter: journal.DeadLetter{Key: justBefore(document)}}
 	rows, err := o.n.store.DeadLetters(ctx, before, 1)
 	switch {

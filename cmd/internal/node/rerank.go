@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/pipeline/rerank"
 	"granary.dev/granary/internal/pipeline/service"
 )
@@ -50,7 +50,7 @@ func (c *Completed) reranker() rerank.Config {
 }
 
 // newReranker returns what puts hits in their last order; nil if nothing does.
-func (n *Node) newReranker() (actors.Reranker, error) {
+func (n *Node) newReranker() (retrieval.Reranker, error) {
 	if n.cfg.Rerank.Provider == "" {
 		return nil, nil
 	}

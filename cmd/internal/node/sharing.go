@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/journal"
@@ -117,9 +117,9 @@ type tenantList struct{ journal.Directory }
 
 // TenantIDs implements gateway.TenantDirectory.
 func (d tenantList) TenantIDs(ctx context.Context, after string, limit int) ([]string, error) {
-	q := journal.OwnerQuery{Kind: actors.KindTenant, Limit: limit}
+	q := journal.OwnerQuery{Kind: grain.KindTenant, Limit: limit}
 	if after != "" {
-		q.After = journal.Identity{Kind: actors.KindTenant, Tenant: after, ID: after}
+		q.After = journal.Identity{Kind: grain.KindTenant, Tenant: after, ID: after}
 	}
 	owners, err := d.Owners(ctx, q)
 	ids := make([]string, len(owners))
@@ -132,21 +132,21 @@ func (d tenantList) TenantIDs(ctx context.Context, after string, limit int) ([]s
 // kinds are the grains a node hosts.
 func (n *Node) kinds() []cluster.Kind {
 	return []cluster.Kind{
-		{Name: actors.KindTenant, New: n.grains.New,
+		{Name: grain.KindTenant, New: n.grains.New,
 			Request: func() proto.Message { return &nodev1.TenantCall{} }, Reply: func() proto.Message { return &nodev1.TenantReply{} }},
-		{Name: actors.KindKB, New: n.grains.New,
+		{Name: grain.KindKB, New: n.grains.New,
 			Request: func() proto.Message { return &nodev1.KnowledgeBaseCall{} }, Reply: func() proto.Message { return &nodev1.KnowledgeBaseReply{} }},
 	}
 }
 
 // sharing is how the node takes part in a cluster; nil when it is alone.
-func (n *Node) sharing(ctx context.Context, waker *actors.Waker) (*cluster.Shared, error) {
+func (n *Node) sharing(ctx context.Context, waker *grain.Waker) (*cluster.Shared, error) {
 	if !n.cfg.shared() {
 		return nil, nil
 	}
 	k := &n.cfg.Cluster
-	out := &cluster.Shared{Store: n.database, Errors: actors.ErrorCodec{}, Listen: k.Actors, Zone: k.Zone, Version: version(), Format: kb.FormatNewest,
-		Routes: !n.cfg.is(roleHost), Timing: n.cfg.timing(), Changed: waker.Kick, Describe: n.describe, TenantKind: actors.KindTenant,
+	out := &cluster.Shared{Store: n.database, Errors: grain.ErrorCodec{}, Listen: k.Actors, Zone: k.Zone, Version: version(), Format: kb.FormatNewest,
+		Routes: !n.cfg.is(roleHost), Timing: n.cfg.timing(), Changed: waker.Kick, Describe: n.describe, TenantKind: grain.KindTenant,
 		Gossip: cluster.GossipConfig{Bind: k.Gossip, Join: k.Join}}
 	id, err := n.secret(ctx, "cluster-id", func() ([]byte, error) { return []byte(uuid.NewString()), nil })
 	if err != nil {
@@ -172,19 +172,19 @@ func (n *Node) sharing(ctx context.Context, waker *actors.Waker) (*cluster.Share
 // ownership tells grains of the node's lease and placement.
 type ownership struct{ node *cluster.Node } // set before the first grain is made
 
-// Claim implements actors.Ownership.
+// Claim implements grain.Ownership.
 func (o *ownership) Claim(id journal.Identity) (journal.Claim, bool) {
 	r, ok := o.node.Right(cluster.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
 	return journal.Claim{Node: r.Node, View: r.View, Since: r.Since, SinceTime: r.SinceTime}, ok
 }
 
-// Lease implements actors.Ownership.
+// Lease implements grain.Ownership.
 func (o *ownership) Lease() (uint64, bool) { return o.node.Lease() }
 
-// Lone implements actors.Ownership: a node that is alone has no ownership to ask.
+// Lone implements grain.Ownership: a node that is alone has no ownership to ask.
 func (o *ownership) Lone() bool { return false }
 
-// Outdated implements actors.Ownership.
+// Outdated implements grain.Ownership.
 func (o *ownership) Outdated() { o.node.Outdated() }
 
 // Gone tells that a life of a node runs nothing any more.
@@ -202,7 +202,7 @@ func (n *Node) Self() protocol.NodeID { return n.cluster.Self() }
 
 // Owner is the name of the node that a knowledge base is placed on.
 func (n *Node) Owner(tenant, kb string) string {
-	p, err := n.cluster.Placement(cluster.Identity{Kind: actors.KindKB, Tenant: tenant, ID: kb})
+	p, err := n.cluster.Placement(cluster.Identity{Kind: grain.KindKB, Tenant: tenant, ID: kb})
 	if err != nil {
 		return ""
 	}

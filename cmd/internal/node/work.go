@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/scaling"
 	"granary.dev/granary/cmd/internal/metrics"
@@ -70,7 +71,7 @@ func (o observers) Called(c gateway.Outcome) {
 }
 
 // searched counts a search on the node that has the knowledge base.
-func (n *Node) searched(t *actors.SearchTold) {
+func (n *Node) searched(t *retrieval.SearchStats) {
 	n.metrics.Searches.Searched(t)
 	n.usage.Searched(t.Relevance)
 	if t.Vectors > 0 {

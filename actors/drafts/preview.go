@@ -1,0 +1,100 @@
+package drafts
+
+import (
+	"cmp"
+	"context"
+	"time"
+	"unicode/utf8"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Preview shows the text and the chunks of one source.
+func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
+	at := int64(0)
+	if t := q.GetPageToken(); t != "" {
+		var ok bool
+		if at, ok = wire.ParsePageToken(t, "p"); !ok {
+			return nil, wire.PageTokenError()
+		}
+	}
+	s, parsed, err := r.await(ctx, ID(q.GetName()), wire.DocumentID(q.GetName()))
+	if err != nil {
+		return nil, err
+	}
+	opt, err := r.options(s)
+	if err != nil {
+		return nil, err
+	}
+	chunks, err := r.split(ctx, s, parsed, opt)
+	if err != nil {
+		return nil, err
+	}
+	out := &granaryv1.PreviewDraftResponse{Source: r.sourceProto(ID(q.GetName()), s), ChunkCount: int32(len(chunks)),
+		Text: partOf(parsed.Text, q.GetTextOffset(), int(q.GetTextBytes())),
+		Chunking: wire.ConfigProto(kb.Config{Chunking: kb.ChunkingConfig{TargetWords: &opt.TargetWords, MaxWords: &opt.MaxWords,
+			OverlapSentences: &opt.OverlapSentences}}).GetChunking()}
+	from := min(int(at), len(chunks))
+	to := min(from+wire.PageSize(q.GetPageSize(), 500), len(chunks))
+	for _, c := range chunks[from:to] {
+		out.Chunks = append(out.Chunks, &granaryv1.Chunk{Ordinal: int32(c.Ordinal), Text: c.Text, Start: int64(c.Start), End: int64(c.End),
+			Page: int32(c.Page), Headings: c.Headings, Language: c.Language})
+		out.WordCounts = append(out.WordCounts, int32(chunk.Words(c.Text)))
+	}
+	if to < len(chunks) {
+		out.NextPageToken = wire.FormatPageToken("p", int64(to))
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftPreview{DraftPreview: out}}, nil
+}
+
+// await gives a source with its text, or says that reading it takes longer.
+func (r *Reader) await(ctx context.Context, draft, id string) (*kb.DraftSource, *pipeline.Parsed, error) {
+	give, err := r.take(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	d, err := r.find(ctx, draft)
+	var s *kb.DraftSource
+	if err == nil {
+		s, err = d.Find(id)
+	}
+	give()
+	if err != nil {
+		return nil, nil, err
+	}
+	x := r.begin(draft, s)
+	enough := time.NewTimer(patience(ctx))
+	defer enough.Stop()
+	select {
+	case <-x.done:
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	case <-enough.C:
+		return nil, nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonDraftReading, "the source is still being read; ask again").After(time.Second)
+	}
+	if x.err != nil {
+		return nil, nil, x.err
+	}
+	if e := x.source.Reading.Error; e != nil {
+		return nil, nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftUnreadable, "%s cannot be read: %s",
+			cmp.Or(x.source.Name, "the source"), e.Message).With("cause", e.Reason)
+	}
+	return x.source, x.parsed, nil
+}
+
+// partOf is a part of a text that begins and ends between two characters.
+func partOf(text string, offset int64, most int) string {
+	if offset >= int64(len(text)) {
+		return ""
+	}
+	from := int(offset)
+	for from < len(text) && !utf8.RuneStart(text[from]) {
+		from++
+	}
+	return wire.Clip(text[from:], most)
+}

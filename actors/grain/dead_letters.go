@@ -1,0 +1,26 @@
+package grain
+
+import (
+	"slices"
+	"time"
+
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// deadLetter adds to b what an event means for the list of work that was given
+// up. The last event of a batch about a document counts.
+func deadLetter(b *journal.Batch, e Effect, at time.Time) {
+	was, is := e.Before.GivenUp(), e.After.GivenUp()
+	if !was && !is {
+		return
+	}
+	key := e.DocumentID()
+	b.SetDeadLetters = slices.DeleteFunc(b.SetDeadLetters, func(d journal.DeadLetter) bool { return d.Key == key })
+	b.ClearDeadLetters = slices.DeleteFunc(b.ClearDeadLetters, func(k string) bool { return k == key })
+	if !is {
+		b.ClearDeadLetters = append(b.ClearDeadLetters, key)
+		return
+	}
+	b.SetDeadLetters = append(b.SetDeadLetters, journal.DeadLetter{Key: key, Name: e.After.Name,
+		Reason: e.After.Error.Reason, Since: at})
+}

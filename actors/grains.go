@@ -1,0 +1,94 @@
+package actors
+
+import (
+	"context"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors/drafts"
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/kbgrain"
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/actors/sitesync"
+	"granary.dev/granary/actors/tenantgrain"
+	"granary.dev/granary/internal/domain/journal"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// Grains makes the grains of one node.
+type Grains struct {
+	cfg      *Config
+	core     *grain.Config
+	waker    *grain.Waker
+	permits  *sched.PermitPool
+	pipeline *ingest.Pipeline
+	searcher *retrieval.Searcher
+	kbs      *kbgrain.Factory
+	tenants  *tenantgrain.Config
+}
+
+// New fills in defaults and gives each package the part of d that it needs.
+func New(d Config) *Grains {
+	d.setDefaults()
+	g := &Grains{cfg: &d}
+	g.core = &grain.Config{Node: d.Node, Store: d.Store, Counters: d.Counters, Asker: d.Asker, Owner: d.Owner, SingleNode: d.Owner.Lone(),
+		Logger: d.Logger, Now: d.Now, Format: d.Format, LongJournal: d.LongJournal}
+	g.waker, g.permits = grain.NewWaker(g.core), newPermitPool(g.core)
+	offered := &models.Set{Default: &models.Model{Embedder: d.Embedder, Rescorer: d.Rescorer, Outage: d.Outage}, Upgraded: g.core.Upgraded}
+	if d.LegacyEmbedder != nil {
+		offered.Legacy = &models.Model{Embedder: d.LegacyEmbedder}
+	}
+	g.pipeline = ingest.NewPipeline(ingest.Config{Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Parser: d.Parser, Fetcher: d.Fetcher,
+		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, Took: d.Took})
+	g.searcher = retrieval.NewSearcher(retrieval.Config{Node: d.Node, Chunks: d.Chunks, Vectors: d.Vectors, Models: offered, Cache: d.Cache,
+		Reranker: d.Reranker, Meters: d.Meters, Logger: d.Logger, Now: d.Now, Searched: d.Searched})
+	g.kbs = kbgrain.NewFactory(&kbgrain.Config{Config: g.core, Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Shelf: d.Shelf, Files: d.Files,
+		Cache: d.Cache, Indexes: d.Indexes, Models: offered, Permits: g.permits, Pipeline: g.pipeline, Searcher: g.searcher,
+		Drafts: &drafts.Config{Shelf: d.Shelf, Blobs: d.Blobs, Chunks: d.Chunks, Pipeline: g.pipeline, Permits: g.permits,
+			AskTenant: g.core.AskTenant, Logger: d.Logger, Now: d.Now},
+		Sites:      &sitesync.Config{Crawler: d.Sites, Blobs: d.Blobs, Asker: d.Asker, Runs: g.pipeline.Runs, Tracer: d.Tracer, Logger: d.Logger},
+		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, LargeIndex: d.LargeIndex, Retry: d.Retry,
+		Jitter: d.Jitter, Full: d.Full, Growing: d.Growing, Filled: d.Filled})
+	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, Shelf: d.Shelf, Files: d.Files,
+		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Courier: d.Courier, Models: offered,
+		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Jitter: d.Jitter, Gone: d.Gone}
+	return g
+}
+
+// newPermitPool returns a pool that leases its permits from the tenants' grains.
+func newPermitPool(c *grain.Config) *sched.PermitPool {
+	pool := sched.PoolConfig{Logger: c.Logger, Lease: func(ctx context.Context, tenant string, q *nodev1.LeasePlaces) (*nodev1.PlaceLease, error) {
+		reply, _, err := c.AskTenant(ctx, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_LeasePlaces{LeasePlaces: q}})
+		return reply.GetPlaceLease(), err
+	}}
+	if c.SingleNode {
+		pool.SingleNode = c.Node + "#" + uuid.NewString()
+	}
+	return sched.NewPermitPool(pool)
+}
+
+// New makes the grain of an identity. It returns nil for an unknown kind.
+func (g *Grains) New(kind, tenant, id string) actor.Actor {
+	ident := journal.Identity{Kind: kind, Tenant: tenant, ID: id}
+	switch kind {
+	case grain.KindTenant:
+		return tenantgrain.New(g.tenants, ident)
+	case grain.KindKB:
+		return g.kbs.New(ident)
+	}
+	return nil
+}
+
+// Waker returns the node's waker. Run it once.
+func (g *Grains) Waker() *grain.Waker { return g.waker }
+
+// Wait returns when no run is left, or with the error of ctx. No grain processes documents afterwards.
+func (g *Grains) Wait(ctx context.Context) error {
+	err := g.pipeline.Runs.Wait(ctx, nil)
+	g.permits.Close()
+	return err
+}

@@ -1,0 +1,157 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+
+	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search"
+)
+
+// Build makes what a generation shows of a document, from the version that searches see.
+type Build struct {
+	Job
+	Generation kb.Generation
+	Serving    bool       // it is the one that serves, and the document is found by its words only
+	Begun      *Rechunked // by an earlier run; nil: nothing
+	NewAttempt string     // attempt for chunks cut anew
+	kept       *kb.DocumentError
+	Cancel     context.CancelFunc
+}
+
+// Rechunked is a version that was cut anew, and is not embedded yet.
+type Rechunked struct {
+	Generation int64
+	From       string // attempt of the version that searches see
+	Attempt    string
+	content    kb.Content
+}
+
+type BuildResult struct {
+	Build   *Build
+	Event   *kb.DocumentBuilt
+	Segment *search.Segment // of the generation that serves
+	Begun   *Rechunked
+	Err     error
+}
+
+// Matches reports whether a document still has what is being built from.
+func (b *Build) Matches(d *kb.Document) bool {
+	return d != nil && d.State != kb.StateDeleting && d.Live != nil && d.Live.Attempt == b.Doc.Live.Attempt
+}
+
+func (b *Build) Run(ctx context.Context) (m *BuildResult) {
+	m = &BuildResult{Build: b}
+	defer func() {
+		m.Begun = b.Begun
+		if p := recover(); p != nil {
+			m.Err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+		}
+	}()
+	if m.Err = b.cut(ctx); m.Err != nil {
+		return m
+	}
+	live := *b.Doc.Live
+	if b.Begun != nil {
+		live.Attempt, live.Content = b.Begun.Attempt, b.Begun.content
+	}
+	rows, err := storeio.ReadChunks(ctx, b.Pipeline.Chunks, b.Scope, live.Attempt)
+	if len(rows) == 0 {
+		b.Begun = nil
+	}
+	if err == nil && (len(rows) == 0 || b.Begun == nil && len(rows) != live.Chunks) {
+		err = fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d", journal.ErrCorrupt, live.Attempt, len(rows), live.Chunks)
+	}
+	if err != nil {
+		m.Err = err
+		return m
+	}
+	live.Chunks, live.Embedded, live.Generation = len(rows), true, b.Generation.ID
+	live.Model, live.Vectors = b.Model.Name(), b.Generation.Vectors
+	embeddings, err := b.embedAll(ctx, rows, live.Title, live.Attempt)
+	refused := withoutVectors(embeddings)
+	if err == nil && b.Vectors != "" {
+		if err = b.putBeside(ctx, live, embeddings); err == nil {
+			embeddings = make([]pipeline.Embedding, len(rows)) // the index has words only
+		}
+	}
+	if err == nil && b.Serving {
+		m.Segment, err = search.BuildSegment([]search.SegmentDoc{storeio.SegmentDoc(b.Doc, live.Version, live.Attempt, live.Content, storeio.PipelineChunks(rows), embeddings)})
+	}
+	if err == nil && refused != "" && !slices.Contains(live.Warnings, refused) {
+		live.Warnings = append(slices.Clip(live.Warnings), refused)
+	}
+	m.Event = &kb.DocumentBuilt{ID: b.Doc.ID, Generation: b.Generation.ID, From: b.Doc.Live.Attempt, Live: live, Kept: b.kept}
+	m.Err = err
+	return m
+}
+
+// cut reads the source again and cuts it as the generation wants it, unless that is done. A
+// source of which that gives nothing keeps the chunks that it has.
+func (b *Build) cut(ctx context.Context) error {
+	if b.Begun != nil || b.Serving || b.Generation.Chunking == nil {
+		return nil
+	}
+	live := b.Doc.Live
+	parsed, chunks, err := b.parse(ctx, kb.Source{Blob: live.Blob, Size: b.Doc.Source.Size})
+	if err == nil && len(chunks) == 0 {
+		err = &pipeline.Error{Stage: "parse", Reason: reasonNoText, Message: "no text was found in it when it was read again"}
+	}
+	if err != nil {
+		why := DocumentError(err)
+		if ctx.Err() != nil || why.Retryable {
+			return err
+		}
+		b.kept = &why
+		return nil
+	}
+	r := &Rechunked{Generation: b.Generation.ID, From: live.Attempt, Attempt: b.NewAttempt, content: ContentOf(parsed)}
+	ended := b.Pipeline.Runs.Begin(b.Scope, r.Attempt)
+	defer ended()
+	attempt := journal.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: r.Attempt}
+	if err := b.Pipeline.Chunks.PutChunks(ctx, b.Fence, attempt, chunkRows(chunks, r.content.Title, b.Model.Name())); err != nil {
+		_, left := b.Pipeline.Chunks.DeleteAttempts(context.WithoutCancel(ctx), b.Scope, []string{r.Attempt})
+		return errors.Join(err, left)
+	}
+	b.Begun = r
+	return nil
+}
+
+// reasonNoText is why a document keeps its chunks although it can be read.
+const reasonNoText = "NO_TEXT"
+
+// putBeside writes the vectors into the store that the generation has them in.
+func (b *Build) putBeside(ctx context.Context, live kb.Live, embeddings []pipeline.Embedding) error {
+	store, err := storeio.RequireVectorStore(b.Pipeline.Vectors)
+	if err != nil {
+		return err
+	}
+	w := PointWriter{Verify: b.Pipeline.VerifyFence, Store: store, Fence: b.Fence, Model: b.Model.Name(), shared: true,
+		Attempt: journal.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: live.Attempt}}
+	return w.Write(ctx, PointsOf(embeddings))
+}
+
+// embedAll embeds all chunks, and makes way between two batches for documents that people add.
+func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attempt string) ([]pipeline.Embedding, error) {
+	embeddings := make([]pipeline.Embedding, len(rows))
+	for from := 0; from < len(rows); from += EmbedBatch {
+		if b.progressed && !b.Permit.Retain(kb.NeedOther) {
+			return nil, ErrYielded
+		}
+		to := min(from+EmbedBatch, len(rows))
+		if _, err := b.embed(ctx, rows[from:to], embeddings[from:to], title); err != nil {
+			return nil, err
+		}
+	}
+	_, embedded, err := b.Pipeline.Chunks.CountChunks(ctx, b.Scope, attempt, b.Model.Name())
+	if err == nil && embedded != len(rows) {
+		err = vectorsMissing(embedded, len(rows))
+	}
+	return embeddings, err
+}

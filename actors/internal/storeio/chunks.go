@@ -1,0 +1,83 @@
+package storeio
+
+import (
+	"context"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search"
+)
+
+// ReadChunks reads all chunks of an attempt.
+func ReadChunks(ctx context.Context, store journal.ChunkStore, scope journal.Scope, attempt string) ([]journal.Chunk, error) {
+	var all []journal.Chunk
+	for after := -1; ; {
+		page, err := store.Chunks(ctx, scope, attempt, after, 1000)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page...)
+		if len(page) < 1000 {
+			return all, nil
+		}
+		after = page[len(page)-1].Ordinal
+	}
+}
+
+// SegmentDoc is one version of a document as the index wants it.
+func SegmentDoc(d *kb.Document, version int64, attempt string, c kb.Content, chunks []pipeline.Chunk, e []pipeline.Embedding) search.SegmentDoc {
+	return search.SegmentDoc{ID: d.ID, Version: version, Attempt: attempt, Name: d.Name, Title: c.Title,
+		MediaType: c.MediaType, Language: c.Language, Created: d.Created, Metadata: d.Metadata, Types: d.Types, Chunks: chunks, Embeddings: e}
+}
+
+func PipelineChunk(c journal.Chunk) pipeline.Chunk {
+	return pipeline.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Page: c.Page,
+		Headings: c.Headings, Language: c.Language, Kind: pipeline.BlockKind(c.Kind)}
+}
+
+func PipelineChunks(rows []journal.Chunk) []pipeline.Chunk {
+	out := make([]pipeline.Chunk, len(rows))
+	for i, r := range rows {
+		out[i] = PipelineChunk(r)
+	}
+	return out
+}
+
+// ReadAttemptEmbeddings reads the vectors of an attempt from the store of the chunks.
+func ReadAttemptEmbeddings(ctx context.Context, store journal.ChunkStore, scope journal.Scope, attempt, model string) ([]pipeline.Embedding, error) {
+	rows, err := ReadChunks(ctx, store, scope, attempt)
+	if err != nil {
+		return nil, err
+	}
+	return ReadEmbeddings(ctx, store, scope, model, rows)
+}
+
+// ReadEmbeddings reads the vectors of chunks.
+func ReadEmbeddings(ctx context.Context, store journal.ChunkStore, scope journal.Scope, model string, rows []journal.Chunk) ([]pipeline.Embedding, error) {
+	hashes := make([]string, len(rows))
+	for i, r := range rows {
+		hashes[i] = r.Hash
+	}
+	known, err := store.VectorsByHash(ctx, scope, model, hashes)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]pipeline.Embedding, len(rows))
+	for i, h := range hashes {
+		out[i] = pipeline.Embedding{Space: pipeline.Space(known[h].Space), Vectors: known[h].Data}
+	}
+	return out, nil
+}
+
+// ErrNoVectorStore: the server has no settings for the store that has the vectors.
+var ErrNoVectorStore = &journal.VectorStoreError{Reason: journal.ReasonVectorsUnavailable,
+	Message: "The vectors are in Qdrant, and this server is not told where that is. An operator must set qdrant.url."}
+
+// RequireVectorStore returns the external vector store, or an error if none is configured.
+func RequireVectorStore(configured journal.VectorStore) (journal.VectorStore, error) {
+	if configured == nil {
+		return nil, ErrNoVectorStore
+	}
+	return configured, nil
+}

@@ -1,0 +1,133 @@
+package wire
+
+import (
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func ConvertInt[F, T ~int | ~int32](p *F) *T {
+	if p == nil {
+		return nil
+	}
+	v := T(*p)
+	return &v
+}
+
+func enum[F ~int32, T ~uint8](p *F) *T {
+	if p == nil || *p < 0 {
+		return nil
+	}
+	v := T(*p)
+	return &v
+}
+
+func enumProto[F ~uint8, T ~int32](p *F) *T {
+	if p == nil {
+		return nil
+	}
+	v := T(*p)
+	return &v
+}
+
+// ChunkingOf are settings in words, made of tokens where there are only these.
+func ChunkingOf(c *granaryv1.ChunkingConfig) kb.ChunkingConfig {
+	if c == nil {
+		return kb.ChunkingConfig{}
+	}
+	out := kb.ChunkingConfig{TargetWords: ConvertInt[int32, int](c.TargetWords), MaxWords: ConvertInt[int32, int](c.MaxWords),
+		OverlapSentences: ConvertInt[int32, int](c.OverlapSentences)}
+	if size := wordsOf(c.GetMaxTokens()); size > 0 && out.MaxWords == nil {
+		size = min(size, mostWords)
+		out.MaxWords = &size
+	}
+	if out.TargetWords == nil && c.GetMaxTokens() > 0 {
+		target := *out.MaxWords * 4 / 5 // as the built-in settings have it
+		out.TargetWords = &target
+	}
+	if out.OverlapSentences == nil && c.OverlapTokens != nil {
+		sentences := min((wordsOf(c.GetOverlapTokens())+sentenceWords/2)/sentenceWords, mostOverlap)
+		out.OverlapSentences = &sentences
+	}
+	return out
+}
+
+const (
+	sentenceWords = 20   // of a usual sentence
+	mostWords     = 2000 // of a chunk
+	mostOverlap   = 5    // sentences
+)
+
+// wordsOf is how many words so many tokens are, as a rule.
+func wordsOf(tokens int32) int { return int(tokens) * 3 / 4 }
+
+func RetrievalOf(r *granaryv1.RetrievalConfig) kb.RetrievalConfig {
+	if r == nil {
+		return kb.RetrievalConfig{}
+	}
+	return kb.RetrievalConfig{Mode: enum[granaryv1.SearchMode, kb.SearchMode](r.Mode), TopN: ConvertInt[int32, int](r.TopN),
+		KeywordWeight: r.KeywordWeight, Fusion: enum[granaryv1.Fusion, kb.Fusion](r.Fusion), MinScore: r.MinScore,
+		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity}
+}
+
+func ConfigOf(c *granaryv1.Config) kb.Config {
+	if c == nil {
+		return kb.Config{}
+	}
+	out := kb.Config{Chunking: ChunkingOf(c.GetChunking()), Retrieval: RetrievalOf(c.GetRetrieval())}
+	if e := c.GetEmbedding(); e != nil {
+		out.Embedding.Model = e.Model
+	}
+	return out
+}
+
+func ConfigProto(c kb.Config) *granaryv1.Config {
+	return &granaryv1.Config{
+		Chunking: &granaryv1.ChunkingConfig{TargetWords: ConvertInt[int, int32](c.Chunking.TargetWords),
+			MaxWords: ConvertInt[int, int32](c.Chunking.MaxWords), OverlapSentences: ConvertInt[int, int32](c.Chunking.OverlapSentences),
+			MaxTokens: ConvertInt[int, int32](c.Chunking.MaxTokens), OverlapTokens: ConvertInt[int, int32](c.Chunking.OverlapTokens)},
+		Embedding: &granaryv1.EmbeddingConfig{Model: c.Embedding.Model},
+		Retrieval: &granaryv1.RetrievalConfig{Mode: enumProto[kb.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
+			TopN: ConvertInt[int, int32](c.Retrieval.TopN), KeywordWeight: c.Retrieval.KeywordWeight,
+			Fusion: enumProto[kb.Fusion, granaryv1.Fusion](c.Retrieval.Fusion), MinScore: c.Retrieval.MinScore,
+			Candidates: ConvertInt[int, int32](c.Retrieval.Candidates), Rerank: c.Retrieval.Rerank, Diversity: c.Retrieval.Diversity},
+	}
+}
+
+func EffectiveProto(e kb.Effective, own, tenant int64) *granaryv1.EffectiveConfig {
+	out := &granaryv1.EffectiveConfig{ConfigVersion: own, TenantVersion: tenant,
+		Sources: make(map[string]granaryv1.ConfigLayer, len(e.Sources))}
+	for i, layer := range e.Sources {
+		out.Sources[kb.SettingPaths[i]] = granaryv1.ConfigLayer(layer)
+	}
+	out.Config = ConfigProto(kb.Config{
+		Chunking:  kb.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences},
+		Embedding: kb.EmbeddingConfig{Model: &e.Model},
+		Retrieval: kb.RetrievalConfig{Mode: &e.Mode, TopN: &e.TopN, KeywordWeight: &e.KeywordWeight, Fusion: &e.Fusion,
+			MinScore: &e.MinScore, Candidates: &e.Candidates, Rerank: &e.Rerank, Diversity: &e.Diversity},
+	})
+	return out
+}
+
+func LimitsProto(l kb.Limits) *granaryv1.TenantLimits {
+	return &granaryv1.TenantLimits{ConcurrentProcessing: l.ConcurrentProcessing, DocumentsPerKnowledgeBase: l.DocumentsPerKB,
+		StorageBytes: l.StorageBytes, ApiCallsPerHour: l.APICallsPerHour, VectorOperationsPerMinute: l.VectorOperationsPerMinute, FileBytes: l.FileBytes}
+}
+
+func LimitsOf(l *granaryv1.TenantLimits) kb.Limits {
+	return kb.Limits{ConcurrentProcessing: l.GetConcurrentProcessing(), DocumentsPerKB: l.GetDocumentsPerKnowledgeBase(),
+		StorageBytes: l.GetStorageBytes(), APICallsPerHour: l.GetApiCallsPerHour(),
+		VectorOperationsPerMinute: l.GetVectorOperationsPerMinute(), FileBytes: l.GetFileBytes()}
+}
+
+func RetentionOf(r *granaryv1.Retention) kb.Retention {
+	return kb.Retention{MaxAge: r.GetMaxAge().AsDuration(), From: kb.RetentionBasis(r.GetFrom())}
+}
+
+func RetentionProto(r kb.Retention) *granaryv1.Retention {
+	if r.MaxAge == 0 {
+		return nil
+	}
+	return &granaryv1.Retention{MaxAge: durationpb.New(r.MaxAge), From: granaryv1.RetentionBasis(r.From)}
+}

@@ -1,0 +1,52 @@
+package wire
+
+import (
+	"cmp"
+	"time"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func DocumentErrorProto(e *kb.DocumentError, retry time.Time) *granaryv1.DocumentError {
+	if e == nil {
+		return nil
+	}
+	return &granaryv1.DocumentError{Reason: e.Reason, Message: e.Message, Stage: e.Stage, Retryable: e.Retryable, RetryTime: Timestamp(retry)}
+}
+
+// DocumentProto is a document as clients see it.
+func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
+	out := &granaryv1.Document{
+		Name: DocumentName(kbID, d.ID), DisplayName: d.Name, Version: d.Version, State: granaryv1.DocumentState(d.State),
+		MediaType: cmp.Or(d.Content.MediaType, d.MediaType), Language: d.Content.Language, Title: d.Content.Title,
+		SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, SourceUrl: d.Source.URL, Pages: int32(d.Content.Pages),
+		ChunkCount: int32(d.Chunked), Attempts: int32(d.Runs), Error: DocumentErrorProto(d.Error, d.RetryAt),
+		Metadata: d.Metadata, TypedMetadata: TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, Warnings: d.Content.Warnings, CreateTime: Timestamp(d.Created), UpdateTime: Timestamp(d.Updated),
+		Revision: d.UpdatedSeq, Unchanged: d.Unchanged, Batch: d.Batch,
+	}
+	if d.Site != "" {
+		out.Site = SiteName(kbID, d.Site)
+	}
+	if d.Source.File != "" {
+		out.File = "files/" + d.Source.File
+	}
+	if d.Chunking != nil {
+		out.Chunking = ConfigProto(kb.Config{Chunking: *d.Chunking}).GetChunking()
+	}
+	if d.State == kb.StateReady {
+		out.EmbeddedChunkCount, out.Progress = out.ChunkCount, 1
+	}
+	if d.Live != nil && d.State != kb.StateDeleting {
+		out.SearchableVersion = d.Live.Version
+		out.KeywordSearchable = !d.Live.Embedded
+	}
+	return out
+}
+
+// ChunkProto is a chunk of the version that searches see.
+func ChunkProto(c journal.Chunk, d *kb.Document) *granaryv1.Chunk {
+	return &granaryv1.Chunk{Ordinal: int32(c.Ordinal), Text: c.Text, Start: int64(c.Start), End: int64(c.End),
+		Page: int32(c.Page), Headings: c.Headings, Language: c.Language, Embedded: d.Live.Embedded}
+}

@@ -1,0 +1,48 @@
+package wire
+
+import (
+	"errors"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+func PermissionError(need kb.Role) error {
+	return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This needs the role %s.", need).With("required_role", string(need))
+}
+
+// ErrorProto turns an error into its wire form; what is not ours becomes INTERNAL.
+func ErrorProto(err error) *nodev1.Error {
+	e, ok := errors.AsType[*kb.Error](err)
+	if !ok {
+		return &nodev1.Error{Code: int32(kb.CodeInternal), Reason: kb.ReasonInternal, Message: "internal error"}
+	}
+	out := &nodev1.Error{Code: int32(e.Code), Reason: e.Reason, Message: e.Message, Metadata: e.Metadata}
+	for _, f := range e.Fields {
+		out.Fields = append(out.Fields, &nodev1.FieldViolation{Field: f.Field, Description: f.Description})
+	}
+	if e.RetryAfter > 0 {
+		out.RetryAfter = durationpb.New(e.RetryAfter)
+	}
+	return out
+}
+
+// ErrorOf is the inverse of ErrorProto.
+func ErrorOf(p *nodev1.Error) error {
+	e := &kb.Error{Code: kb.Code(p.GetCode()), Reason: p.GetReason(), Message: p.GetMessage(), Metadata: p.GetMetadata(),
+		RetryAfter: p.GetRetryAfter().AsDuration()}
+	for _, f := range p.GetFields() {
+		e.Fields = append(e.Fields, kb.FieldViolation{Field: f.GetField(), Description: f.GetDescription()})
+	}
+	return e
+}
+
+func ErrorReply(err error) *nodev1.KnowledgeBaseReply {
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: ErrorProto(err)}}
+}
+
+func DoneReply() *nodev1.KnowledgeBaseReply {
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}}
+}

@@ -1,0 +1,15 @@
+package wire
+
+import (
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// GrantsOf reads what a caller may do.
+func GrantsOf(h *nodev1.Header) []kb.Grant {
+	grants := make([]kb.Grant, len(h.GetGrants()))
+	for i, g := range h.GetGrants() {
+		grants[i] = kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()}
+	}
+	return grants
+}

@@ -1,0 +1,107 @@
+package retrieval
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func (q *Query) step(name string, took time.Duration, detail string) {
+	q.steps = append(q.steps, &granaryv1.ExplainStep{Name: name, Took: durationpb.New(took), Detail: detail})
+	q.span.Step(name, took) // without the detail, which may have words of the question
+}
+
+// ended ends the span of a search.
+func (q *Query) ended(r *granaryv1.SearchResponse, err error) {
+	q.span.Text("kb.id", q.kbID)
+	q.span.Number("hits", len(r.GetHits()))
+	q.span.Text("fallback", r.GetFallbackUsed())
+	failure := ""
+	if err != nil {
+		failure = "NOT_ANSWERED"
+	}
+	q.span.End(failure)
+}
+
+func (q *Query) explain(res search.Result) *granaryv1.Explain {
+	p := res.Plan
+	st := q.view().Stats()
+	out := &granaryv1.Explain{Plan: planText(q.eff, p), Way: wayOf(p), Reason: cmp.Or(q.message, p.Reason, p.Why), Chunks: int64(p.Chunks),
+		Documents: int64(st.Documents), EligibleChunks: int64(p.Allowed), Candidates: int64(res.Candidates), Node: q.searcher.Node, Language: q.language}
+	for _, s := range q.steps {
+		if s.GetName() != "search" {
+			out.Steps = append(out.Steps, s)
+			continue
+		}
+		for _, part := range []struct {
+			name   string
+			took   time.Duration
+			detail string
+		}{
+			{"analyze", p.AnalyzeTime, fmt.Sprintf("%d terms", len(p.Terms))},
+			{"filter", p.FilterTime, fmt.Sprintf("%d of %d chunks", p.Allowed, p.Chunks)},
+			{"keywords", p.KeywordTime, fmt.Sprintf("%d postings, %d candidates", p.Postings, p.KeywordCandidates)},
+			{"vectors", p.VectorTime, vectorsText(p)},
+			{"fuse", p.FuseTime, fmt.Sprintf("%d candidates, %d scored by two models", res.Candidates, p.Second)},
+		} {
+			out.Steps = append(out.Steps, &granaryv1.ExplainStep{Name: part.name, Took: durationpb.New(part.took), Detail: part.detail})
+		}
+	}
+	for _, t := range p.Terms {
+		out.Terms = append(out.Terms, t.Word)
+	}
+	return out
+}
+
+// vectorsText says how much the search by vectors has read.
+func vectorsText(p search.Plan) string {
+	text := fmt.Sprintf("%d scanned, %d rescored, %s", p.Vectors, p.Rescored, p.Kernel)
+	if p.Codes > 0 {
+		return fmt.Sprintf("%d codes, %s", p.Codes, text)
+	}
+	return text
+}
+
+// wayOf names how the vectors were searched, if they were.
+func wayOf(p search.Plan) string {
+	switch {
+	case p.Mode == search.ModeKeyword:
+		return "words"
+	case p.Asked > 0:
+		return "vector_store"
+	case !p.Exact:
+		return "approximate"
+	case p.Allowed < p.Chunks:
+		return "filtered_exact"
+	}
+	return "exact"
+}
+
+// planText says in a line how the answer was made.
+func planText(e kb.Effective, p search.Plan) string {
+	scan := "exact int8 scan"
+	switch {
+	case p.Asked > 0:
+		scan = "vector store"
+	case p.Codes > 0:
+		scan = "clustered 1-bit codes"
+	case !p.Exact:
+		scan = "approximate int8 scan"
+	}
+	switch p.Mode {
+	case search.ModeKeyword:
+		return "keyword: bm25"
+	case search.ModeVector:
+		return fmt.Sprintf("vector: %s, rescored", scan)
+	}
+	if e.Fusion == kb.FusionReciprocalRank {
+		return fmt.Sprintf("hybrid: %s + bm25, reciprocal rank fusion", scan)
+	}
+	return fmt.Sprintf("hybrid: %s + bm25, convex fusion w=%.2f", scan, p.KeywordWeight)
+}

@@ -1,0 +1,54 @@
+package retrieval
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+)
+
+func Searchable(d *kb.Document) bool {
+	return d != nil && d.Live != nil && d.Live.Chunks > 0 && d.State != kb.StateDeleting
+}
+
+// IndexRetry is what a caller is told to wait when the index is not there.
+const IndexRetry = 200 * time.Millisecond
+
+// Index is the part of a knowledge base's index that searches read concurrently with the mailbox.
+type Index struct {
+	Model   string      // embedding model of its vectors
+	Vectors string      // external store that holds them; empty: the index does
+	Docs    *sync.Map   // id → *kb.Document: the committed documents that searches may return
+	Dropped atomic.Bool // the index was dropped, so its hits may be deleted by now
+
+	successor atomic.Pointer[successor]
+	applied   atomic.Pointer[applied] // settings of the last search
+}
+
+// successor is the index of the generation that replaced another one.
+type successor struct {
+	ix  *Index
+	idx *search.Index
+}
+
+// Supersede sends searches that need a newer view to the index of the promoted generation.
+func (ix *Index) Supersede(next *Index, engine *search.Index) {
+	ix.successor.Store(&successor{next, engine})
+}
+
+// Overlay is a past revision or another generation, laid over one view of the serving index.
+type Overlay struct {
+	Index       *Index                  // of the documents that differ
+	Present     *Index                  // the serving index
+	Revision    int64                   // 0: a generation is searched
+	Searches    *atomic.Int32           // under way on index
+	Hidden      []string                // documents of the serving index that are masked
+	Docs        map[string]*kb.Document // documents that replace them
+	KeywordOnly int                     // how many of those have vectors of another model
+
+	Done        chan struct{} // closed when the fields below are set
+	Own, Merged *search.View  // of docs alone, and together with the serving index
+	Err         error
+}

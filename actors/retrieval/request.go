@@ -1,0 +1,117 @@
+package retrieval
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/quality/searchlog"
+	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/tracing"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func filterError(err error) error {
+	why := err.Error()
+	if f, ok := errors.AsType[*search.FilterError](err); ok {
+		why = fmt.Sprintf("%s (at byte %d)", f.Message, f.Position)
+	}
+	out := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFilterInvalid, "the filter is not valid: %s", why)
+	out.Fields = []kb.FieldViolation{{Field: "filter", Description: why}}
+	return out
+}
+
+// Request is a validated search request.
+type Request struct {
+	Override kb.Config // the settings of this call
+	request  *granaryv1.SearchRequest
+	filter   *search.Filter
+}
+
+// Parse validates a search request. The error is a *kb.Error.
+func Parse(r *granaryv1.SearchRequest) (Request, error) {
+	if strings.TrimSpace(r.GetQuery()) == "" {
+		return Request{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonQueryEmpty, "the query has no words")
+	}
+	override := kb.Config{Retrieval: wire.RetrievalOf(r.GetRetrieval())}
+	if err := override.Validate(nil); err != nil {
+		return Request{}, err
+	}
+	filter, err := search.ParseFilter(r.GetFilter())
+	if err != nil {
+		return Request{}, filterError(err)
+	}
+	return Request{Override: override, request: r, filter: filter}, nil
+}
+
+// Target is the committed state of a knowledge base that one search runs on.
+type Target struct {
+	KB            string
+	Scope         journal.Scope
+	Config        kb.Effective
+	ConfigVersion int64 // of the knowledge base's settings
+	TenantVersion int64 // of the tenant's defaults
+	Retention     kb.Retention
+
+	Index   *Index
+	Engine  *search.Index // the segments of Index
+	Overlay *Overlay      // of the requested revision or generation; nil: the present is searched
+
+	Revision  int64
+	StateHash string // identifies the state across nodes; empty while commits are pending
+	Stale     bool   // ownership could not be verified, and the request allows that
+
+	Pending *granaryv1.DocumentsOnTheWay // documents that are not fully indexed yet
+	Notice  string                       // shown unless the search is by keywords only
+
+	Results *cache.Group        // cached results of this state; nil: none
+	Log     *searchlog.Recorder // nil: the search is left out of analytics
+	Began   time.Time
+}
+
+// NewQuery binds a request to a target. Call it on the knowledge base's mailbox, and then call
+// [Query.Run] exactly once, on any goroutine.
+func (s *Searcher) NewQuery(r Request, t Target) *Query {
+	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, stale: t.Stale, retention: t.Retention,
+		eff: t.Config, own: t.ConfigVersion, tenant: t.TenantVersion, began: t.Began, searches: t.Log,
+		onTheWay: t.Pending, answers: t.Results, state: t.StateHash, revision: t.Revision}
+	q.on(t.Index, t.Engine)
+	if q.eff.Mode != kb.ModeKeyword {
+		q.message = t.Notice
+	}
+	if r.request.GetAsOfRevision() != 0 || r.request.GetGeneration() != 0 {
+		q.current, q.answers = t.Revision, nil
+	}
+	if t.Overlay != nil {
+		q.onSide(t.Overlay)
+	}
+	return q
+}
+
+// Run answers the query. If another generation is promoted meanwhile, the search continues on that one.
+func (q *Query) Run(caller context.Context) (*granaryv1.SearchResponse, error) {
+	ctx, span := tracing.Start(caller, "kb_search")
+	q.span, q.told.Trace = span, tracing.ID(ctx)
+	reply, err := q.run(ctx)
+	for errors.Is(err, errSucceeded) {
+		next := q.index.successor.Load()
+		q.on(next.ix, next.idx)
+		q.answers = nil
+		reply, err = q.run(ctx)
+	}
+	q.ended(reply, err)
+	switch {
+	case err != nil && caller.Err() != nil:
+		return nil, caller.Err()
+	case err != nil:
+		return nil, q.fail(err)
+	}
+	q.tell(reply)
+	return reply, nil
+}

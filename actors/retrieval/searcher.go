@@ -1,0 +1,52 @@
+package retrieval
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"time"
+
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// Config is what the searches of a node share.
+type Config struct {
+	Node     string // name of this node, shown by explain
+	Chunks   journal.ChunkStore
+	Vectors  journal.VectorStore // external vector store; nil: none
+	Models   *models.Set
+	Cache    *cache.Cache // nil: nothing is cached
+	Reranker Reranker     // nil: hits keep the order of the search
+	Meters   Meters       // nil: vector operations are not limited
+	Logger   *slog.Logger
+	Now      func() time.Time
+	// Searched observes each answered search. It must neither block nor keep its argument, and may be nil.
+	Searched func(*SearchStats)
+}
+
+// Meters enforces a tenant's rate limits.
+type Meters interface {
+	// Take counts one operation. The error is a *kb.Error if the limit is reached or unavailable, or the context's.
+	Take(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error)
+}
+
+// searchesPerCore bounds concurrent searches. It is enough to cover their waits for the store.
+const searchesPerCore = 8
+
+// Searcher runs the searches of a node.
+type Searcher struct {
+	Config
+	searching  chan struct{} // one token for each search under way
+	rerankings rerankings
+}
+
+// NewSearcher returns the searcher of a node.
+func NewSearcher(c Config) *Searcher {
+	return &Searcher{Config: c, searching: make(chan struct{}, searchesPerCore*runtime.GOMAXPROCS(0))}
+}
+
+// Busy reports whether a search is under way.
+func (s *Searcher) Busy() bool { return len(s.searching) > 0 }

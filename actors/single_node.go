@@ -1,0 +1,16 @@
+package actors
+
+import (
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// singleNode is the ownership of a node that shares its store with nobody.
+type singleNode struct{ claim journal.Claim }
+
+func (l singleNode) Claim(journal.Identity) (journal.Claim, bool) { return l.claim, true }
+
+func (singleNode) Lease() (uint64, bool) { return 0, true }
+
+func (singleNode) Lone() bool { return true }
+
+func (singleNode) Outdated() {}
