@@ -182,7 +182,7 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	write(bytes.Replace(lines.Bytes(), []byte(`"principal":"ada"`), []byte(`"principal":"eve"`), 1))
 	r = granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key)
 	wantCode(t, r, ExitFailed)
-	wantContains(t, r.stdout, "accesses/n#1 1: what the record says")
+	wantContains(t, r.stdout, "accesses/n#1 1: hash mismatch: this record")
 	write(lines.Bytes())
 	r = granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key, "--expect", "2:abcd")
 	wantCode(t, r, ExitFailed)

@@ -154,7 +154,7 @@ func TestDOCXReadsEmbeddedBodiesAndFiles_K4(t *testing.T) {
 		entry{"oleObject1.bin", strings.Repeat("\x01\x02\x03", 99)},
 	))
 	wantOutline(t, p, "h2 Hours\np Eight to six.\np Closed on Sundays.\np Inside")
-	wantOfficeWarnings(t, p, "an embedded object (Paint) was left out")
+	wantOfficeWarnings(t, p, "an embedded object (Paint) was skipped")
 }
 
 func TestFileThatWasDroppedIntoADocumentIsUnpacked_K4(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
 	noise := string(randomBytes(3, 2000))
 	for _, c := range []struct{ name, data, want string }{
-		{"notes.txt", "\x1F\x8B\x08" + noise, "gzip archive, which is not read; unpack"},
+		{"notes.txt", "\x1F\x8B\x08" + noise, "gzip archive, which is not supported; extract"},
 		{"a.tar", "a.txt" + strings.Repeat("\x00", 252) + "ustar\x0000" + strings.Repeat("text ", 9000), "tar archive"},
 		{"print.ps", "%!PS-Adobe-3.0\n/Times findfont", "PostScript"},
 		{"mail.pst", "!BDN" + noise, "export its emails"},

@@ -57,8 +57,8 @@ func TestRTFSaysWhatItLeavesOut_K4(t *testing.T) {
 	for source, want := range map[string]string{
 		`{\rtf1 a{\v secret}}`:                       "hidden",
 		`{\rtf1 a{\object{\*\objdata 01}{\result}}}`: "embedded object",
-		`{\rtf1 {\pict 00}}`:                         "pictures",
-		`{\rtf1 a{\b cut`:                            "cut short",
+		`{\rtf1 {\pict 00}}`:                         "only images",
+		`{\rtf1 a{\b cut`:                            "truncated",
 		`{\rtf1 \'ec\'f3\'ea\'e0}`:                   "no code page",
 		`{\rtf1\ansicpg1361 \'88\'61}`:               "code page 1361",
 	} {
