@@ -54,7 +54,7 @@ func ParseFilter(text string) (*Filter, error) {
 		return nil, err
 	}
 	if p.tok.kind != tokEnd {
-		return nil, p.fail(FilterSyntax, "AND, OR or the end expected")
+		return nil, p.fail(FilterSyntax, "expected AND, OR or the end of the filter")
 	}
 	return &Filter{root: root, paged: p.paged, source: text}, nil
 }

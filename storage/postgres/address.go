@@ -52,6 +52,6 @@ func checkSchema(ctx context.Context, db *sql.DB) error {
 	if schema.Valid {
 		name = schema.String
 	}
-	return fmt.Errorf("postgres: the login %s may not make tables in the schema %s; its owner or an administrator has to run, in the database %s: GRANT USAGE, CREATE ON SCHEMA %s TO %s;",
+	return fmt.Errorf("postgres: the login %s lacks permission to create tables in the schema %s; ask its owner or an administrator to run, in the database %s: GRANT USAGE, CREATE ON SCHEMA %s TO %s;",
 		login, name, database, pgx.Identifier{name}.Sanitize(), pgx.Identifier{login}.Sanitize())
 }
