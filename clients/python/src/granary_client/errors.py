@@ -145,4 +145,5 @@ class AddFailed(Exception):
         self.failures = failures
         """The error of each failed source."""
         first = next(iter(failures))
-        super().__init__(f"{len(failures)} of {len(added) + len(failures)} sources failed; first error: {first}: {failures[first]}")
+        total = len(added) + len(failures)
+        super().__init__(f"{len(failures)} of {total} sources failed; first error: {first}: {failures[first]}")
