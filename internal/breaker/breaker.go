@@ -9,15 +9,15 @@ import (
 
 // Stable reasons of an [Error].
 const (
-	ReasonOpen = "CIRCUIT_OPEN"    // the service failed, and is left alone for a while
-	ReasonFull = "CIRCUIT_CROWDED" // as many calls as may be are under way
+	ReasonOpen = "CIRCUIT_OPEN"    // the circuit breaker is open
+	ReasonFull = "CIRCUIT_CROWDED" // the concurrency limit is reached
 )
 
-// Error refuses a call: the service was not asked.
+// Error reports that a call was rejected without contacting the service.
 type Error struct {
 	Service, Operation string
 	Reason             string
-	Again              time.Time // when the next call is let through; it may be over
+	Again              time.Time // when the next call is allowed; may be in the past
 }
 
 // Error implements error.
@@ -28,31 +28,31 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s: the circuit breaker for %s:%s is open until %s", e.Reason, e.Service, e.Operation, e.Again.UTC().Format(time.RFC3339))
 }
 
-// Refused reports whether err is, or came of, a call that was not made.
+// Refused reports whether err is or wraps an [*Error].
 func Refused(err error) bool {
-	_, is := errors.AsType[*Error](err)
-	return is
+	_, result := errors.AsType[*Error](err)
+	return result
 }
 
-// Rules are what errors mean to whoever calls. All of it may be left out.
+// Rules tell a breaker how to interpret the caller's errors. All fields are optional.
 type Rules struct {
-	// Fails tells whether an error is a failure of the service. One that is not shows that
-	// the service works: it refused a request, or one is too large. Default: all are failures.
+	// Fails reports whether an error is a failure of the service. Other errors, such as a rejected
+	// or oversized request, show that the service works. By default every error is a failure.
 	Fails func(error) bool
-	// Repeat tells whether [Breaker.Retry] makes a call again after a failure. Default: after any.
+	// Repeat reports whether [Breaker.Retry] retries a failure. By default it retries all.
 	Repeat func(error) bool
-	// Kind says what sort of failure an error is, and repeats nothing of what the service
-	// said. Default, also when it says "": what the type of the error tells.
+	// Kind classifies an error without quoting the service's response. If it is nil or returns "",
+	// the kind is derived from the error's type.
 	Kind func(error) string
-	// Always makes the call even if the breaker is open: for what must be tried in any case. Its
-	// outcome counts like that of a probe.
+	// Always makes the call even if the breaker is open. The outcome counts like that of a probe.
 	Always bool
-	// Slow: a call that its caller gave up after this time counts as a failure, too. Default:
-	// it says nothing of the service.
+	// Slow is the duration after which a call that its caller abandoned counts as a failure. By
+	// default abandoned calls do not count.
 	Slow time.Duration
 }
 
-// Breaker is the breaker of one operation, as one caller uses it. A nil *Breaker always calls.
+// Breaker is the circuit breaker of one operation, with one caller's rules. A nil *Breaker allows
+// every call.
 type Breaker struct {
 	circuit *circuit
 	rules   Rules
@@ -66,32 +66,32 @@ func (b *Breaker) By(r Rules) *Breaker {
 	return &Breaker{circuit: b.circuit, rules: r}
 }
 
-// Probe sets what finds out whether the service is back while the breaker is open: soon after
-// it opened, then every second or so. Each success counts as a call's, so that the breaker
-// closes without a call that fails. Whoever sets one later replaces it.
+// Probe sets the health check that runs while the breaker is open: soon after it opens, then about
+// once a second. A successful probe counts as a successful call, so the breaker can close without
+// risking real calls. A later probe replaces an earlier one.
 func (b *Breaker) Probe(probe func(context.Context) error) {
 	if b != nil {
 		b.circuit.setProbe(probe)
 	}
 }
 
-// Away opens the breaker, whatever its numbers say, until [Breaker.Back]: for who knows by its
-// own means that a service cannot be asked, and looks after it. Kind is that of [State]; it is
-// asked again at a time that may be told anew.
-func (b *Breaker) Away(kind string, again time.Time) {
+// Away forces the breaker open until [Breaker.Back], regardless of its thresholds. It is for
+// callers that track the service's availability themselves. kind is reported in [State]. retryAt
+// is when the service is tried next; a later call may update it.
+func (b *Breaker) Away(kind string, retryAt time.Time) {
 	if b != nil {
-		b.circuit.leave(kind, again)
+		b.circuit.forceOpen(kind, retryAt)
 	}
 }
 
 // Back closes the breaker.
 func (b *Breaker) Back() {
 	if b != nil {
-		b.circuit.comeBack()
+		b.circuit.forceClose()
 	}
 }
 
-// State tells what the breaker is like.
+// State returns a snapshot of the breaker's state.
 func (b *Breaker) State() State {
 	if b == nil {
 		return State{Phase: Closed}
@@ -99,8 +99,8 @@ func (b *Breaker) State() State {
 	return b.circuit.state()
 }
 
-// Run calls the service, or returns an [*Error] without doing so. Other errors are those of
-// call. A context that has ended before is not asked with.
+// Run calls the service and returns the error of call, or rejects the call with an [*Error]. It
+// makes no call if ctx has already ended.
 func (b *Breaker) Run(ctx context.Context, call func(context.Context) error) error {
 	if b == nil {
 		return call(ctx)
@@ -109,38 +109,38 @@ func (b *Breaker) Run(ctx context.Context, call func(context.Context) error) err
 		return err
 	}
 	if !b.rules.Always {
-		leave, err := b.circuit.enter(ctx)
+		release, err := b.circuit.acquirePermit(ctx)
 		if err != nil {
 			return err
 		}
-		defer leave()
+		defer release()
 	}
-	turn, err := b.circuit.admit(b.rules.Always)
+	epoch, err := b.circuit.admit(b.rules.Always)
 	if err != nil {
 		return err
 	}
-	began, is, kind := time.Now(), unknown, ""
-	within, ended := b.circuit.traced(ctx)
+	began, result, kind := time.Now(), unknown, ""
+	spanCtx, endSpan := b.circuit.startSpan(ctx)
 	defer func() { // also when call panics
-		b.circuit.report(turn, is, kind)
-		ended(kind)
+		b.circuit.report(epoch, result, kind)
+		endSpan(kind)
 	}()
-	err = call(within)
-	if is = b.judge(ctx, err, time.Since(began)); is == failed {
+	err = call(spanCtx)
+	if result = b.classify(ctx, err, time.Since(began)); result == failed {
 		kind = b.kind(err)
 	}
 	return err
 }
 
-// judge says what the outcome of a call means.
-func (b *Breaker) judge(ctx context.Context, err error, took time.Duration) outcome {
+// classify returns the outcome of a finished call.
+func (b *Breaker) classify(ctx context.Context, err error, took time.Duration) outcome {
 	switch {
 	case err == nil:
-		return worked
+		return succeeded
 	case ctx.Err() != nil && (b.rules.Slow == 0 || took < b.rules.Slow):
 		return unknown
 	case ctx.Err() == nil && b.rules.Fails != nil && !b.rules.Fails(err):
-		return worked
+		return succeeded
 	}
 	return failed
 }

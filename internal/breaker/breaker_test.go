@@ -180,14 +180,14 @@ func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
 		})
 		open(t, b)
 		e, _ := errors.AsType[*Error](b.Run(t.Context(), work))
-		if e == nil || e.Again.Sub(start) > 2*firstLook {
+		if e == nil || e.Again.Sub(start) > 2*firstProbeDelay {
 			t.Errorf("is asked next: %v", e)
 		}
 		time.Sleep(5 * time.Second)
 		if n := b.State().Unseen; n <= 3 {
 			t.Errorf("after 5 seconds %d checks failed", n)
 		}
-		time.Sleep(time.Until(back) + 2*maxLook)
+		time.Sleep(time.Until(back) + 2*maxProbeDelay)
 		synctest.Wait()
 		if s := b.State(); s.Phase != Closed || s.Failures != 3 || s.Unseen != 0 {
 			t.Errorf("two seconds after it is back: %+v", s)

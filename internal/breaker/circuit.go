@@ -11,246 +11,246 @@ import (
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
 )
 
-// Phase is what a breaker does with calls.
+// Phase says whether a breaker allows calls.
 type Phase string
 
 // The phases.
 const (
-	Closed   Phase = "closed"    // makes them
-	Open     Phase = "open"      // refuses them
-	HalfOpen Phase = "half_open" // makes a few, to see whether the service is back
+	Closed   Phase = "closed"    // allows calls
+	Open     Phase = "open"      // rejects calls
+	HalfOpen Phase = "half_open" // allows a few trial calls, to test whether the service has recovered
 )
 
-// State is what a breaker is like, and what it counted since the start.
+// State is a snapshot of a breaker and of its cumulative counters.
 type State struct {
 	Service, Operation string
 	Phase              Phase
-	Since              time.Time // when it opened; zero while it is closed
-	Again              time.Time // when the service is asked next, while it is open
-	Failed             time.Time // when a call failed last; zero: none has
-	Kind               string    // of that failure; never what the service said
+	Since              time.Time // when the breaker opened; zero while it is closed
+	Again              time.Time // when the service is tried next, while the breaker is open
+	Failed             time.Time // time of the last failure; zero if there was none
+	Kind               string    // kind of the last failure; never the service's response
 
-	Underway int64 // calls, now
+	Underway int64 // calls in flight
 	Worked   int64 // calls that the service answered
-	Failures int64 // calls that it did not
-	Refused  int64 // calls that were not made, because the breaker was open
-	Crowded  int64 // calls that were not made, because too many were under way
-	Opened   int64 // times the breaker opened, but not again after a try
-	Retries  int64 // calls that were made once more
+	Failures int64 // calls that failed
+	Refused  int64 // calls rejected because the breaker was open
+	Crowded  int64 // calls rejected by the concurrency limit
+	Opened   int64 // transitions from closed to open
+	Retries  int64 // calls that were retries
 
-	Unseen int64 // probes in a row that did not find the service back; 0 while it is closed
+	Unseen int64 // consecutive failed probes; 0 while the breaker is closed
 }
 
-// outcome is what the end of a call says of the service.
+// outcome is what a finished call shows about the service's health.
 type outcome uint8
 
 const (
-	unknown outcome = iota // nothing
-	worked
+	unknown outcome = iota // the call does not count
+	succeeded
 	failed
 )
 
-// circuit is the state that all who call one operation share.
+// circuit is the state shared by all callers of one operation.
 type circuit struct {
 	set                *Set
 	service, operation string
-	numbers            Numbers
-	places             bulkhead.Bulkhead[any] // nil: any number
+	settings           Numbers
+	permits            bulkhead.Bulkhead[any] // nil: no concurrency limit
 
-	mu     sync.Mutex
-	policy circuitbreaker.CircuitBreaker[any]
-	now    State
-	// Outcomes count for the phase in which their calls began: one that began before the
-	// service broke down tells nothing of whether it is back.
-	turn    int
-	trying  int  // calls under way in this turn, while it is half open
-	away    bool // open until somebody says that the service is back
-	probe   func(context.Context) error
-	stop    context.CancelFunc // of the probe under way; nil: none is
-	looking time.Time          // when the service is asked next by who probes it
+	mu      sync.Mutex
+	policy  circuitbreaker.CircuitBreaker[any]
+	current State
+	// epoch increases with each change of phase. An outcome counts only in the epoch in which its
+	// call began: a call from before an outage says nothing about recovery.
+	epoch      int
+	trialCalls int  // calls of this epoch in flight; limited while half open
+	forcedOpen bool // open until forceClose
+	probe      func(context.Context) error
+	stop       context.CancelFunc // cancels the running probe; nil if none runs
+	nextProbe  time.Time          // when the service is probed next
 }
 
 func newCircuit(s *Set, service, operation string, n Numbers) *circuit {
-	c := &circuit{set: s, service: service, operation: operation, numbers: n, now: State{Service: service, Operation: operation, Phase: Closed}}
+	c := &circuit{set: s, service: service, operation: operation, settings: n, current: State{Service: service, Operation: operation, Phase: Closed}}
 	c.policy = circuitbreaker.NewBuilder[any]().WithFailureThreshold(uint(n.Failures)).WithDelay(n.Pause).WithSuccessThreshold(uint(n.Successes)).Build()
 	if n.AtOnce > 0 {
-		c.places = bulkhead.New[any](uint(n.AtOnce))
+		c.permits = bulkhead.New[any](uint(n.AtOnce))
 	}
 	return c
 }
 
-// traced tells of a call that begins.
-func (c *circuit) traced(ctx context.Context) (within context.Context, ended func(failure string)) {
+// startSpan reports the start of a call to the tracer.
+func (c *circuit) startSpan(ctx context.Context) (spanCtx context.Context, endSpan func(failure string)) {
 	if c.set.trace == nil {
 		return ctx, func(string) {}
 	}
 	return c.set.trace(ctx, c.service, c.operation)
 }
 
-func (c *circuit) refuse(reason string, again time.Time) *Error {
-	return &Error{Service: c.now.Service, Operation: c.now.Operation, Reason: reason, Again: again}
+func (c *circuit) reject(reason string, retryAt time.Time) *Error {
+	return &Error{Service: c.current.Service, Operation: c.current.Operation, Reason: reason, Again: retryAt}
 }
 
-// enter takes a place among the calls under way.
-func (c *circuit) enter(ctx context.Context) (leave func(), err error) {
-	if c.places == nil {
+// acquirePermit acquires a concurrency permit.
+func (c *circuit) acquirePermit(ctx context.Context) (release func(), err error) {
+	if c.permits == nil {
 		return func() {}, nil
 	}
-	if err := c.refusal(); err != nil {
-		return nil, err // does not wait only to be refused
+	if err := c.rejectIfOpen(); err != nil {
+		return nil, err // do not wait for a permit only to be rejected
 	}
-	err = c.places.AcquirePermitWithMaxWait(ctx, c.numbers.Wait)
+	err = c.permits.AcquirePermitWithMaxWait(ctx, c.settings.Wait)
 	if errors.Is(err, bulkhead.ErrFull) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.now.Crowded++
-		return nil, c.refuse(ReasonFull, time.Now())
+		c.current.Crowded++
+		return nil, c.reject(ReasonFull, time.Now())
 	}
-	return c.places.ReleasePermit, err
+	return c.permits.ReleasePermit, err
 }
 
-func (c *circuit) refusal() error {
+func (c *circuit) rejectIfOpen() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.now.Phase == Open && !c.due() {
-		c.now.Refused++
-		return c.refuse(ReasonOpen, c.again())
+	if c.current.Phase == Open && !c.retryDue() {
+		c.current.Refused++
+		return c.reject(ReasonOpen, c.nextAttempt())
 	}
 	return nil
 }
 
-// due tells whether an open breaker may try again. Whoever calls it holds the lock.
-func (c *circuit) due() bool { return !c.away && c.policy.RemainingDelay() == 0 }
+// retryDue reports whether an open breaker may try again. The caller holds mu.
+func (c *circuit) retryDue() bool { return !c.forcedOpen && c.policy.RemainingDelay() == 0 }
 
-// admit lets a call through, and says in which turn.
-func (c *circuit) admit(always bool) (turn int, err error) {
+// admit allows or rejects a call, and returns the call's epoch.
+func (c *circuit) admit(always bool) (epoch int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.now.Phase == Open && c.due() {
+	if c.current.Phase == Open && c.retryDue() {
 		c.policy.HalfOpen()
-		c.follow()
+		c.syncPhase()
 	}
-	if !always && (c.now.Phase == Open || c.now.Phase == HalfOpen && c.trying >= c.numbers.Successes) {
-		c.now.Refused++
-		return 0, c.refuse(ReasonOpen, c.again())
+	if !always && (c.current.Phase == Open || c.current.Phase == HalfOpen && c.trialCalls >= c.settings.Successes) {
+		c.current.Refused++
+		return 0, c.reject(ReasonOpen, c.nextAttempt())
 	}
-	c.trying++
-	c.now.Underway++
-	return c.turn, nil
+	c.trialCalls++
+	c.current.Underway++
+	return c.epoch, nil
 }
 
-// again is when the service is asked next. Whoever calls it holds the lock.
-func (c *circuit) again() time.Time {
-	if c.away {
-		return c.looking
+// nextAttempt returns when the service is tried next. The caller holds mu.
+func (c *circuit) nextAttempt() time.Time {
+	if c.forcedOpen {
+		return c.nextProbe
 	}
 	next := time.Now().Add(c.policy.RemainingDelay())
-	if c.stop != nil && c.looking.Before(next) {
-		next = c.looking
+	if c.stop != nil && c.nextProbe.Before(next) {
+		next = c.nextProbe
 	}
 	return next
 }
 
-// report takes down how a call ended that began in a turn.
-func (c *circuit) report(turn int, is outcome, kind string) {
+// report records the outcome of a call that began in the given epoch.
+func (c *circuit) report(epoch int, result outcome, kind string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now.Underway--
-	if is == worked {
-		c.now.Worked++
+	c.current.Underway--
+	if result == succeeded {
+		c.current.Worked++
 	}
-	if is == failed {
-		c.now.Failures++
+	if result == failed {
+		c.current.Failures++
 	}
-	if turn == c.turn {
-		c.trying--
-		c.record(is, kind)
+	if epoch == c.epoch {
+		c.trialCalls--
+		c.record(result, kind)
 	}
 }
 
-// record lets an outcome of this turn count. Whoever calls it holds the lock.
-func (c *circuit) record(is outcome, kind string) {
-	switch is {
-	case worked:
-		if c.now.Phase == Open && !c.away { // a probe, or a call that is always made
+// record applies an outcome of the current epoch to the policy. The caller holds mu.
+func (c *circuit) record(result outcome, kind string) {
+	switch result {
+	case succeeded:
+		if c.current.Phase == Open && !c.forcedOpen { // a probe, or a call with Rules.Always
 			c.policy.HalfOpen()
-			c.follow()
+			c.syncPhase()
 		}
 		c.policy.RecordSuccess()
 	case failed:
-		c.now.Failed, c.now.Kind = time.Now(), kind
+		c.current.Failed, c.current.Kind = time.Now(), kind
 		c.policy.RecordFailure()
 	default:
 		return
 	}
-	c.follow()
+	c.syncPhase()
 }
 
-// follow takes over the phase that the policy has come to. Whoever calls it holds the lock.
-func (c *circuit) follow() {
-	before := c.now.Phase
+// syncPhase adopts the policy's phase and handles the transition. The caller holds mu.
+func (c *circuit) syncPhase() {
+	before := c.current.Phase
 	switch c.policy.State() {
 	case circuitbreaker.ClosedState:
-		c.now.Phase = Closed
+		c.current.Phase = Closed
 	case circuitbreaker.OpenState:
-		c.now.Phase = Open
+		c.current.Phase = Open
 	case circuitbreaker.HalfOpenState:
-		c.now.Phase = HalfOpen
+		c.current.Phase = HalfOpen
 	}
-	if c.now.Phase == before {
+	if c.current.Phase == before {
 		return
 	}
-	c.turn++
-	c.trying = 0
-	name := c.now.Service + ":" + c.now.Operation
+	c.epoch++
+	c.trialCalls = 0
+	name := c.current.Service + ":" + c.current.Operation
 	switch {
-	case c.now.Phase == Closed:
-		c.set.log.Info("circuit breaker closed: the service has recovered", "breaker", name, "open_for", time.Since(c.now.Since).Round(time.Millisecond))
-		c.now.Since, c.now.Unseen = time.Time{}, 0
-		c.endProbe()
+	case c.current.Phase == Closed:
+		c.set.log.Info("circuit breaker closed: the service has recovered", "breaker", name, "open_for", time.Since(c.current.Since).Round(time.Millisecond))
+		c.current.Since, c.current.Unseen = time.Time{}, 0
+		c.stopProbeLocked()
 	case before == Closed:
-		c.now.Since = time.Now()
-		c.now.Opened++
-		c.set.log.Warn("circuit breaker opened: requests to the service are paused", "breaker", name, "failure", c.now.Kind)
+		c.current.Since = time.Now()
+		c.current.Opened++
+		c.set.log.Warn("circuit breaker opened: requests to the service are paused", "breaker", name, "failure", c.current.Kind)
 		c.startProbe()
 	}
 }
 
-// leave opens the breaker until comeBack.
-func (c *circuit) leave(kind string, again time.Time) {
+// forceOpen opens the breaker until forceClose.
+func (c *circuit) forceOpen(kind string, retryAt time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now.Failures++
-	c.now.Failed, c.now.Kind = time.Now(), kind
-	c.away, c.looking = true, again
+	c.current.Failures++
+	c.current.Failed, c.current.Kind = time.Now(), kind
+	c.forcedOpen, c.nextProbe = true, retryAt
 	c.policy.Open()
-	c.follow()
+	c.syncPhase()
 }
 
-func (c *circuit) comeBack() {
+func (c *circuit) forceClose() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.away = false
+	c.forcedOpen = false
 	c.policy.Close()
-	c.follow()
+	c.syncPhase()
 }
 
 func (c *circuit) state() State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.now
+	s := c.current
 	if s.Phase != Closed {
-		s.Again = c.again()
+		s.Again = c.nextAttempt()
 	}
 	return s
 }
 
-// A probe asks for the first time soon, because a server that restarts is back soon, and then
-// in growing steps.
+// The first probe comes early, because a server that restarts recovers quickly. Later probes back
+// off exponentially.
 const (
-	firstLook = 50 * time.Millisecond
-	maxLook   = time.Second
-	lookLimit = 2 * time.Second // for one answer
+	firstProbeDelay = 50 * time.Millisecond
+	maxProbeDelay   = time.Second
+	probeTimeout    = 2 * time.Second // for one probe
 )
 
 func (c *circuit) setProbe(probe func(context.Context) error) {
@@ -259,31 +259,30 @@ func (c *circuit) setProbe(probe func(context.Context) error) {
 	c.probe = probe
 }
 
-// startProbe begins to ask whether the service is back. Whoever calls it holds the lock.
+// startProbe starts probing the service. The caller holds mu.
 func (c *circuit) startProbe() {
-	if c.probe == nil || c.away {
+	if c.probe == nil || c.forcedOpen {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	probe, pause := c.probe, c.pauseOf(firstLook)
-	if !c.set.start(func() { c.look(ctx, probe, pause) }) {
+	probe, pause := c.probe, c.scheduleProbe(firstProbeDelay)
+	if !c.set.start(func() { c.probeLoop(ctx, probe, pause) }) {
 		stop()
 		return
 	}
 	c.stop = stop
 }
 
-// pauseOf gives a pause of about the usual one, and notes when it ends. Whoever calls it holds
-// the lock.
-func (c *circuit) pauseOf(usual time.Duration) time.Duration {
-	pause := usual/2 + rand.N(usual) // so that many nodes do not ask in step
-	c.looking = time.Now().Add(pause)
+// scheduleProbe returns a jittered delay around base, and records when it ends. The caller holds mu.
+func (c *circuit) scheduleProbe(base time.Duration) time.Duration {
+	pause := base/2 + rand.N(base) // jitter keeps nodes from probing in lockstep
+	c.nextProbe = time.Now().Add(pause)
 	return pause
 }
 
-// look asks until the breaker is closed.
-func (c *circuit) look(ctx context.Context, probe func(context.Context) error, pause time.Duration) {
-	for usual := firstLook; ; {
+// probeLoop probes the service until the breaker closes.
+func (c *circuit) probeLoop(ctx context.Context, probe func(context.Context) error, pause time.Duration) {
+	for base := firstProbeDelay; ; {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -291,25 +290,25 @@ func (c *circuit) look(ctx context.Context, probe func(context.Context) error, p
 		if ctx.Err() != nil {
 			return
 		}
-		limited, cancel := context.WithTimeout(ctx, lookLimit)
+		limited, cancel := context.WithTimeout(ctx, probeTimeout)
 		err := probe(limited)
 		cancel()
 		c.mu.Lock()
-		if ctx.Err() != nil { // closed by calls meanwhile, or nobody wants to know
+		if ctx.Err() != nil { // calls have closed the breaker, or the set was closed
 			c.mu.Unlock()
 			return
 		}
 		if err == nil {
-			c.now.Unseen = 0
-			c.record(worked, "")
+			c.current.Unseen = 0
+			c.record(succeeded, "")
 			pause = 0
 		} else {
-			c.now.Unseen++
-			if c.now.Phase == HalfOpen {
+			c.current.Unseen++
+			if c.current.Phase == HalfOpen {
 				c.record(failed, kindOf(err))
 			}
-			usual = min(2*usual, maxLook)
-			pause = c.pauseOf(usual)
+			base = min(2*base, maxProbeDelay)
+			pause = c.scheduleProbe(base)
 		}
 		c.mu.Unlock()
 	}
@@ -318,11 +317,11 @@ func (c *circuit) look(ctx context.Context, probe func(context.Context) error, p
 func (c *circuit) stopProbe() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.endProbe()
+	c.stopProbeLocked()
 }
 
-// endProbe ends the asking. Whoever calls it holds the lock.
-func (c *circuit) endProbe() {
+// stopProbeLocked cancels the running probe. The caller holds mu.
+func (c *circuit) stopProbeLocked() {
 	if c.stop != nil {
 		c.stop()
 		c.stop = nil

@@ -10,8 +10,7 @@ import (
 	"syscall"
 )
 
-// kindOf says what sort of error err is. Its message stays out: it may repeat what the
-// service was asked.
+// kindOf classifies err. It never returns the message, which may quote the request.
 func kindOf(err error) string {
 	if e, ok := errors.AsType[interface {
 		error

@@ -9,15 +9,14 @@ import (
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
 )
 
-// A call is repeated twice at most, after pauses drawn from a range that doubles.
+// A call is retried at most twice, with exponential backoff and full jitter.
 const (
-	mostRetries = 2
-	firstPause  = 50 * time.Millisecond
+	maxRetries     = 2
+	initialBackoff = 50 * time.Millisecond
 )
 
-// Retry is [Breaker.Run] for a call that may be made more than once: after a failure it is
-// made again, if there is time left for that and the budget of the node allows it. The error
-// is that of the last call that was made.
+// Retry is [Breaker.Run] for an idempotent call. It retries a failure if the deadline and the
+// node's retry budget allow. It returns the error of the last call that was made.
 func (b *Breaker) Retry(ctx context.Context, call func(context.Context) error) error {
 	if b == nil {
 		return call(ctx)
@@ -28,28 +27,28 @@ func (b *Breaker) Retry(ctx context.Context, call func(context.Context) error) e
 	try := func() error {
 		err := b.Run(ctx, call)
 		if tries > 0 && Refused(err) {
-			return nil // ends the retries; what failed before says more
+			return nil // stop retrying; the previous error is more informative
 		}
 		if tries > 0 {
-			b.circuit.retried()
+			b.circuit.countRetry()
 		}
-		pause = rand.N(firstPause << tries)
+		pause = rand.N(initialBackoff << tries)
 		tries++
 		last = err
 		return err
 	}
-	policy := retrypolicy.NewBuilder[any]().WithMaxRetries(mostRetries).WithBudget(b.circuit.set.retries).ReturnLastFailure().
-		HandleIf(func(_ any, err error) bool { return b.again(ctx, err, pause) }).
+	policy := retrypolicy.NewBuilder[any]().WithMaxRetries(maxRetries).WithBudget(b.circuit.set.retries).ReturnLastFailure().
+		HandleIf(func(_ any, err error) bool { return b.shouldRetry(ctx, err, pause) }).
 		WithDelayFunc(func(failsafe.ExecutionAttempt[any]) time.Duration { return pause }).Build()
 	err := failsafe.With(policy).WithContext(ctx).Run(try)
 	if tries == 0 {
 		return err
 	}
-	return last // not err: without a budget it would say only that
+	return last // not err, which may only say that the budget is exhausted
 }
 
-// again reports whether a call that ended with err is worth another one after a pause.
-func (b *Breaker) again(ctx context.Context, err error, pause time.Duration) bool {
+// shouldRetry reports whether a call that returned err should be retried after pause.
+func (b *Breaker) shouldRetry(ctx context.Context, err error, pause time.Duration) bool {
 	if err == nil || ctx.Err() != nil || Refused(err) || b.rules.Fails != nil && !b.rules.Fails(err) || b.rules.Repeat != nil && !b.rules.Repeat(err) {
 		return false
 	}
@@ -57,8 +56,8 @@ func (b *Breaker) again(ctx context.Context, err error, pause time.Duration) boo
 	return !has || time.Until(deadline) > pause
 }
 
-func (c *circuit) retried() {
+func (c *circuit) countRetry() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now.Retries++
+	c.current.Retries++
 }

@@ -43,7 +43,7 @@ func TestACallIsRepeatedWithinItsDeadline_E2(t *testing.T) {
 				if calls != c.calls || err != c.err {
 					t.Errorf("%d calls, %v; want %d, %v", calls, err, c.calls, c.err)
 				}
-				if took := time.Since(start); took >= 3*firstPause {
+				if took := time.Since(start); took >= 3*initialBackoff {
 					t.Errorf("took %v", took)
 				}
 				if s := b.State(); s.Retries != int64(c.calls-1) {

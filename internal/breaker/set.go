@@ -1,23 +1,22 @@
-// Package breaker keeps a node from asking services that do not answer: databases, vector
-// stores, whatever is called over a network.
+// Package breaker provides circuit breakers for the services that a node calls over the network,
+// such as databases and vector stores.
 //
-// It decides whether a call is made at all. What its outcome means is the word of whoever
-// calls ([Rules]): a service that refuses a request works, and a caller that gives up says
-// nothing of it.
+// A breaker decides whether a call is made. The caller's [Rules] decide what the outcome means: a
+// service that rejects a request is healthy, and a call that its caller abandons does not count.
 //
-// # What always holds
+// # Invariants
 //
-// An open breaker refuses at once, and its error says when the next call is let through. As
-// many calls as must succeed to close it are under way at most then, and one that ends
-// without an outcome makes room for another. No call is held back for longer than the pause
-// of its breaker, and where a probe finds the service back, not for that long.
+// An open breaker rejects calls immediately, with an error that says when the next call is
+// allowed. A half-open breaker allows only as many concurrent calls as must succeed to close it. A
+// trial call that ends without an outcome frees its slot. Calls are blocked no longer than the
+// breaker's open duration, and less if a probe finds that the service has recovered.
 //
-// Calls are tried again only by [Breaker.Retry], within the deadline of the caller and one
-// budget for the whole node, so that retries are never what keeps a service down. The first
-// error is what a caller gets in the end.
+// Only [Breaker.Retry] retries calls. It stays within the caller's deadline and within one retry
+// budget for the whole node, so retries cannot keep a service down. When retrying ends, the caller
+// gets the error of the last call that was made.
 //
-// What a service said appears nowhere, because it may repeat what it was asked: states and
-// logs have the kind of an error.
+// States and logs contain only the kind of an error. They never contain the service's response,
+// which may quote the request.
 package breaker
 
 import (
@@ -35,24 +34,24 @@ import (
 // The services that a node calls.
 const (
 	VectorStore = "vector_store"
-	ExternalAPI = "external_api" // models and key services
+	ExternalAPI = "external_api" // models and key management services
 	Database    = "database"
 	Cache       = "cache"
 )
 
-// Services returns the names of all of them.
+// Services returns the names of all services.
 func Services() []string { return []string{Cache, Database, ExternalAPI, VectorStore} }
 
-// Numbers say when breakers of a service open and close, and how many calls it gets.
+// Numbers are the thresholds and the concurrency limit of a service's breakers.
 type Numbers struct {
-	Failures  int           // so many in a row open one
-	Pause     time.Duration // how long it refuses all calls then
-	Successes int           // so many in a row close it
-	AtOnce    int           // most calls of one operation under way; 0: any number
-	Wait      time.Duration // how long a call waits while there are that many
+	Failures  int           // consecutive failures that open a breaker
+	Pause     time.Duration // how long an open breaker rejects all calls
+	Successes int           // consecutive successes that close it
+	AtOnce    int           // concurrency limit of one operation; 0: unlimited
+	Wait      time.Duration // how long a call waits for a concurrency permit
 }
 
-// Defaults returns the numbers of each service, under "" those of all others.
+// Defaults returns the default settings by service. The key "" applies to all other services.
 func Defaults() map[string]Numbers {
 	return map[string]Numbers{
 		"":          {Failures: 5, Pause: time.Minute, Successes: 3},
@@ -62,47 +61,47 @@ func Defaults() map[string]Numbers {
 	}
 }
 
-// Config sets up a [Set].
+// Config configures a [Set].
 type Config struct {
-	// Numbers by service, or by "service:operation" for one operation. What is zero is as in
-	// [Defaults].
+	// Numbers holds settings by service, or by "service:operation" for one operation. Zero fields
+	// fall back to [Defaults].
 	Numbers map[string]Numbers
-	// Logger is told when a breaker opens and closes; nil discards.
+	// Logger logs when a breaker opens or closes; nil discards.
 	Logger *slog.Logger
-	// Trace is told of each call that is made. It returns the context for it, and who hears what
-	// sort of failure it ended with, "" for none; nil: nobody wants to know.
+	// Trace, if not nil, is called at the start of each call. It returns the call's context and a
+	// function that receives the kind of failure, or "" if there was none.
 	Trace func(ctx context.Context, service, operation string) (context.Context, func(failure string))
 }
 
-// Set has the breakers of one node. Make it with [New], and close it. A nil *Set has none:
-// what is called through it is always called.
+// Set holds the breakers of one node. Create it with [New], and close it. A nil *Set returns nil
+// breakers, which allow every call.
 type Set struct {
-	log     *slog.Logger
-	numbers map[string]Numbers
-	retries budget.Budget
-	trace   func(ctx context.Context, service, operation string) (context.Context, func(failure string))
+	log      *slog.Logger
+	settings map[string]Numbers
+	retries  budget.Budget
+	trace    func(ctx context.Context, service, operation string) (context.Context, func(failure string))
 
 	mu       sync.Mutex
 	circuits map[string]*circuit
 	closed   bool
-	ended    sync.WaitGroup // of probes
+	probes   sync.WaitGroup // running probe loops
 }
 
-// Retries may be a tenth of all calls under way that may be repeated, and a few in any case.
+// The retry budget is a tenth of the retryable calls in flight, with a small minimum.
 const (
-	retryShare = .1
-	retryFew   = 3
+	retryBudgetRatio    = .1
+	minRetryConcurrency = 3
 )
 
-// New makes a set without breakers.
+// New returns an empty set.
 func New(c Config) *Set {
 	log := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	return &Set{log: log, numbers: c.Numbers, trace: c.Trace, circuits: make(map[string]*circuit),
-		retries: budget.NewBuilder().WithMaxRate(retryShare).WithMinConcurrency(retryFew).Build()}
+	return &Set{log: log, settings: c.Numbers, trace: c.Trace, circuits: make(map[string]*circuit),
+		retries: budget.NewBuilder().WithMaxRate(retryBudgetRatio).WithMinConcurrency(minRetryConcurrency).Build()}
 }
 
-// For returns the breaker of an operation of a service: all who name the same share it. Both
-// names appear in metrics, so there are only a few.
+// For returns the breaker of a service's operation. Callers that use the same names share it. Both
+// names are metric labels, so their cardinality must be low.
 func (s *Set) For(service, operation string) *Breaker {
 	if s == nil {
 		return nil
@@ -112,26 +111,26 @@ func (s *Set) For(service, operation string) *Breaker {
 	name := service + ":" + operation
 	c := s.circuits[name]
 	if c == nil {
-		c = newCircuit(s, service, operation, s.numbersOf(service, name))
+		c = newCircuit(s, service, operation, s.settingsFor(service, name))
 		s.circuits[name] = c
 	}
 	return &Breaker{circuit: c}
 }
 
-func (s *Set) numbersOf(service, name string) Numbers {
-	usual := Defaults()
-	n, own := usual[service]
+func (s *Set) settingsFor(service, name string) Numbers {
+	defaults := Defaults()
+	n, own := defaults[service]
 	if !own {
-		n = usual[""]
+		n = defaults[""]
 	}
-	for _, set := range []Numbers{s.numbers[service], s.numbers[name]} {
+	for _, set := range []Numbers{s.settings[service], s.settings[name]} {
 		n = Numbers{Failures: cmp.Or(set.Failures, n.Failures), Pause: cmp.Or(set.Pause, n.Pause), Successes: cmp.Or(set.Successes, n.Successes),
 			AtOnce: cmp.Or(set.AtOnce, n.AtOnce), Wait: cmp.Or(set.Wait, n.Wait)}
 	}
 	return n
 }
 
-// States returns what each breaker is like, in the order of their names.
+// States returns the state of each breaker, sorted by name.
 func (s *Set) States() []State {
 	if s == nil {
 		return nil
@@ -153,8 +152,8 @@ func (s *Set) all() []*circuit {
 	return slices.Collect(maps.Values(s.circuits))
 }
 
-// Close ends all probes. Calls may go on: without a probe a breaker tries again after its
-// pause. It may be called again.
+// Close stops all probes. It is idempotent. Breakers keep working: without a probe, a breaker
+// tries again after its open duration.
 func (s *Set) Close() {
 	if s == nil {
 		return
@@ -165,16 +164,16 @@ func (s *Set) Close() {
 	for _, c := range s.all() {
 		c.stopProbe()
 	}
-	s.ended.Wait()
+	s.probes.Wait()
 }
 
-// start runs f beside the caller, unless the set is closed.
+// start runs f in a goroutine, unless the set is closed.
 func (s *Set) start(f func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return false
 	}
-	s.ended.Go(f)
+	s.probes.Go(f)
 	return true
 }

@@ -1,18 +1,17 @@
-// Package cache keeps what is asked for again and again, so that it is computed once.
+// Package cache caches query embeddings and search results.
 //
-// There are two levels. The first one is in the memory of the node. The second one, if there
-// is one, is shared by all nodes ([Cache.Share]): what is found there is kept in the first
-// level, too, and what is computed is put into both. Nobody waits for what is put there.
+// The first level is the node's memory. The optional second level is shared by all nodes
+// ([Cache.Share]). A hit in the shared level is copied to the first, and a computed value is
+// written to both. Writes to the shared level are asynchronous.
 //
-// # What always holds
+// # Invariants
 //
-// A [Key] names its tenant, so no tenant gets a value of another's, and none can tell by
-// how long an answer takes what another asked. Keys are hashes, so that no text of a question
-// stays, and whoever shares values encrypts them. A value is shared by all who get it: nobody
-// changes it.
+// A [Key] includes its tenant, so a tenant can neither get another's value nor infer another's
+// queries from response times. Keys are hashes, so no query text is retained. The shared store
+// encrypts values. All readers share one copy of a value and must not modify it. Total memory is
+// bounded, and [Cache.Forget] frees the values of a tenant whose encryption keys are destroyed.
 //
-// The memory of all values together is bounded, and [Cache.Forget] frees that of a tenant
-// whose keys are destroyed. A nil *[Cache] keeps nothing.
+// A nil *[Cache] caches nothing.
 package cache
 
 import (
@@ -25,59 +24,59 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Kind is what a value is. Hits and misses are counted for each.
+// Kind is the kind of a cached value. Hits and misses are counted by kind.
 type Kind uint8
 
 // The kinds of value.
 const (
-	Questions Kind = iota // vectors of questions
-	Answers               // of searches
-	kinds
+	Questions Kind = iota // query embeddings
+	Answers               // search results
+	numKinds
 )
 
-// names are those that operators know the kinds by.
-var names = [kinds]string{Questions: journal.CachedQuestions, Answers: journal.CachedAnswers}
+// kindNames are the names of the kinds as operators see them.
+var kindNames = [numKinds]string{Questions: journal.CachedQuestions, Answers: journal.CachedAnswers}
 
 // Config bounds a [Cache].
 type Config struct {
-	MaxBytes int64         // of all values, with what the cache itself needs for each
-	Keep     time.Duration // how long a value is kept after it was computed
+	MaxBytes int64         // total size, including the overhead of each entry
+	Keep     time.Duration // time to live, from when the value was computed
 }
 
-// overhead is about what the cache itself needs for a value.
-const overhead = 256
+// entryOverhead is the approximate bookkeeping size of an entry, in bytes.
+const entryOverhead = 256
 
-// Cache is safe for concurrent use. Make it with [New], and close it.
+// Cache is safe for concurrent use. Create it with [New], and close it.
 type Cache struct {
-	values       *otter.Cache[sum, kept]
+	values       *otter.Cache[keyHash, entry]
 	maxBytes     int64
-	hits, misses [kinds]atomic.Int64
-	second       atomic.Pointer[second] // nil: there is one level
-	dropped      atomic.Pointer[drops]
+	hits, misses [numKinds]atomic.Int64
+	shared       atomic.Pointer[sharedLevel] // nil: no shared level
+	dropped      atomic.Pointer[dropLog]
 }
 
-// kept is a value with its size, and whose it is.
-type kept struct {
+// entry is a cached value with its size and owner.
+type entry struct {
 	value  any
 	bytes  int
 	kind   Kind
 	tenant string
-	kb     string // "": of none
+	kb     string // "": no knowledge base
 }
 
-func (k kept) place() journal.CachePlace {
-	return journal.CachePlace{Kind: names[k.kind], Tenant: k.tenant, KnowledgeBase: k.kb}
+func (k entry) location() journal.CachePlace {
+	return journal.CachePlace{Kind: kindNames[k.kind], Tenant: k.tenant, KnowledgeBase: k.kb}
 }
 
-// New makes a cache, which takes next to no memory while it is empty.
+// New returns a cache. An empty cache uses almost no memory.
 func New(c Config) (*Cache, error) {
-	values, err := otter.New(&otter.Options[sum, kept]{
+	values, err := otter.New(&otter.Options[keyHash, entry]{
 		MaximumWeight:    uint64(c.MaxBytes),
-		Weigher:          func(_ sum, k kept) uint32 { return uint32(min(k.bytes+overhead, 1<<31)) },
-		ExpiryCalculator: otter.ExpiryWriting[sum, kept](c.Keep),
-		// Upkeep is done by whoever calls, in microseconds: no goroutine outlives Close.
+		Weigher:          func(_ keyHash, k entry) uint32 { return uint32(min(k.bytes+entryOverhead, 1<<31)) },
+		ExpiryCalculator: otter.ExpiryWriting[keyHash, entry](c.Keep),
+		// Maintenance takes microseconds and runs on the caller, so no goroutine outlives Close.
 		Executor: func(f func()) { f() },
-		Logger:   &otter.NoopLogger{}, // it tells of failed refreshes, and there are none
+		Logger:   &otter.NoopLogger{}, // otter logs failed refreshes, and we do not refresh
 	})
 	if err != nil {
 		return nil, err
@@ -85,8 +84,7 @@ func New(c Config) (*Cache, error) {
 	return &Cache{values: values, maxBytes: c.MaxBytes}, nil
 }
 
-// Close forgets all values and ends the cache's goroutine. Calls after it still work, and
-// it may be called again.
+// Close removes all values and stops the cache's goroutine. It is idempotent, and the cache remains usable.
 func (c *Cache) Close() {
 	if c == nil {
 		return
@@ -107,24 +105,24 @@ func (c *Cache) Forget(tenant string) {
 	}
 }
 
-// Get returns the value of a key, computing it if it is not there. Those who want the same
-// key meanwhile wait for it, each no longer than its own ctx. What failed is not kept.
+// Get returns the value of a key, and computes it on a miss. Concurrent callers with the same key
+// wait for that computation, each until its own ctx ends. Errors are not cached.
 func Get[V any](ctx context.Context, c *Cache, kind Kind, key Key, compute func(context.Context) (v V, bytes int, err error)) (V, error) {
 	if c == nil {
 		v, _, err := compute(ctx)
 		return v, err
 	}
-	hit, since := true, c.moment()
-	got, err := c.values.Get(ctx, key.sum, otter.LoaderFunc[sum, kept](func(ctx context.Context, _ sum) (kept, error) {
+	hit, since := true, c.dropSeq()
+	got, err := c.values.Get(ctx, key.hash, otter.LoaderFunc[keyHash, entry](func(ctx context.Context, _ keyHash) (entry, error) {
 		hit = false
 		v, bytes, err := compute(ctx)
-		return kept{v, bytes, kind, key.tenant, key.kb}, err
+		return entry{v, bytes, kind, key.tenant, key.kb}, err
 	}))
 	switch {
 	case !hit:
 		c.misses[kind].Add(1)
-		if c.droppedSince(since, got) { // what it was computed from may be out of date
-			c.values.Invalidate(key.sum)
+		if c.droppedSince(since, got) { // the value may be stale
+			c.values.Invalidate(key.hash)
 		}
 	case err == nil:
 		c.hits[kind].Add(1)
@@ -133,14 +131,14 @@ func Get[V any](ctx context.Context, c *Cache, kind Kind, key Key, compute func(
 	return v, err
 }
 
-// Stats tells how a cache is used.
+// Stats are the counters of a cache.
 type Stats struct {
 	Questions, Answers Use
 	Bytes, MaxBytes    int64
 	Shared             SharedStats
 }
 
-// Use counts how often values were there, and how often not.
+// Use counts hits and misses.
 type Use struct{ Hits, Misses int64 }
 
 // Stats reads the counters.
@@ -150,5 +148,5 @@ func (c *Cache) Stats() Stats {
 	}
 	use := func(k Kind) Use { return Use{c.hits[k].Load(), c.misses[k].Load()} }
 	return Stats{Questions: use(Questions), Answers: use(Answers), Bytes: int64(c.values.WeightedSize()), MaxBytes: c.maxBytes,
-		Shared: c.second.Load().stats()}
+		Shared: c.shared.Load().stats()}
 }

@@ -6,65 +6,65 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// drops are the patterns that were dropped, in their order. What began to be computed before
-// a drop that names it may come from before it, and is not kept.
-type drops struct {
-	former int // how many more there were before these
-	last   []journal.CachePattern
+// dropLog lists the dropped patterns in order. A value whose computation began before a matching
+// drop may be stale, and is not cached.
+type dropLog struct {
+	trimmed int // drops that came before recent
+	recent  []journal.CachePattern
 }
 
-// maxDrops bounds what is remembered of drops. What began before those is not kept, whatever
-// it is.
+// maxDrops bounds the drop log. A value whose computation began before the oldest logged drop is
+// never cached.
 const maxDrops = 64
 
-// moment is how many drops there were so far.
-func (c *Cache) moment() int {
+// dropSeq returns the number of drops so far.
+func (c *Cache) dropSeq() int {
 	d := c.dropped.Load()
 	if d == nil {
 		return 0
 	}
-	return d.former + len(d.last)
+	return d.trimmed + len(d.recent)
 }
 
-// droppedSince tells whether a value that began to be computed at a moment was dropped since.
-func (c *Cache) droppedSince(moment int, k kept) bool {
+// droppedSince reports whether a drop after sequence number seq matches the entry.
+func (c *Cache) droppedSince(seq int, k entry) bool {
 	d := c.dropped.Load()
-	if d == nil || moment == d.former+len(d.last) {
+	if d == nil || seq == d.trimmed+len(d.recent) {
 		return false
 	}
-	if moment < d.former {
+	if seq < d.trimmed {
 		return true
 	}
-	for _, p := range d.last[moment-d.former:] {
-		if p.Names(k.place()) {
+	for _, p := range d.recent[seq-d.trimmed:] {
+		if p.Names(k.location()) {
 			return true
 		}
 	}
 	return false
 }
 
-// Drop forgets what a pattern names in the memory of this node, and tells how many values
-// that were. When it returns, nothing that began before is kept or shared any more.
+// Drop removes the values that match p from this node's memory, and returns their number. After it
+// returns, no matching computation that began earlier is cached or shared.
 func (c *Cache) Drop(p journal.CachePattern) (values int) {
 	if c == nil {
 		return 0
 	}
 	for {
 		old := c.dropped.Load()
-		d := &drops{last: []journal.CachePattern{p}}
+		d := &dropLog{recent: []journal.CachePattern{p}}
 		if old != nil {
-			d.former, d.last = old.former, slices.Concat(old.last, d.last)
+			d.trimmed, d.recent = old.trimmed, slices.Concat(old.recent, d.recent)
 		}
-		if n := len(d.last) - maxDrops; n > 0 {
-			d.former, d.last = d.former+n, d.last[n:]
+		if n := len(d.recent) - maxDrops; n > 0 {
+			d.trimmed, d.recent = d.trimmed+n, d.recent[n:]
 		}
 		if c.dropped.CompareAndSwap(old, d) {
 			break
 		}
 	}
-	c.second.Load().settle()
+	c.shared.Load().waitForPuts()
 	for key, k := range c.values.All() {
-		if p.Names(k.place()) {
+		if p.Names(k.location()) {
 			c.values.Invalidate(key)
 			values++
 		}

@@ -7,33 +7,32 @@ import (
 	"sync/atomic"
 )
 
-// Group is of values that hold until something changes, and are forgotten together then.
-// The nil Group keeps nothing.
+// Group is a set of values that are invalidated together. A nil Group caches nothing.
 type Group struct {
-	cache  *Cache
-	kind   Kind
-	tenant string
-	kb     string
-	number string // part of its keys: no two groups share values
-	since  int    // the moment at which it began
-	most   int    // keys
-	pieces *Group // nil: this group is the pieces of another
+	cache   *Cache
+	kind    Kind
+	tenant  string
+	kb      string
+	id      string // part of each key, so groups never share values
+	since   int    // dropSeq when the group was created
+	maxKeys int    // limit of len(keys)
+	pieces  *Group // nil if this group holds another group's pieces
 
 	mu    sync.Mutex
-	keys  []sum
+	keys  []keyHash
 	ended bool
 }
 
-// maxGroup bounds what a group remembers of its keys. One that has had more forgets all
-// its values, and begins anew.
+// maxGroup bounds the keys that a group tracks. A group that exceeds it invalidates all its values
+// and starts over.
 const maxGroup = 4096
 
-// maxPieces is the same for its pieces.
+// maxPieces is the same bound for a group's pieces.
 const maxPieces = 4 * maxGroup
 
-var groups atomic.Uint64
+var lastGroupID atomic.Uint64
 
-// Group makes a group of values of a knowledge base.
+// Group returns a new group for the values of a knowledge base.
 func (c *Cache) Group(kind Kind, tenant, kb string) *Group {
 	if c == nil {
 		return nil
@@ -43,8 +42,8 @@ func (c *Cache) Group(kind Kind, tenant, kb string) *Group {
 	return g
 }
 
-// Pieces is the group of what the values of g are made from. It ends with g, and what is looked
-// for in it counts neither as a hit nor as a miss.
+// Pieces returns the group for the intermediate values that g's values are built from. It ends
+// with g. Its lookups count neither as hits nor as misses.
 func (g *Group) Pieces() *Group {
 	if g == nil {
 		return nil
@@ -52,34 +51,34 @@ func (g *Group) Pieces() *Group {
 	return g.pieces
 }
 
-func (c *Cache) group(kind Kind, tenant, kb string, most int) *Group {
-	return &Group{cache: c, most: most, kind: kind, tenant: tenant, kb: kb, number: string(binary.AppendUvarint(nil, groups.Add(1))), since: c.moment()}
+func (c *Cache) group(kind Kind, tenant, kb string, maxKeys int) *Group {
+	return &Group{cache: c, maxKeys: maxKeys, kind: kind, tenant: tenant, kb: kb, id: string(binary.AppendUvarint(nil, lastGroupID.Add(1))), since: c.dropSeq()}
 }
 
-// pieceSeeds make the keys of pieces.
+// pieceSeeds seed the key hashes of pieces.
 var pieceSeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
 
-// sum is the key of a value. An answer has many pieces, whose names no caller chooses: they get a
-// quicker hash, behind the number of their group.
-func (g *Group) sum(parts []string) (key sum) {
+// hashKey returns the cache key for parts. A search result has many pieces, and clients cannot
+// choose their names, so pieces use a faster hash combined with the group's id.
+func (g *Group) hashKey(parts []string) (key keyHash) {
 	if g.pieces == nil {
-		name := joined(make([]byte, 0, 128), parts)
+		name := appendParts(make([]byte, 0, 128), parts)
 		binary.LittleEndian.PutUint64(key[:], maphash.Bytes(pieceSeeds[0], name))
 		binary.LittleEndian.PutUint64(key[8:], maphash.Bytes(pieceSeeds[1], name))
-		copy(key[16:], g.number)
+		copy(key[16:], g.id)
 		return key
 	}
-	return KeyOf(g.tenant, append(append(make([]string, 0, 8), "group", g.number), parts...)...).sum
+	return KeyOf(g.tenant, append(append(make([]string, 0, 8), "group", g.id), parts...)...).hash
 }
 
-// Find returns what was kept for the parts, if it is there and still holds.
-func Find[V any](g *Group, holds func(V) bool, parts ...string) (v V, ok bool) {
+// Find returns the value cached for parts, if there is one and valid accepts it.
+func Find[V any](g *Group, valid func(V) bool, parts ...string) (v V, ok bool) {
 	if g == nil {
 		return v, false
 	}
-	if k, there := g.cache.values.GetIfPresent(g.sum(parts)); there {
+	if k, found := g.cache.values.GetIfPresent(g.hashKey(parts)); found {
 		v, ok = k.value.(V)
-		ok = ok && holds(v)
+		ok = ok && valid(v)
 	}
 	switch {
 	case g.pieces == nil:
@@ -91,33 +90,35 @@ func Find[V any](g *Group, holds func(V) bool, parts ...string) (v V, ok bool) {
 	return v, ok
 }
 
-// Keep keeps a value for the parts that it was made from, unless the group has ended.
+// Keep caches a value under parts, unless the group has ended.
 func (g *Group) Keep(value any, bytes int, parts ...string) {
 	if g == nil {
 		return
 	}
-	key := g.sum(parts)
+	key := g.hashKey(parts)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.ended || g.cache.droppedSince(g.since, g.kept(nil, 0)) {
+	if g.ended || g.cache.droppedSince(g.since, g.newEntry(nil, 0)) {
 		return
 	}
-	if len(g.keys) >= g.most {
-		g.forget()
+	if len(g.keys) >= g.maxKeys {
+		g.invalidateAll()
 	}
 	g.keys = append(g.keys, key)
-	g.cache.values.Set(key, g.kept(value, bytes))
+	g.cache.values.Set(key, g.newEntry(value, bytes))
 }
 
-func (g *Group) kept(value any, bytes int) kept { return kept{value, bytes, g.kind, g.tenant, g.kb} }
+func (g *Group) newEntry(value any, bytes int) entry {
+	return entry{value, bytes, g.kind, g.tenant, g.kb}
+}
 
-// Dropped tells that somebody had the group's values dropped since it began. It keeps nothing
-// then, and another one takes its place.
+// Dropped reports whether a drop has matched the group since its creation. A dropped group caches
+// nothing and must be replaced.
 func (g *Group) Dropped() bool {
-	return g != nil && g.cache.droppedSince(g.since, g.kept(nil, 0))
+	return g != nil && g.cache.droppedSince(g.since, g.newEntry(nil, 0))
 }
 
-// End forgets all values of the group. It keeps none that comes later.
+// End removes all values of the group, and rejects later ones.
 func (g *Group) End() {
 	if g == nil {
 		return
@@ -126,10 +127,10 @@ func (g *Group) End() {
 	defer g.mu.Unlock()
 	g.pieces.End()
 	g.ended = true
-	g.forget()
+	g.invalidateAll()
 }
 
-func (g *Group) forget() {
+func (g *Group) invalidateAll() {
 	for _, k := range g.keys {
 		g.cache.values.Invalidate(k)
 	}

@@ -48,7 +48,7 @@ func TestAGroupRemembersItsKeysInBounds(t *testing.T) {
 	for i := range 3*maxGroup + 1 {
 		g.Keep("", 0, fmt.Sprint(i))
 	}
-	if b, most := c.Stats().Bytes, int64(maxGroup*overhead); len(g.keys) > maxGroup || b > most {
+	if b, most := c.Stats().Bytes, int64(maxGroup*entryOverhead); len(g.keys) > maxGroup || b > most {
 		t.Errorf("%d keys, %d bytes", len(g.keys), b)
 	}
 	g.End()

@@ -10,75 +10,75 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Shared is what a cache has in common with those of other nodes.
+// Shared configures the cache level that nodes share.
 type Shared struct {
-	Store journal.SharedCache // answers soon or fails
-	Keep  time.Duration       // how long a value is kept
-	// Basis is what values depend on and keys do not have: settings of the node, and its
-	// version. Nodes of another one share nothing with it.
+	Store journal.SharedCache // must answer or fail quickly
+	Keep  time.Duration       // time to live
+	// Basis is what values depend on besides their keys: the node's settings and version. Nodes
+	// with different bases share no values.
 	Basis string
 }
 
-// maxPuts is how many values are on their way to the second level at most. More are not
-// shared: it is slower than they come.
+// maxPuts limits concurrent writes to the shared level. Further values are not shared, because the
+// store is not keeping up.
 const maxPuts = 64
 
-// second is the level that nodes share. A nil one keeps nothing.
-type second struct {
+// sharedLevel is the cache level that nodes share. A nil one caches nothing.
+type sharedLevel struct {
 	Shared
-	hits, misses [kinds]atomic.Int64
+	hits, misses [numKinds]atomic.Int64
 	failures     atomic.Int64
 
-	ctx     context.Context // of what nobody waits for
-	places  chan struct{}   // one for each value that is being put there
-	putting sync.RWMutex    // held for reading meanwhile
-	mu      sync.Mutex
-	ended   bool
-	all     sync.WaitGroup
+	ctx        context.Context // for asynchronous writes
+	putPermits chan struct{}   // one for each write in flight
+	putting    sync.RWMutex    // read-locked by each write
+	mu         sync.Mutex
+	ended      bool
+	puts       sync.WaitGroup
 }
 
-// Share gives the cache a second level, until end is called, which waits for what is on its
-// way there. It may be called again after that.
+// Share enables the shared level until end is called. end waits for writes in flight. Share may be
+// called again afterwards.
 func (c *Cache) Share(s Shared) (end func()) {
 	if c == nil {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &second{Shared: s, ctx: ctx, places: make(chan struct{}, maxPuts)}
-	c.second.Store(l)
+	l := &sharedLevel{Shared: s, ctx: ctx, putPermits: make(chan struct{}, maxPuts)}
+	c.shared.Store(l)
 	return func() {
-		c.second.CompareAndSwap(l, nil)
+		c.shared.CompareAndSwap(l, nil)
 		l.mu.Lock()
 		l.ended = true
 		l.mu.Unlock()
 		cancel()
-		l.all.Wait()
+		l.puts.Wait()
 	}
 }
 
-// Shares tells whether the cache has a second level now.
-func (c *Cache) Shares() bool { return c != nil && c.second.Load() != nil }
+// Shares reports whether the shared level is enabled.
+func (c *Cache) Shares() bool { return c != nil && c.shared.Load() != nil }
 
-// settle waits until nothing is on its way that began before.
-func (s *second) settle() {
+// waitForPuts waits for the writes that began before the call.
+func (s *sharedLevel) waitForPuts() {
 	if s != nil {
 		s.putting.Lock()
 		defer s.putting.Unlock()
 	}
 }
 
-func (s *second) place(kind Kind, key Key) journal.CachePlace {
-	return journal.CachePlace{Kind: names[kind], Tenant: key.tenant, KnowledgeBase: key.kb,
-		Key: sha256.Sum256(append([]byte(s.Basis), key.sum[:]...))}
+func (s *sharedLevel) location(kind Kind, key Key) journal.CachePlace {
+	return journal.CachePlace{Kind: kindNames[kind], Tenant: key.tenant, KnowledgeBase: key.kb,
+		Key: sha256.Sum256(append([]byte(s.Basis), key.hash[:]...))}
 }
 
-// SharedStats tells how the second level is used.
+// SharedStats are the counters of the shared level.
 type SharedStats struct {
 	Questions, Answers Use
-	Failures           int64 // times it did not answer, or with what cannot be used
+	Failures           int64 // failed requests and unusable values
 }
 
-func (s *second) stats() SharedStats {
+func (s *sharedLevel) stats() SharedStats {
 	if s == nil {
 		return SharedStats{}
 	}
@@ -86,41 +86,40 @@ func (s *second) stats() SharedStats {
 	return SharedStats{Questions: use(Questions), Answers: use(Answers), Failures: s.failures.Load()}
 }
 
-// Form is how values look on their way to other nodes.
+// Form encodes and decodes values for the shared level.
 type Form[V any] struct {
 	Write func(V) ([]byte, error)
-	Read  func([]byte) (v V, bytes int, err error) // bytes is its size in memory
+	Read  func([]byte) (v V, bytes int, err error) // bytes is the size in memory
 }
 
-// Asked is a value that is wanted of the second level, or else to be put there. The nil one
-// is never there.
+// Asked is one lookup in the shared level, and the write that follows a miss. A nil one always misses.
 type Asked[V any] struct {
-	level *second
+	level *sharedLevel
 	cache *Cache
 	kind  Kind
 	key   Key
 	form  Form[V]
-	since int // the moment at which somebody began to want it
+	since int // dropSeq when the lookup began
 }
 
-// Ask begins to want a value of the second level; nil when there is no such level.
+// Ask starts a lookup in the shared level. It returns nil if that level is disabled.
 func Ask[V any](c *Cache, kind Kind, key Key, form Form[V]) *Asked[V] {
 	if c == nil {
 		return nil
 	}
-	s := c.second.Load()
+	s := c.shared.Load()
 	if s == nil {
 		return nil
 	}
-	return &Asked[V]{s, c, kind, key, form, c.moment()}
+	return &Asked[V]{s, c, kind, key, form, c.dropSeq()}
 }
 
-// Recall gives the value, if it is there.
+// Recall returns the shared value, if there is one.
 func (a *Asked[V]) Recall(ctx context.Context) (v V, bytes int, ok bool) {
 	if a == nil {
 		return v, 0, false
 	}
-	b, err := a.level.Store.Recall(ctx, a.level.place(a.kind, a.key))
+	b, err := a.level.Store.Recall(ctx, a.level.location(a.kind, a.key))
 	if err == nil && b != nil {
 		if v, bytes, err = a.form.Read(b); err == nil {
 			a.level.hits[a.kind].Add(1)
@@ -135,7 +134,8 @@ func (a *Asked[V]) Recall(ctx context.Context) (v V, bytes int, ok bool) {
 	return none, 0, false
 }
 
-// Remember puts the value there, unless it was dropped meanwhile. It does not wait for that.
+// Remember writes the value to the shared level asynchronously, unless it was dropped since the
+// lookup began.
 func (a *Asked[V]) Remember(v V) {
 	if a == nil {
 		return
@@ -152,24 +152,24 @@ func (a *Asked[V]) Remember(v V) {
 		return
 	}
 	select {
-	case s.places <- struct{}{}:
+	case s.putPermits <- struct{}{}:
 	default:
 		return
 	}
-	s.all.Go(func() {
-		defer func() { <-s.places }()
+	s.puts.Go(func() {
+		defer func() { <-s.putPermits }()
 		s.putting.RLock()
 		defer s.putting.RUnlock()
-		if a.cache.droppedSince(a.since, kept{kind: a.kind, tenant: a.key.tenant, kb: a.key.kb}) {
+		if a.cache.droppedSince(a.since, entry{kind: a.kind, tenant: a.key.tenant, kb: a.key.kb}) {
 			return
 		}
-		if err := s.Store.Remember(s.ctx, s.place(a.kind, a.key), b, s.Keep); err != nil && s.ctx.Err() == nil {
+		if err := s.Store.Remember(s.ctx, s.location(a.kind, a.key), b, s.Keep); err != nil && s.ctx.Err() == nil {
 			s.failures.Add(1)
 		}
 	})
 }
 
-// GetShared is [Get], of a value that other nodes may have computed, and are told.
+// GetShared is like [Get], but also reads and writes the shared level.
 func GetShared[V any](ctx context.Context, c *Cache, kind Kind, key Key, form Form[V], compute func(context.Context) (v V, bytes int, err error)) (V, error) {
 	return Get(ctx, c, kind, key, func(ctx context.Context) (V, int, error) {
 		asked := Ask(c, kind, key, form)

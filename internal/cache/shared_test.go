@@ -140,7 +140,7 @@ func TestWhatIsDroppedDoesNotComeBack_D2(t *testing.T) {
 		for range 2 * maxDrops {
 			c.Drop(journal.CachePattern{Tenant: "nobody"})
 		}
-		if !other.Dropped() || len(c.dropped.Load().last) != maxDrops || c.moment() != 2*maxDrops+1 {
+		if !other.Dropped() || len(c.dropped.Load().recent) != maxDrops || c.dropSeq() != 2*maxDrops+1 {
 			t.Error("drops are not remembered in bounds")
 		}
 		var none *Cache

@@ -50,7 +50,7 @@ func (b bitmap) next(i uint32) (uint32, bool) {
 	return uint32(w<<6 + bits.TrailingZeros64(word)), true
 }
 
-// without returns a new set of the members of the full set of n that are not in b.
+// without returns the complement of b in [0, n) as a new set.
 func (b bitmap) without(n int) bitmap {
 	out := newBitmap(n)
 	out.setRange(0, uint32(n))

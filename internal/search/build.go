@@ -11,9 +11,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// BuildSegment analyses documents and makes a segment of them. It is pure and
-// meant to run outside the owner's mailbox. Errors wrap [ErrInvalidDocument] or
-// [ErrInvalidVectors].
+// BuildSegment analyses documents and builds a segment from them. It is pure and meant to run
+// outside the owner's mailbox. Errors wrap [ErrInvalidDocument] or [ErrInvalidVectors].
 func BuildSegment(docs []SegmentDoc) (*Segment, error) {
 	b := newBuilder()
 	for i := range docs {
@@ -30,9 +29,8 @@ func BuildSegment(docs []SegmentDoc) (*Segment, error) {
 	return s, nil
 }
 
-// WithVectors returns a segment that shares the words of s and has these vectors
-// instead of its own. s must hold exactly one document; embeddings has one entry
-// per chunk, as in [SegmentDoc].
+// WithVectors returns a segment that shares the terms of s and has the given vectors. s must hold
+// exactly one document; embeddings has one entry per chunk, as in [SegmentDoc].
 func (s *Segment) WithVectors(embeddings []pipeline.Embedding) (*Segment, error) {
 	if len(s.docs) != 1 {
 		return nil, fmt.Errorf("%w: the segment holds %d documents, want 1", ErrInvalidVectors, len(s.docs))
@@ -48,23 +46,23 @@ func (s *Segment) WithVectors(embeddings []pipeline.Embedding) (*Segment, error)
 		}
 	}
 	out := *s
-	out.vectors = v.finish(never)
+	out.vectors = v.finish(neverStop)
 	out.measure()
 	return &out, nil
 }
 
-// occurrence says that a term occurs in a chunk; they are gathered in order of
-// chunks and then sorted by term.
+// occurrence records that a term occurs in a chunk. Occurrences are collected in chunk order and
+// then sorted by term.
 type occurrence struct{ term, chunk, freq uint32 }
 
 type builder struct {
-	seg     Segment
-	said    []*described
-	vectors vectorBuilder
-	ids     map[string]uint32      // index term → id
-	known   map[string]*vocabulary // by language
-	names   []string               // id → index term
-	hits    []occurrence
+	seg          Segment
+	descs        []*storedDescription
+	vectors      vectorBuilder
+	ids          map[string]uint32      // index term → id
+	vocabularies map[string]*vocabulary // by language
+	names        []string               // id → index term
+	hits         []occurrence
 
 	chunk     uint32
 	words     *vocabulary // of the current language
@@ -74,17 +72,17 @@ type builder struct {
 	tokenizer tokenizer
 }
 
-// vocabulary is the words of one language met so far, with the ids of their terms.
+// vocabulary maps the words seen so far in one language to the ids of their terms.
 type vocabulary struct {
 	stemmer *stemmer
-	plain   map[string]uint32   // words with one term
-	more    map[string][]uint32 // words with accents
+	single  map[string]uint32   // words with one term
+	multi   map[string][]uint32 // words with accents, which have several terms
 }
 
 func newBuilder() *builder {
-	b := &builder{ids: make(map[string]uint32), known: make(map[string]*vocabulary)}
+	b := &builder{ids: make(map[string]uint32), vocabularies: make(map[string]*vocabulary)}
 	b.seg.docStart = []uint32{0}
-	b.tokenizer.emit = b.token
+	b.tokenizer.emit = b.addToken
 	return b
 }
 
@@ -101,7 +99,7 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 	}
 	b.seg.docs = append(b.seg.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, mediaType: d.MediaType,
 		language: d.Language, created: nanos(d.Created)})
-	b.said = append(b.said, describe(Description{Version: d.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types}))
+	b.descs = append(b.descs, newDescription(Description{Version: d.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types}))
 	for i := range d.Chunks {
 		c := &d.Chunks[i]
 		b.addChunk(d, c)
@@ -121,8 +119,8 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 	return nil
 }
 
-// nanos is a time in Unix nanoseconds, 0 for the zero time, clamped to what an
-// int64 holds (years 1678 to 2262).
+// nanos returns t in Unix nanoseconds, clamped to the range of int64 (years 1678 to 2262). The
+// zero time gives 0.
 func nanos(t time.Time) int64 {
 	switch {
 	case t.IsZero():
@@ -135,15 +133,14 @@ func nanos(t time.Time) int64 {
 	return t.UnixNano()
 }
 
-// addChunk counts the words of a chunk, and those of its headings and of the
-// document's title once more each: they say what the chunk is about without
-// repeating it. They do not count towards its length.
+// addChunk counts the words of a chunk, of its headings and of the document's title. Headings and
+// title give context that the chunk does not repeat. They do not count towards the chunk's length.
 func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 	language := c.Language
 	if language == "" {
 		language = d.Language
 	}
-	b.speak(language)
+	b.setLanguage(language)
 	b.length = 0
 	b.tokenizer.run(norm.NFC.String(c.Text))
 	length := min(b.length, math.MaxUint16)
@@ -166,54 +163,54 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 	}
 }
 
-// speak changes the language of the analysis.
-func (b *builder) speak(language string) {
-	b.words = b.known[language]
+// setLanguage switches the language of the analysis.
+func (b *builder) setLanguage(language string) {
+	b.words = b.vocabularies[language]
 	if b.words == nil {
-		b.words = &vocabulary{stemmer: newStemmer(language), plain: make(map[string]uint32), more: make(map[string][]uint32)}
-		b.known[language] = b.words
+		b.words = &vocabulary{stemmer: newStemmer(language), single: make(map[string]uint32), multi: make(map[string][]uint32)}
+		b.vocabularies[language] = b.words
 	}
 }
 
-func (b *builder) token(t token) {
+func (b *builder) addToken(t token) {
 	if t.counted {
 		b.length++
 	}
-	table := b.words.plain
-	if !t.stem && (t.dense || ascii(string(t.text))) {
+	table := b.words.single
+	if !t.stem && (t.dense || isASCII(string(t.text))) {
 		table = b.ids
 	}
 	if id, ok := table[string(t.text)]; ok {
 		b.count(id)
 		return
 	}
-	if more, ok := b.words.more[string(t.text)]; ok {
+	if more, ok := b.words.multi[string(t.text)]; ok {
 		for _, id := range more {
 			b.count(id)
 		}
 		return
 	}
-	b.meet(string(t.text), t)
+	b.addNewWord(string(t.text), t)
 }
 
-// meet counts a word that is new in its language.
-func (b *builder) meet(word string, t token) {
+// addNewWord counts a word that is not yet in the current vocabulary.
+func (b *builder) addNewWord(word string, t token) {
 	if t.dense || t.name {
 		b.count(b.id(word))
 		return
 	}
-	if ascii(word) {
+	if isASCII(word) {
 		id := b.id(b.words.stemmer.root(word, t.stem))
 		if t.stem {
-			b.words.plain[word] = id
+			b.words.single[word] = id
 		}
 		b.count(id)
 		return
 	}
 	terms := b.words.stemmer.terms(word, t.stem)
 	if len(terms) == 1 {
-		b.words.plain[word] = b.id(terms[0])
-		b.count(b.words.plain[word])
+		b.words.single[word] = b.id(terms[0])
+		b.count(b.words.single[word])
 		return
 	}
 	ids := make([]uint32, len(terms))
@@ -221,7 +218,7 @@ func (b *builder) meet(word string, t token) {
 		ids[i] = b.id(term)
 		b.count(ids[i])
 	}
-	b.words.more[word] = ids
+	b.words.multi[word] = ids
 }
 
 func (b *builder) count(id uint32) {
@@ -268,21 +265,21 @@ func (b *builder) finish() *Segment {
 		d.postings = w.out
 		d.starts = append(d.starts, uint32(len(d.postings)))
 	}
-	d.blob, d.postings = tight(d.blob), tight(d.postings)
-	d.mark()
-	s.terms, s.said = d, newDescriptions(b.said)
-	s.lengths, s.pages = tight(s.lengths), tight(s.pages)
-	s.names = newNameWords(s.nameKeys())
-	s.vectors = b.vectors.finish(never)
-	for l := range b.known {
+	d.blob, d.postings = shrinkToFit(d.blob), shrinkToFit(d.postings)
+	d.buildSparseIndex()
+	s.terms, s.descs = d, newDescriptions(b.descs)
+	s.lengths, s.pages = shrinkToFit(s.lengths), shrinkToFit(s.pages)
+	s.names = newNameIndex(s.nameKeys())
+	s.vectors = b.vectors.finish(neverStop)
+	for l := range b.vocabularies {
 		s.languages = append(s.languages, l)
 	}
 	slices.Sort(s.languages)
 	return &s
 }
 
-// group sorts the occurrences by term, keeping the order of chunks: a counting
-// sort. Those of term id are out[starts[id]:starts[id+1]].
+// group sorts the occurrences by term with a counting sort, which keeps the chunk order. The
+// occurrences of term id are out[starts[id]:starts[id+1]].
 func (b *builder) group() (out []occurrence, starts []uint32) {
 	starts = make([]uint32, len(b.names)+1)
 	for _, h := range b.hits {

@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	codedFrom = 512 // vectors in a set; fewer are soon merged, and quickly scanned
-	codedDims = 64  // the signs of fewer dimensions say too little
+	minCodedVectors = 512 // smaller sets are merged soon, and are fast to scan
+	minCodedDims    = 64  // the signs of fewer dimensions carry too little information
 )
 
-// code gives a whole set its codes, where they serve. A set without them is scanned.
-// Clusters are never taken over in a merge: they would not fit the new topics, and their
-// centres would keep a trace of what was erased.
-func (v *vectorSet) code(stop func() bool) {
-	// The second model's vectors are never searched, only looked up for candidates.
-	if len(v.chunks) < codedFrom || v.dims < codedDims || v.space == pipeline.SpaceSecond {
+// buildCodes builds the 1-bit codes of a complete set, if they are worthwhile. A set without codes
+// is scanned. A merge never reuses clusters: they would not fit the new topics, and their centres
+// would retain a trace of erased documents.
+func (v *vectorSet) buildCodes(stop func() bool) {
+	// Vectors of the rescoring model are never searched, only looked up for candidates.
+	if len(v.chunks) < minCodedVectors || v.dims < minCodedDims || v.space == pipeline.SpaceSecond {
 		return
 	}
 	var buf []int8
@@ -23,7 +23,7 @@ func (v *vectorSet) code(stop func() bool) {
 	v.codes = codes.Build(codes.Rows{Width: v.stride(), Scales: v.scales, Read: read}, stop)
 }
 
-// codeBytes is the memory of what code made; 0 when it made nothing.
+// codeBytes returns the size of the codes, or 0 if the set has none.
 func (v *vectorSet) codeBytes() int64 { return int64(len(v.codes.Bytes())) }
 
 func (e *encoder) codes(v *vectorSet) { e.blob(v.codes.Bytes()) }

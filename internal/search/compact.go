@@ -7,17 +7,17 @@ import (
 	"slices"
 )
 
-// The policy: segments are grouped in tiers, each eight times as large as the one
-// below; eight of a tier become one. So a segment is rewritten once per tier, and
-// ten thousand documents that arrived one by one end in a few dozen segments. A
-// segment of which a third is dead is rewritten by itself, which bounds how far
-// document frequencies, counted with the dead, can be off. No merge makes more than
-// the node's budget allows, so a large index stays in several segments.
+// The merge policy is tiered. Each tier is eight times as large as the one below, and eight
+// segments of a tier are merged into one. So a chunk is rewritten once per tier, and ten thousand
+// documents added one by one end up in a few dozen segments. A segment is rewritten by itself when
+// a third of it is dead (deleted or replaced). That bounds the error in document frequencies,
+// which include dead chunks. No merge exceeds the node's merge budget, so a large index stays in
+// several segments.
 const (
-	tierWidth    = 8       // segments of one tier that start a merge
-	mergeAtMost  = 128     // segments in one merge
-	smallSegment = 16      // chunks; the lowest tier
-	largeSegment = 1 << 18 // chunks that a merge makes at most
+	tierWidth        = 8       // segments in one tier that trigger a merge
+	maxMergeSegments = 128     // segments in one merge
+	smallSegment     = 16      // chunks; the lowest tier
+	largeSegment     = 1 << 18 // chunks; the largest result of a merge
 )
 
 func tierOf(s *segView) int {
@@ -29,20 +29,20 @@ func mostlyDead(s *segView) bool {
 	return s.dead*3 > s.seg.Chunks() || s.deadCount*3 > len(s.seg.docs) && s.seg.Chunks() == 0
 }
 
-// due returns the segments to merge next, nil when there is nothing to do.
-func (x *Index) due() []segView {
+// nextMerge returns the segments to merge next, or nil if there are none.
+func (x *Index) nextMerge() []segView {
 	v := x.View()
 	if v.Err() != nil {
 		return nil
 	}
 	budget := x.options.Memory.mergeBudget()
-	if picked := pickMerge(v.segs, budget); picked != nil || x.rest.Load() != resting {
+	if picked := pickMerge(v.segs, budget); picked != nil || x.idleState.Load() != stateIdle {
 		return picked
 	}
-	return pickTidy(v.segs, budget)
+	return pickIdleMerge(v.segs, budget)
 }
 
-// pickMerge applies the policy. budget is in bytes, without the planes.
+// pickMerge applies the merge policy. budget is in bytes, excluding vector planes.
 func pickMerge(segs []segView, budget int64) []segView {
 	var counts [12]int
 	for i := range segs {
@@ -55,15 +55,15 @@ func pickMerge(segs []segView, budget int64) []segView {
 		var picked []segView
 		chunks, bytes := 0, int64(0)
 		for i := range segs {
-			if tierOf(&segs[i]) != tier || len(picked) == mergeAtMost {
+			if tierOf(&segs[i]) != tier || len(picked) == maxMergeSegments {
 				continue
 			}
 			s := segs[i].seg
-			// One of more than half of what is allowed is done with: it could only grow by little.
-			if max(chunks, s.Chunks())+s.Chunks() > largeSegment || max(bytes, s.fixed)+s.fixed > budget {
+			// Skip a segment above half of the limit: it could grow only a little.
+			if max(chunks, s.Chunks())+s.Chunks() > largeSegment || max(bytes, s.fixedBytes)+s.fixedBytes > budget {
 				continue
 			}
-			chunks, bytes = chunks+s.Chunks(), bytes+s.fixed
+			chunks, bytes = chunks+s.Chunks(), bytes+s.fixedBytes
 			picked = append(picked, segs[i])
 		}
 		if len(picked) > 1 {
@@ -81,13 +81,13 @@ func pickMerge(segs []segView, budget int64) []segView {
 // mergeLoop merges until nothing is left to merge or the index is closed.
 func (x *Index) mergeLoop() {
 	for {
-		picked := x.due()
+		picked := x.nextMerge()
 		if len(picked) > 0 {
-			_ = x.mergeOnce(x.ctx, picked) // closed or unreadable: nothing is due then
+			_ = x.mergeOnce(x.ctx, picked) // fails only if closed or unreadable; nextMerge then ends the loop
 		}
 		x.mu.Lock()
-		if x.ctx.Err() != nil || len(x.due()) == 0 {
-			x.merged()
+		if x.ctx.Err() != nil || len(x.nextMerge()) == 0 {
+			x.endMerge()
 			x.mu.Unlock()
 			return
 		}
@@ -95,18 +95,18 @@ func (x *Index) mergeLoop() {
 	}
 }
 
-// mergeOnce merges picked beside the running index, and puts the result in their place.
+// mergeOnce merges picked without blocking the index, and replaces them with the result.
 func (x *Index) mergeOnce(ctx context.Context, picked []segView) error {
-	room := &lease{of: x.options.Memory}
-	defer room.end()
+	reserved := &reservation{memory: x.options.Memory}
+	defer reserved.release()
 	var bytes int64
 	for i := range picked {
-		bytes += picked[i].seg.fixed
+		bytes += picked[i].seg.fixedBytes
 	}
-	if err := room.awaitTurn(ctx, bytes); err != nil {
+	if err := reserved.acquireMergeBudget(ctx, bytes); err != nil {
 		return err
 	}
-	merged, moved := mergeSegments(picked, room, func() bool { return ctx.Err() != nil || x.ctx.Err() != nil })
+	merged, moved := mergeSegments(picked, reserved, func() bool { return ctx.Err() != nil || x.ctx.Err() != nil })
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
@@ -115,13 +115,13 @@ func (x *Index) mergeOnce(ctx context.Context, picked []segView) error {
 	if err := cmp.Or(ctx.Err(), (&View{segs: picked}).Err()); err != nil {
 		return err
 	}
-	room.end() // or it would count twice
+	reserved.release() // otherwise the merged segment would count twice
 	x.replace(picked, merged, moved)
 	return nil
 }
 
-// replace puts merged in the place of picked, with what has died in them or was described
-// anew meanwhile. The caller holds mu.
+// replace swaps picked for merged. It carries over the deletions and description changes made
+// during the merge. The caller holds mu.
 func (x *Index) replace(picked []segView, merged *Segment, moved [][]int) {
 	now := x.view.Load()
 	e := edit{view: &View{}}
@@ -141,23 +141,23 @@ func (x *Index) replace(picked []segView, merged *Segment, moved [][]int) {
 	}
 	for i := range picked {
 		for doc, to := range moved[i] {
-			s := current[picked[i].seg] // nil: all of it has died
+			s := current[picked[i].seg] // nil: all its documents are dead
 			switch {
 			case to < 0:
 			case s == nil || s.deadDocs.has(uint32(doc)):
-				e.killAt(0, uint32(to))
+				e.removeAt(0, uint32(to))
 			default:
-				merged.say(uint32(to), s.seg.said[doc].Load())
+				merged.setDescription(uint32(to), s.seg.descs[doc].Load())
 			}
 		}
 	}
 	x.publish(append(rest, e.segs...), now.revision)
 }
 
-// Compact waits for merges under way and then makes one segment of all, for
-// instance before a snapshot. It returns [ErrClosed] after Close, or ctx's error.
+// Compact waits for a running merge and then merges all segments into one, for instance before a
+// snapshot. It returns [ErrClosed] after Close, or ctx's error.
 func (x *Index) Compact(ctx context.Context) error {
-	return x.alone(ctx, func() error {
+	return x.runExclusive(ctx, func() error {
 		v := x.View()
 		if len(v.segs) == 0 || len(v.segs) == 1 && v.segs[0].deadCount == 0 || v.chunks > MaxSegmentChunks {
 			return nil
@@ -166,10 +166,10 @@ func (x *Index) Compact(ctx context.Context) error {
 	})
 }
 
-// Purge rewrites the segments that have dead documents: later views and their snapshots have
-// nothing of what was removed or replaced before the call. Errors are those of Compact.
+// Purge rewrites the segments that have dead documents. Later views and their snapshots contain
+// nothing that was removed or replaced before the call. Errors are those of Compact.
 func (x *Index) Purge(ctx context.Context) error {
-	return x.alone(ctx, func() error {
+	return x.runExclusive(ctx, func() error {
 		segs := slices.Clone(x.View().segs)
 		for i := range segs {
 			if segs[i].deadCount > 0 {
@@ -177,14 +177,14 @@ func (x *Index) Purge(ctx context.Context) error {
 					return err
 				}
 			}
-			segs[i] = segView{} // so that only one at a time is in memory twice
+			segs[i] = segView{} // so that only one segment at a time is in memory twice
 		}
 		return nil
 	})
 }
 
-// alone waits for merges under way, and keeps others out while merge runs.
-func (x *Index) alone(ctx context.Context, merge func() error) error {
+// runExclusive waits for a running merge, and blocks other merges while merge runs.
+func (x *Index) runExclusive(ctx context.Context, merge func() error) error {
 	for ctx.Err() == nil {
 		x.mu.Lock()
 		if x.closed {
@@ -203,7 +203,7 @@ func (x *Index) alone(ctx context.Context, merge func() error) error {
 		x.mu.Unlock()
 		err := merge()
 		x.mu.Lock()
-		x.merged()
+		x.endMerge()
 		x.startMerging()
 		x.mu.Unlock()
 		return err

@@ -7,11 +7,11 @@ import (
 	"unicode/utf8"
 )
 
-// A compound is several parts that marks or capitals hold together: 2024-01-03,
-// QX-7130, v1.2.3, docs/reference/api.md, snake_case, camelCase, informa-⏎tion. It is found
-// by its parts, by each two neighbours and whole. Between letters the marks do not
-// count, so that e-mail is email and a word cut at the end of a line is one word;
-// between digits they do: whole as written, and in pairs as "-", whatever it was.
+// A compound consists of parts joined by punctuation or by a change of case: 2024-01-03, QX-7130,
+// v1.2.3, docs/reference/api.md, snake_case, camelCase, informa-⏎tion. It is indexed by its parts,
+// by each pair of adjacent parts, and whole. Separators between letters are dropped, so e-mail
+// matches email and a word hyphenated at a line end is one word. Separators between digits are
+// kept: as written in the whole compound, and normalised to "-" in pairs.
 
 // part is a piece of a compound.
 type part struct {
@@ -19,31 +19,31 @@ type part struct {
 	digits     bool // has a digit
 }
 
-// word emits the word or compound at start and returns where it ends.
-func (t *tokenizer) word(text string, start int) int {
+// scanWord emits the word or compound at start and returns where it ends.
+func (t *tokenizer) scanWord(text string, start int) int {
 	t.parts = t.parts[:0]
-	end := t.read(text, start)
+	end := t.readParts(text, start)
 	for len(t.parts) < maxParts {
-		next, joined := joint(text, end)
+		next, joined := nextPart(text, end)
 		if !joined {
 			break
 		}
-		end = t.read(text, next)
+		end = t.readParts(text, next)
 	}
 	if len(t.parts) == 1 {
-		t.capitals(text, start, end)
+		t.emitAcronym(text, start, end)
 		t.emitSpan(text, start, end, token{stem: !t.parts[0].digits, counted: true})
 	} else {
-		t.compound(text)
+		t.emitCompound(text)
 	}
-	return t.signed(text, end)
+	return t.emitWithSigns(text, end)
 }
 
-// simpleWord returns where the word at start ends if it is what most are: small letters,
-// perhaps behind a capital one, and then white space, perhaps behind a full stop or comma.
-// Else it returns 0. The first letter is of ASCII.
-func simpleWord(text string, start int) int {
-	end := smallLetters(text, start+1)
+// simpleWordEnd is the fast path for the most common words: ASCII lower-case letters, optionally
+// after one capital, followed by an optional full stop or comma and white space. It returns the
+// end of such a word, or 0. text[start] must be an ASCII letter.
+func simpleWordEnd(text string, start int) int {
+	end := skipLowercase(text, start+1)
 	space := end
 	if end < len(text) && (text[end] == '.' || text[end] == ',') {
 		space++
@@ -54,9 +54,9 @@ func simpleWord(text string, start int) int {
 	return end
 }
 
-// smallLetters returns where the small letters of ASCII end that begin at i. It looks at eight at
-// a time, since a processor cannot guess how long a word is.
-func smallLetters(text string, i int) int {
+// skipLowercase returns the end of the ASCII lower-case letters that begin at i. It tests eight
+// bytes at a time, because the CPU cannot predict the length of a word.
+func skipLowercase(text string, i int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; i+8 <= len(text); i += 8 {
 		x := binary.LittleEndian.Uint64([]byte(text[i : i+8]))
@@ -71,9 +71,9 @@ func smallLetters(text string, i int) int {
 	return i
 }
 
-// read appends the parts of the letters and digits at start, more than one where
-// capitals tell them apart, and returns where they end.
-func (t *tokenizer) read(text string, start int) int {
+// readParts appends the run of letters and digits at start to t.parts, split at camelCase
+// boundaries, and returns where it ends.
+func (t *tokenizer) readParts(text string, start int) int {
 	now := part{start: start}
 	var last rune
 	end := start
@@ -85,11 +85,11 @@ func (t *tokenizer) read(text string, start int) int {
 			continue
 		case class == classDigit:
 			now.digits = true
-		case class != classWord && (class != classBreak || !ending(text, end, size, r)):
+		case class != classWord && (class != classBreak || !isContraction(text, end, size, r)):
 			now.end = end
 			t.parts = append(t.parts, now)
 			return end
-		case end > now.start && humps(text, end+size, last, r):
+		case end > now.start && isCamelBoundary(text, end+size, last, r):
 			now.end = end
 			t.parts = append(t.parts, now)
 			now = part{start: end}
@@ -102,8 +102,8 @@ func (t *tokenizer) read(text string, start int) int {
 	return end
 }
 
-// ending tells whether the mark r at i is the apostrophe of an English ending.
-func ending(text string, i, size int, r rune) bool {
+// isContraction reports whether r at i is the apostrophe of an English 't, 's, 'd or 'm.
+func isContraction(text string, i, size int, r rune) bool {
 	next := i + size
 	if r != '\'' && r != '’' || next >= len(text) {
 		return false
@@ -119,9 +119,8 @@ func ending(text string, i, size int, r rune) bool {
 	return false
 }
 
-// humps tells whether r begins a new part of a camelCase word: fooBar, HTTPServer, but
-// not APIs.
-func humps(text string, next int, last, r rune) bool {
+// isCamelBoundary reports whether r begins a new part of a camelCase word: fooBar, HTTPServer, but not APIs.
+func isCamelBoundary(text string, next int, last, r rune) bool {
 	if !unicode.IsUpper(r) {
 		return false
 	}
@@ -139,9 +138,9 @@ func humps(text string, next int, last, r rune) bool {
 	return unicode.IsLower(follow) && follow != 's'
 }
 
-// joint tells whether the mark at i, behind a letter or digit, holds two parts
-// together, and where the second one begins.
-func joint(text string, i int) (next int, joined bool) {
+// nextPart reports whether the character at i, after a letter or digit, joins two parts, and
+// returns where the second part begins.
+func nextPart(text string, i int) (next int, joined bool) {
 	if i >= len(text) {
 		return i, false
 	}
@@ -193,27 +192,28 @@ func nextLine(text string, i int) int {
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// compound emits the parts read, each two neighbours, and all of them.
-func (t *tokenizer) compound(text string) {
+// emitCompound emits the whole compound, each pair of adjacent parts, and each part.
+func (t *tokenizer) emitCompound(text string) {
 	n := len(t.parts)
-	t.joined(text, 0, n, true)
+	t.emitJoined(text, 0, n, true)
 	for i := range t.parts {
 		p := t.parts[i]
-		if i > 0 && (n > 2 || t.marked(text, i) && text[t.parts[i-1].end] != '-') {
-			t.joined(text, i-1, i+1, false)
+		if i > 0 && (n > 2 || t.hasDigitSeparator(text, i) && text[t.parts[i-1].end] != '-') {
+			t.emitJoined(text, i-1, i+1, false)
 		}
 		t.emitSpan(text, p.start, p.end, token{stem: !p.digits, counted: true, part: true})
 	}
 }
 
-// marked tells whether parts i-1 and i are digits with a mark between them.
-func (t *tokenizer) marked(text string, i int) bool {
+// hasDigitSeparator reports whether a separator between two digits divides parts i-1 and i.
+func (t *tokenizer) hasDigitSeparator(text string, i int) bool {
 	before, p := t.parts[i-1].end, t.parts[i].start
 	return before < p && isDigit(text[before-1]) && isDigit(text[p])
 }
 
-// joined emits parts [from, to) as one token; as written, or with one kind of mark.
-func (t *tokenizer) joined(text string, from, to int, written bool) {
+// emitJoined emits parts [from, to) as one token. Separators between digits stay as written, or
+// become "-" if written is false.
+func (t *tokenizer) emitJoined(text string, from, to int, written bool) {
 	start, end := t.parts[from].start, t.parts[to-1].end
 	if end-start > 4*maxTokenRunes {
 		return // pairs are enough to find it
@@ -223,14 +223,14 @@ func (t *tokenizer) joined(text string, from, to int, written bool) {
 	for i := from; i < to; i++ {
 		p := t.parts[i]
 		digits = digits || p.digits
-		if i > from && t.marked(text, i) {
+		if i > from && t.hasDigitSeparator(text, i) {
 			mark := byte('-')
 			if c := text[t.parts[i-1].end]; written && c < utf8.RuneSelf {
 				mark = c
 			}
 			t.buf = append(t.buf, mark)
 		}
-		if i == 0 && p.end-p.start > 1 && text[p.start]|0x20 == 'v' && isDigit(text[p.start+1]) && t.marked(text, 1) {
+		if i == 0 && p.end-p.start > 1 && text[p.start]|0x20 == 'v' && isDigit(text[p.start+1]) && t.hasDigitSeparator(text, 1) {
 			p.start++ // v1.2.3 is version 1.2.3
 		}
 		t.buf = normalize(t.buf, text[p.start:p.end])
@@ -238,9 +238,9 @@ func (t *tokenizer) joined(text string, from, to int, written bool) {
 	t.emit(token{text: t.buf, start: start, end: end, stem: !digits})
 }
 
-// signed emits the word that ends at end with the signs behind it if they belong
-// to its name, as in C++ and F#, and returns where it ends then.
-func (t *tokenizer) signed(text string, end int) int {
+// emitWithSigns also emits the word that ends at end with its trailing signs, if they are part of
+// a name such as C++ or F#. It returns the end after those signs.
+func (t *tokenizer) emitWithSigns(text string, end int) int {
 	if end >= len(text) || text[end] != '+' && text[end] != '#' {
 		return end
 	}
@@ -260,8 +260,8 @@ func (t *tokenizer) signed(text string, end int) int {
 	return to
 }
 
-// capitals emits a name that is a stop word in small letters: plan A, the WHO, US.
-func (t *tokenizer) capitals(text string, start, end int) {
+// emitAcronym emits an upper-case name that would be a stop word in lower case: plan A, the WHO, US.
+func (t *tokenizer) emitAcronym(text string, start, end int) {
 	const longest = 5
 	if end-start > longest {
 		return
@@ -273,16 +273,16 @@ func (t *tokenizer) capitals(text string, start, end int) {
 		}
 		word[i-start+1] = text[i] | 0x20
 	}
-	if n := end - start + 1; isStopWord(string(word[1:n])) && (n > 2 || !pronoun(text, start, end)) {
+	if n := end - start + 1; isStopWord(string(word[1:n])) && (n > 2 || !isArticleOrPronoun(text, start, end)) {
 		word[0] = markName
 		t.buf = append(t.buf[:0], word[:n]...)
 		t.emit(token{text: t.buf, start: start, end: end, name: true})
 	}
 }
 
-// pronoun tells whether the capital letter at start is likely the English word A or
-// I: a small letter follows, and it begins a sentence or is an I.
-func pronoun(text string, start, end int) bool {
+// isArticleOrPronoun reports whether the capital at start is probably the English word A or I: a
+// lower-case word follows, and the capital is I or begins a sentence.
+func isArticleOrPronoun(text string, start, end int) bool {
 	if end+1 >= len(text) || text[end] != ' ' || text[end+1] < 'a' || text[end+1] > 'z' {
 		return false
 	}

@@ -8,56 +8,56 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Description is what is said of a document while the same words and vectors are its.
+// Description holds the attributes of a document that can change without reindexing it.
 type Description struct {
 	Version  int64
 	Name     string // display or file name
 	Metadata map[string]string
-	Types    kb.ValueTypes // of the values that are no text
+	Types    kb.ValueTypes // types of the values that are not text
 }
 
-// described is a Description as the index keeps it. It never changes.
-type described struct {
+// storedDescription is the immutable form of a Description inside the index.
+type storedDescription struct {
 	version  int64
 	name     string
-	metadata []pair // by key
+	metadata []metadataEntry // sorted by key
 }
 
-type pair struct {
+type metadataEntry struct {
 	key, value string
 	typ        kb.ValueType // 0: text
 }
 
-func describe(d Description) *described {
-	out := &described{version: d.Version, name: d.Name}
+func newDescription(d Description) *storedDescription {
+	out := &storedDescription{version: d.Version, name: d.Name}
 	for key, value := range d.Metadata {
-		out.metadata = append(out.metadata, pair{key, value, d.Types[key]})
+		out.metadata = append(out.metadata, metadataEntry{key, value, d.Types[key]})
 	}
-	slices.SortFunc(out.metadata, func(a, b pair) int { return cmp.Compare(a.key, b.key) })
+	slices.SortFunc(out.metadata, func(a, b metadataEntry) int { return cmp.Compare(a.key, b.key) })
 	return out
 }
 
-// is tells whether nothing else is said now.
-func (d *described) is(now Description) bool {
-	return d.version == now.Version && d.name == now.Name && len(d.metadata) == len(now.Metadata) && !slices.ContainsFunc(d.metadata, func(p pair) bool {
+// equals reports whether now has the same content as d.
+func (d *storedDescription) equals(now Description) bool {
+	return d.version == now.Version && d.name == now.Name && len(d.metadata) == len(now.Metadata) && !slices.ContainsFunc(d.metadata, func(p metadataEntry) bool {
 		value, there := now.Metadata[p.key]
 		return !there || value != p.value || now.Types[p.key] != p.typ
 	})
 }
 
-// lookup gives a metadata value, nil when the key is not there.
-func (d *described) lookup(key string) *pair {
-	i, found := slices.BinarySearchFunc(d.metadata, key, func(p pair, k string) int { return cmp.Compare(p.key, k) })
+// lookup returns a metadata entry, or nil if the key is absent.
+func (d *storedDescription) lookup(key string) *metadataEntry {
+	i, found := slices.BinarySearchFunc(d.metadata, key, func(p metadataEntry, k string) int { return cmp.Compare(p.key, k) })
 	if !found {
 		return nil
 	}
 	return &d.metadata[i]
 }
 
-// descriptions are those of a segment's documents. Each is replaced at once.
-type descriptions []atomic.Pointer[described]
+// descriptions holds the description of each document in a segment. Each is replaced atomically.
+type descriptions []atomic.Pointer[storedDescription]
 
-func newDescriptions(of []*described) descriptions {
+func newDescriptions(of []*storedDescription) descriptions {
 	out := make(descriptions, len(of))
 	for i, d := range of {
 		out[i].Store(d)
@@ -65,30 +65,30 @@ func newDescriptions(of []*described) descriptions {
 	return out
 }
 
-// Describe changes what is said of documents, by id. Searches under way may see it too;
-// ids that are not there are ignored.
-func (x *Index) Describe(said map[string]Description) {
-	x.mu.Lock() // no merge takes over in the meantime what is replaced here
+// Describe updates the descriptions of documents, by id. Running searches may see the change.
+// Unknown ids are ignored.
+func (x *Index) Describe(descs map[string]Description) {
+	x.mu.Lock() // keeps a finishing merge from copying a description that is being replaced
 	defer x.mu.Unlock()
 	for _, s := range x.view.Load().segs {
-		s.describe(said)
+		s.describe(descs)
 	}
 }
 
-func (s *segView) describe(said map[string]Description) {
-	const few = 16 // look-ups in a segment cost as much as reading so many of its documents
-	if len(said)*few < len(s.seg.docs) {
-		for id, d := range said {
+func (s *segView) describe(descs map[string]Description) {
+	const few = 16 // one lookup in a segment costs as much as reading this many of its documents
+	if len(descs)*few < len(s.seg.docs) {
+		for id, d := range descs {
 			if doc, there := s.seg.find(id); there && !s.deadDocs.has(doc) {
-				s.seg.say(doc, describe(d))
+				s.seg.setDescription(doc, newDescription(d))
 			}
 		}
 		return
 	}
 	for doc := range s.seg.docs {
-		if d, there := said[s.seg.docs[doc].id]; there && !s.deadDocs.has(uint32(doc)) {
-			if !s.seg.said[doc].Load().is(d) {
-				s.seg.say(uint32(doc), describe(d))
+		if d, there := descs[s.seg.docs[doc].id]; there && !s.deadDocs.has(uint32(doc)) {
+			if !s.seg.descs[doc].Load().equals(d) {
+				s.seg.setDescription(uint32(doc), newDescription(d))
 			}
 		}
 	}

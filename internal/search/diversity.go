@@ -6,24 +6,24 @@ import (
 	"sort"
 )
 
-// How alike two chunks of a document are, by the cosine of their vectors: not at all up
-// to unlike, wholly from equalled on.
+// The similarity of two chunks of a document is 0 up to a cosine of dissimilarCosine, and 1 from
+// duplicateCosine on.
 const (
-	unlike     = 0.6
-	equalled   = 0.95
-	maybeAlike = 0.5 // chunks without vectors in one space
+	dissimilarCosine  = 0.6
+	duplicateCosine   = 0.95
+	defaultSimilarity = 0.5 // for chunks without vectors in a common space
 )
 
-// fewDocuments among the candidates do not make an answer that has several.
-const fewDocuments = 20
+// minDiverseDocuments is how many documents the candidates must span for a diverse result.
+const minDiverseDocuments = 20
 
-// spread moves chunks down that are like better ones of their document, so that others
-// have a place among the first. items are in the order of their scores. The best chunk of
-// each document keeps its worth, and so the documents come in the order they had.
+// diversify demotes chunks that resemble better chunks of the same document, so that other chunks
+// reach the top. items must be sorted by score. The best chunk of each document keeps its score,
+// so the order of documents does not change.
 //
-// Only the first n items mean anything afterwards. A chunk never gains, so it is compared with no
-// more once it is out of these.
-func spread[T any](v *View, diversity float64, n int, items []T, read func(T) (document string, chunk uint32, score float64)) {
+// Only the first n items are meaningful afterwards. A chunk's score never rises, so comparisons
+// stop once it falls out of the first n.
+func diversify[T any](v *View, diversity float64, n int, items []T, read func(T) (document string, chunk uint32, score float64)) {
 	if diversity == 0 {
 		return
 	}
@@ -40,7 +40,7 @@ func spread[T any](v *View, diversity float64, n int, items []T, read func(T) (d
 			break
 		}
 		for _, b := range better[document] {
-			if worth *= 1 - diversity*v.likeness(b, chunk); out(worth) {
+			if worth *= 1 - diversity*v.similarity(b, chunk); out(worth) {
 				break
 			}
 		}
@@ -54,26 +54,26 @@ func spread[T any](v *View, diversity float64, n int, items []T, read func(T) (d
 	}
 }
 
-// Spread moves chunks down that are like better ones of their document, for hits of this
-// result that were given other scores and are in their order.
+// Spread demotes chunks that resemble better chunks of the same document. It is for hits of this
+// result that were reranked, and are sorted by their new scores.
 func (r *Result) Spread(hits []Hit, diversity float64) {
-	spread(r.view, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
+	diversify(r.view, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
 }
 
-// likeness says how alike two chunks of one document are, 0..1.
-func (v *View) likeness(a, b uint32) float64 {
+// similarity returns how similar two chunks of one document are, 0..1.
+func (v *View) similarity(a, b uint32) float64 {
 	s := v.segmentOf(a)
 	for i := range s.seg.vectors {
-		if cosine, ok := s.seg.vectors[i].between(a-s.base, b-s.base); ok {
-			return max(0, min(1, (cosine-unlike)/(equalled-unlike)))
+		if cosine, ok := s.seg.vectors[i].cosineBetween(a-s.base, b-s.base); ok {
+			return max(0, min(1, (cosine-dissimilarCosine)/(duplicateCosine-dissimilarCosine)))
 		}
 	}
-	return maybeAlike
+	return defaultSimilarity
 }
 
-// between returns the cosine of the first windows of two chunks, from the high plane, and
-// false when one has no vector in this set.
-func (v *vectorSet) between(a, b uint32) (float64, bool) {
+// cosineBetween returns the cosine of the first windows of two chunks, from the high plane. It
+// returns false if either has no vector in this set.
+func (v *vectorSet) cosineBetween(a, b uint32) (float64, bool) {
 	i, ok := v.row(a)
 	j, both := v.row(b)
 	if !ok || !both {
@@ -87,14 +87,14 @@ func (v *vectorSet) between(a, b uint32) (float64, bool) {
 	return float64(sum) * float64(v.scales[i]) * float64(v.scales[j]), true
 }
 
-// others adds the best chunks of further documents to both lists when a few documents
-// have filled them.
-func (r *run) others(ctx context.Context, words []scored, near []nearest) ([]scored, []nearest, error) {
+// addOtherDocuments adds the best chunks of other documents to both candidate lists if a few
+// documents have filled them.
+func (r *searchRun) addOtherDocuments(ctx context.Context, words []scoredChunk, near []neighbor) ([]scoredChunk, []neighbor, error) {
 	limit := r.query.Candidates
 	if r.query.Diversity == 0 || len(words) < limit && len(near) < limit {
 		return words, near, nil
 	}
-	left, ok := r.without(words, near)
+	left, ok := r.excludeFoundDocuments(words, near)
 	if !ok {
 		return words, near, nil
 	}
@@ -103,28 +103,28 @@ func (r *run) others(ctx context.Context, words []scored, near []nearest) ([]sco
 		return nil, nil, err
 	}
 	words = append(words, further...)
-	if r.known != nil {
-		more, err := r.outside(ctx, left, further, true)
+	if r.external != nil {
+		more, err := r.searchExternal(ctx, left, further, true)
 		return words, append(near, more...), err
 	}
 	if r.scan == nil {
 		return words, near, nil
 	}
-	more, err := r.view.sourcesOf(r.query.Vectors, left).run(ctx, limit, 1)
+	more, err := r.view.newScan(r.query.Vectors, left).run(ctx, limit, 1)
 	return words, append(near, more...), err
 }
 
-// without returns the allowed chunks of all documents but those of both lists, and false
-// when these are not few.
-func (r *run) without(words []scored, near []nearest) ([]bitmap, bool) {
-	taken := make([]chunkRange, 0, fewDocuments) // of the view
+// excludeFoundDocuments returns the allowed chunks of the documents that are in neither list. It
+// returns false if the lists already span enough documents.
+func (r *searchRun) excludeFoundDocuments(words []scoredChunk, near []neighbor) ([]bitmap, bool) {
+	taken := make([]chunkRange, 0, minDiverseDocuments) // numbered within the view
 	few := func(chunk uint32) bool {
 		if !slices.ContainsFunc(taken, func(d chunkRange) bool { return d.from <= chunk && chunk < d.to }) {
 			s := r.view.segmentOf(chunk)
 			doc := s.seg.docOf(chunk - s.base)
 			taken = append(taken, chunkRange{s.base + s.seg.docStart[doc], s.base + s.seg.docStart[doc+1]})
 		}
-		return len(taken) < fewDocuments
+		return len(taken) < minDiverseDocuments
 	}
 	for _, w := range words {
 		if !few(w.chunk) {

@@ -1,11 +1,11 @@
-// Package search is the index of one knowledge base, held in the memory of the
-// grain that owns it: BM25 over words, int8 vectors with 1-bit codes, filters, fusion
-// and an account of how an answer came about.
+// Package search is the in-memory index of one knowledge base, owned by its grain. It provides
+// BM25 keyword search, vector search over int8 vectors and 1-bit codes, filters, fusion and query
+// plans.
 //
-// Authority: none. The journal and the store are the truth; this index is built
-// from the chunks they hold, or loaded from a snapshot, and carries the revision
-// that its owner gave it. It keeps no text: a hit is a reference (document,
-// version, attempt, ordinal) for which the owner reads the text.
+// The journal and the store are the source of truth. The index is built from their chunks or
+// loaded from a snapshot, and carries the revision that its owner gave it. It stores no text: a
+// hit is a reference (document, version, attempt, ordinal) for which the owner reads the text. A
+// removed or replaced document is called dead until a merge drops it.
 //
 //	BuildSegment ──► Segment (immutable) ──► Index.Apply(Batch) ──► View (immutable)
 //	 any goroutine      WithVectors               owner               any goroutine
@@ -14,17 +14,17 @@
 //
 // Invariants:
 //
-//   - A document id is live in at most one version and attempt of a View; Apply
-//     replaces, attaches and removes all of a Batch at once or not at all.
-//   - A View never changes, but for what is said of documents ([Index.Describe]). A
-//     search is not blocked by Apply or by a merge, and sees one Revision from
-//     beginning to end.
-//   - Apply costs the number of segments plus what changed, never the index.
+//   - A document id is live in at most one version and attempt of a View. Apply applies a Batch
+//     atomically.
+//   - A View is immutable, except for document descriptions ([Index.Describe]). A search is not
+//     blocked by Apply or by a merge, and sees one Revision throughout.
+//   - The cost of Apply depends on the number of segments and the size of the change, not on the
+//     size of the index.
 //   - Vectors are compared only within one space and one number of dimensions.
 //   - Every candidate of a search has both its exact scores before fusion.
-//   - An index counts against its [Memory] until Close. Vectors on disk are sealed, and
-//     answer exactly as in memory or fail with [ErrUnreadable].
+//   - An index counts against its [Memory] until Close. Vectors spilled to disk are encrypted, and
+//     give the same results as in memory or fail with [ErrUnreadable].
 //   - No goroutine runs while there is nothing to merge, and none after Close.
-//   - Load of any bytes gives an index or a typed error, never a panic, unless the
-//     caller vouches for them ([Options.Authentic]).
+//   - For any input, Load returns an index or a typed error and never panics, unless the caller
+//     vouches for the input ([Options.Authentic]).
 package search

@@ -2,10 +2,10 @@ package search
 
 import "granary.dev/granary/internal/pipeline"
 
-// Chunks is about how many chunks a search looks at.
+// Chunks returns the approximate number of chunks that a search covers.
 func (v *View) Chunks() int { return v.chunks }
 
-// Seconds counts the vectors of the second model.
+// Seconds counts the vectors of the rescoring model.
 func (v *View) Seconds() (n int) {
 	for i := range v.segs {
 		for j := range v.segs[i].seg.vectors {

@@ -35,7 +35,7 @@ import "strings"
 // also matches documents that lack the field.
 type Filter struct {
 	root   node
-	paged  bool // looks at chunks, not only at documents
+	paged  bool // refers to pages, so it is evaluated per chunk
 	source string
 }
 
@@ -44,12 +44,12 @@ func (f *Filter) String() string { return f.source }
 
 // node is a condition on one chunk of a document.
 type node interface {
-	match(d *filtered, page uint32) bool
+	match(d *filterInput, page uint32) bool
 }
 
 type allOf []node
 
-func (a allOf) match(d *filtered, page uint32) bool {
+func (a allOf) match(d *filterInput, page uint32) bool {
 	for _, n := range a {
 		if !n.match(d, page) {
 			return false
@@ -60,7 +60,7 @@ func (a allOf) match(d *filtered, page uint32) bool {
 
 type anyOf []node
 
-func (a anyOf) match(d *filtered, page uint32) bool {
+func (a anyOf) match(d *filterInput, page uint32) bool {
 	for _, n := range a {
 		if n.match(d, page) {
 			return true
@@ -71,9 +71,9 @@ func (a anyOf) match(d *filtered, page uint32) bool {
 
 type not struct{ node }
 
-func (n not) match(d *filtered, page uint32) bool { return !n.node.match(d, page) }
+func (n not) match(d *filterInput, page uint32) bool { return !n.node.match(d, page) }
 
-// operator of a comparison. != is stored as not =.
+// operator is the operator of a comparison. != is stored as the negation of =.
 type operator uint8
 
 const (
@@ -85,7 +85,7 @@ const (
 	opHas
 )
 
-// holds tells whether an order (-1, 0, +1) satisfies the operator.
+// holds reports whether a comparison result (-1, 0, +1) satisfies the operator.
 func (o operator) holds(order int) bool {
 	switch o {
 	case opEqual:
@@ -102,7 +102,7 @@ func (o operator) holds(order int) bool {
 	return false
 }
 
-// field names what a comparison looks at.
+// field identifies the field that a comparison reads.
 type field uint8
 
 const (
@@ -117,21 +117,21 @@ const (
 	fieldCreated
 )
 
-// filtered is a document as a filter sees it.
-type filtered struct {
+// filterInput is the document that a filter is evaluated on.
+type filterInput struct {
 	*docMeta
-	*described
+	*storedDescription
 }
 
-// textIs compares a text field.
-type textIs struct {
+// textComparison compares a text field.
+type textComparison struct {
 	field field
 	op    operator
 	value string
 	like  pattern // for opHas
 }
 
-func (t *textIs) get(d *filtered) string {
+func (t *textComparison) get(d *filterInput) string {
 	switch t.field {
 	case fieldName:
 		return d.name
@@ -145,28 +145,28 @@ func (t *textIs) get(d *filtered) string {
 	return d.id
 }
 
-func (t *textIs) match(d *filtered, _ uint32) bool {
+func (t *textComparison) match(d *filterInput, _ uint32) bool {
 	if t.op == opHas {
 		return t.like.match(t.get(d))
 	}
 	return t.op.holds(strings.Compare(t.get(d), t.value))
 }
 
-// hasKey asks whether a metadata key is there.
+// hasKey tests whether a metadata key is present.
 type hasKey string
 
-func (k hasKey) match(d *filtered, _ uint32) bool {
+func (k hasKey) match(d *filterInput, _ uint32) bool {
 	return d.lookup(string(k)) != nil
 }
 
-// numberIs compares a number or a time. Values from one bound to the other are equal.
-type numberIs struct {
+// numberComparison compares a number or a time. Values in [from, to] count as equal.
+type numberComparison struct {
 	field    field
 	op       operator
 	from, to int64
 }
 
-func (n *numberIs) holds(value int64) bool {
+func (n *numberComparison) holds(value int64) bool {
 	switch {
 	case value < n.from:
 		return n.op.holds(-1)
@@ -176,7 +176,7 @@ func (n *numberIs) holds(value int64) bool {
 	return n.op.holds(0)
 }
 
-func (n *numberIs) match(d *filtered, page uint32) bool {
+func (n *numberComparison) match(d *filterInput, page uint32) bool {
 	switch n.field {
 	case fieldVersion:
 		return n.holds(d.version)
@@ -186,10 +186,10 @@ func (n *numberIs) match(d *filtered, page uint32) bool {
 	return d.created != 0 && n.holds(d.created)
 }
 
-// pattern is the value of the operator ":", in lower case without its stars.
+// pattern is the operand of ":", in lower case and without its wildcards.
 type pattern struct {
 	text        string
-	front, back bool // anything may stand before, after
+	front, back bool // wildcard at the start, at the end
 }
 
 func newPattern(s string) pattern {
@@ -216,15 +216,15 @@ func (p pattern) match(s string) bool {
 	return strings.HasPrefix(s, p.text)
 }
 
-// chunks evaluates the filter over the live documents of a segment. It looks at
-// chunks only when a condition is about pages.
-func (f *Filter) chunks(s *segView) bitmap {
+// matchingChunks evaluates the filter over the live documents of a segment. It evaluates each
+// chunk only if a condition refers to pages.
+func (f *Filter) matchingChunks(s *segView) bitmap {
 	out := newBitmap(s.seg.Chunks())
 	for i := range s.seg.docs {
 		if s.deadDocs.has(uint32(i)) {
 			continue
 		}
-		d := filtered{&s.seg.docs[i], s.seg.said[i].Load()}
+		d := filterInput{&s.seg.docs[i], s.seg.descs[i].Load()}
 		from, to := s.seg.docStart[i], s.seg.docStart[i+1]
 		if !f.paged {
 			if f.root.match(&d, 0) {

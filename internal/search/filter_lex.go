@@ -21,18 +21,18 @@ const (
 	tokMinus
 )
 
-// lexeme is one piece of a filter.
+// lexeme is one token of a filter.
 type lexeme struct {
 	kind lexemeKind
-	text string // of a string without quotes and escapes
+	text string // for a string: without quotes and escapes
 	at   int    // byte offset
 }
 
-// lexer cuts a filter into lexemes.
+// lexer splits a filter into lexemes.
 type lexer struct {
 	text  string
 	pos   int
-	value bool // the last lexeme was an operator: a minus belongs to a number
+	value bool // a value is expected, so a minus belongs to a number
 }
 
 func (l *lexer) next() (lexeme, error) {
@@ -78,8 +78,8 @@ func (l *lexer) next() (lexeme, error) {
 	return tok, nil
 }
 
-// isWordRune tells what an unquoted word consists of; a value may also hold the
-// marks of media types, times and patterns.
+// isWordRune reports whether r may occur in an unquoted word. A value may also contain the
+// punctuation of media types, times and patterns.
 func isWordRune(r rune, value bool) bool {
 	if r == '_' || r == '.' || r == '-' || unicode.IsLetter(r) || unicode.IsDigit(r) {
 		return true
@@ -102,7 +102,7 @@ func (l *lexer) operator() (lexeme, error) {
 	return tok, nil
 }
 
-// quoted reads a string; a backslash takes the next character as it is.
+// quoted reads a string. A backslash escapes the next character.
 func (l *lexer) quoted(quote byte) (lexeme, error) {
 	tok := lexeme{kind: tokString, at: l.pos}
 	var b strings.Builder

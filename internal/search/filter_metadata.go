@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// metadataIs compares a metadata value as what it is.
-type metadataIs struct {
+// metadataComparison compares a metadata value according to its type.
+type metadataComparison struct {
 	key   string
 	op    operator
 	value string
@@ -18,20 +18,20 @@ type metadataIs struct {
 
 	number   float64
 	isNumber bool
-	from, to string // of a time or a day, see sortable
+	from, to string // range of a time or a date, see sortableTime
 }
 
-func newMetadataIs(key string, op operator, value string) *metadataIs {
-	m := &metadataIs{key: key, op: op, value: value, like: newPattern(value)}
+func newMetadataComparison(key string, op operator, value string) *metadataComparison {
+	m := &metadataComparison{key: key, op: op, value: value, like: newPattern(value)}
 	number, err := strconv.ParseFloat(value, 64)
 	m.number, m.isNumber = number, err == nil
-	if from, to, ok := parseMoment(value); ok {
-		m.from, m.to = sortable(kb.TimeText(from)), sortable(kb.TimeText(to))
+	if from, to, ok := parseTimeRange(value); ok {
+		m.from, m.to = sortableTime(kb.TimeText(from)), sortableTime(kb.TimeText(to))
 	}
 	return m
 }
 
-func (m *metadataIs) match(d *filtered, _ uint32) bool {
+func (m *metadataComparison) match(d *filterInput, _ uint32) bool {
 	v := d.lookup(m.key)
 	switch {
 	case v == nil:
@@ -44,15 +44,15 @@ func (m *metadataIs) match(d *filtered, _ uint32) bool {
 		x, err := strconv.ParseFloat(v.value, 64)
 		return err == nil && m.isNumber && m.op.holds(cmp.Compare(x, m.number))
 	case kb.ValueTime:
-		return m.from != "" && m.inTime(sortable(v.value))
+		return m.from != "" && m.matchTime(sortableTime(v.value))
 	case kb.ValueBoolean:
 		return (m.value == "true" || m.value == "false") && m.op.holds(strings.Compare(v.value, m.value))
 	}
-	return m.inText(v.value)
+	return m.matchText(v.value)
 }
 
-// inText compares text, which by its order may be a number too.
-func (m *metadataIs) inText(value string) bool {
+// matchText compares a text value. Ordering operators compare numerically if both sides are numbers.
+func (m *metadataComparison) matchText(value string) bool {
 	if m.op != opEqual && m.isNumber {
 		if x, err := strconv.ParseFloat(value, 64); err == nil {
 			return m.op.holds(cmp.Compare(x, m.number))
@@ -61,7 +61,7 @@ func (m *metadataIs) inText(value string) bool {
 	return m.op.holds(strings.Compare(value, m.value))
 }
 
-func (m *metadataIs) inTime(value string) bool {
+func (m *metadataComparison) matchTime(value string) bool {
 	switch {
 	case value < m.from:
 		return m.op.holds(-1)
@@ -71,12 +71,12 @@ func (m *metadataIs) inTime(value string) bool {
 	return m.op.holds(0)
 }
 
-// sortable makes the text of a time in UTC one that sorts as times do: 12:00:00 stands
-// before 12:00:00.5, but 12:00:00Z behind it.
-func sortable(text string) string { return strings.TrimSuffix(text, "Z") }
+// sortableTime makes a UTC timestamp sort chronologically as text: 12:00:00 sorts before
+// 12:00:00.5, but 12:00:00Z sorts after it.
+func sortableTime(text string) string { return strings.TrimSuffix(text, "Z") }
 
-// parseMoment reads a time, or a date: then it is the whole day in UTC.
-func parseMoment(value string) (from, to time.Time, ok bool) {
+// parseTimeRange parses a timestamp, or a date, which stands for the whole day in UTC.
+func parseTimeRange(value string) (from, to time.Time, ok bool) {
 	if t, err := time.Parse(time.RFC3339Nano, value); err == nil {
 		return t, t, true
 	}

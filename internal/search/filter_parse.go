@@ -28,7 +28,7 @@ const (
 type FilterError struct {
 	Reason   string // stable, one of the constants above
 	Position int    // byte offset in the filter
-	Message  string // for people
+	Message  string // human-readable
 }
 
 // Error implements error.
@@ -36,8 +36,8 @@ func (e *FilterError) Error() string {
 	return fmt.Sprintf("search: filter: at %d: %s", e.Position, e.Message)
 }
 
-// ParseFilter parses a filter; see [Filter] for the language. White space alone
-// gives nil, which lets everything through. Errors are [*FilterError].
+// ParseFilter parses a filter; see [Filter] for the syntax. Blank text gives nil, which matches
+// everything. Errors are [*FilterError].
 func ParseFilter(text string) (*Filter, error) {
 	if len(text) > MaxFilterBytes {
 		return nil, &FilterError{FilterTooLong, MaxFilterBytes, fmt.Sprintf("longer than %d bytes", MaxFilterBytes)}
@@ -146,7 +146,7 @@ func (p *parser) comparison() (node, error) {
 		return nil, p.fail(FilterSyntax, "expected a field name")
 	}
 	f, key, ok := fieldOf(name.text)
-	if name.text == anyKey && p.atQuote() {
+	if name.text == quotedKeyPrefix && p.atQuote() {
 		if err := p.advance(); err != nil {
 			return nil, err
 		}
@@ -172,8 +172,8 @@ func (p *parser) comparison() (node, error) {
 	return p.value(f, key, op)
 }
 
-// anyKey stands before a metadata key in quotes.
-const anyKey = "metadata."
+// quotedKeyPrefix precedes a quoted metadata key.
+const quotedKeyPrefix = "metadata."
 
 // atQuote reports whether a string follows without a space.
 func (p *parser) atQuote() bool {
@@ -233,9 +233,9 @@ func (p *parser) compare(f field, key string, op lexeme) (node, error) {
 	var n node
 	switch {
 	case f == fieldMetadata:
-		n = newMetadataIs(key, o, value)
+		n = newMetadataComparison(key, o, value)
 	case f < fieldVersion:
-		n = &textIs{field: f, op: o, value: value, like: newPattern(value)}
+		n = &textComparison{field: f, op: o, value: value, like: newPattern(value)}
 	case o == opHas:
 		return nil, &FilterError{FilterBadOperator, op.at, `":" applies only to text fields`}
 	default:
@@ -243,7 +243,7 @@ func (p *parser) compare(f field, key string, op lexeme) (node, error) {
 		if err != nil {
 			return nil, err
 		}
-		n = &numberIs{field: f, op: o, from: from, to: to}
+		n = &numberComparison{field: f, op: o, from: from, to: to}
 	}
 	if negated {
 		return not{n}, nil
@@ -253,7 +253,7 @@ func (p *parser) compare(f field, key string, op lexeme) (node, error) {
 
 func (p *parser) number(f field, value string) (from, to int64, err error) {
 	if f == fieldCreated {
-		from, to, ok := parseMoment(value)
+		from, to, ok := parseTimeRange(value)
 		if !ok {
 			return 0, 0, p.fail(FilterBadValue, `expected a date or a timestamp such as "2026-01-31T12:00:00Z"`)
 		}

@@ -5,22 +5,21 @@ import "slices"
 // rankOffset is the usual constant of reciprocal rank fusion.
 const rankOffset = 60
 
-// keyword is the bounded score by words of a candidate, 0..1.
-func (r *run) keyword(c *candidate) float64 {
+// keywordScore returns the normalised BM25 score of a candidate, 0..1.
+func (r *searchRun) keywordScore(c *candidate) float64 {
 	if r.bound == 0 {
 		return 0
 	}
 	return min(1, c.bm25/r.bound)
 }
 
-// fuse gives every candidate its score and drops those that do not belong to the
-// mode.
-func (r *run) fuse() {
+// fuse scores every candidate, and drops those that the search mode excludes.
+func (r *searchRun) fuse() {
 	switch r.result.Plan.Mode {
 	case ModeKeyword:
 		r.found = slices.DeleteFunc(r.found, func(c candidate) bool { return c.bm25 == 0 })
 		for i := range r.found {
-			r.found[i].score = r.keyword(&r.found[i])
+			r.found[i].score = r.keywordScore(&r.found[i])
 		}
 	case ModeVector:
 		r.found = slices.DeleteFunc(r.found, func(c candidate) bool { return !c.embedded })
@@ -28,47 +27,47 @@ func (r *run) fuse() {
 			r.found[i].score = clip(r.found[i].near.cosine)
 		}
 	default:
-		r.estimate()
+		r.estimateMissingCosines()
 		if r.query.Fusion == FusionReciprocalRank {
 			r.fuseRanks()
 			return
 		}
-		w := r.weigh()
+		w := r.keywordWeight()
 		r.result.Plan.KeywordWeight = w
 		for i := range r.found {
 			c := &r.found[i]
-			c.score = w*r.keyword(c) + (1-w)*clip(c.near.cosine)
+			c.score = w*r.keywordScore(c) + (1-w)*clip(c.near.cosine)
 		}
 	}
 }
 
-// From these scores of the best candidate on, words count as much as vectors.
+// When the best candidate reaches one of these scores, keywords weigh as much as vectors.
 const (
-	muchBM25    = 9   // some rare words of a long question
-	muchKeyword = 0.4 // most of a short one
+	strongBM25         = 9   // a few rare words of a long query
+	strongKeywordScore = 0.4 // most of a short query
 )
 
-// weigh is the weight of words in the convex fusion. Unless the query sets it, the
-// best candidate by words decides: where none has more than a common word of the
-// question, words say little, and where one has many rare words, they say more than
-// vectors do.
-func (r *run) weigh() float64 {
+// keywordWeight returns the weight of the keyword score in convex fusion. Unless the query sets
+// it, the best keyword candidate determines it. If no candidate matches more than a common word,
+// keywords count little. If one matches many rare words, they outweigh vectors.
+func (r *searchRun) keywordWeight() float64 {
 	if r.query.KeywordWeight != nil {
 		return *r.query.KeywordWeight
 	}
-	best := r.evidence()
+	best := r.bestKeywordScore()
 	share := 0.0
 	if r.bound > 0 {
 		share = min(1, best/r.bound)
 	}
-	e := max(best/muchBM25, share/muchKeyword)
+	e := max(best/strongBM25, share/strongKeywordScore)
 	return e * e / (1 + e*e)
 }
 
-// evidence is the highest score by words of a candidate. Here a word in the name of its
-// document counts as one in the text: who names a file wants that file, whatever it says.
-func (r *run) evidence() float64 {
-	names := r.namesMatched()
+// bestKeywordScore returns the highest BM25 score of any candidate. Here a word in the document's
+// name counts as much as one in its text: a user who names a file wants that file, whatever it
+// contains.
+func (r *searchRun) bestKeywordScore() float64 {
+	names := r.nameScores()
 	best := 0.0
 	for i := range r.found {
 		c := &r.found[i]
@@ -81,9 +80,9 @@ func (r *run) evidence() float64 {
 	return best
 }
 
-// namesMatched sums what the words in names of documents would count in a text, by the
-// first chunk of the document.
-func (r *run) namesMatched() map[uint32]float64 {
+// nameScores returns what the matches in document names would score as text, keyed by each
+// document's first chunk.
+func (r *searchRun) nameScores() map[uint32]float64 {
 	names := make(map[uint32]float64)
 	for i := range r.terms {
 		t := &r.terms[i]
@@ -97,12 +96,12 @@ func (r *run) namesMatched() map[uint32]float64 {
 
 func clip(cosine float32) float64 { return max(0, min(1, float64(cosine))) }
 
-// estimate gives candidates without a vector (not embedded yet, or in a space
-// that the query is not known in) the mean cosine of the candidates by words
-// that have one. With zero they would sink below every embedded chunk for the
-// minutes that embedding takes; scored by words alone they would rise above.
-// When no candidate by words has a vector, the lowest cosine found stands in.
-func (r *run) estimate() {
+// estimateMissingCosines handles candidates without a vector: those not embedded yet, or embedded
+// in a space that the query lacks. They get the mean cosine of the keyword candidates that have a
+// vector. With zero they would rank below every embedded chunk for the minutes that embedding
+// takes; scored by keywords alone they would rank above. If no keyword candidate has a vector, the
+// lowest cosine found is used.
+func (r *searchRun) estimateMissingCosines() {
 	sum, n, lowest, known := 0.0, 0, 1.0, false
 	for i := range r.found {
 		if c := &r.found[i]; c.embedded {
@@ -127,18 +126,18 @@ func (r *run) estimate() {
 	}
 }
 
-// fuseRanks scores by the ranks in both orders; a score of zero has no rank.
-func (r *run) fuseRanks() {
+// fuseRanks applies reciprocal rank fusion. A score of zero has no rank.
+func (r *searchRun) fuseRanks() {
 	for i := range r.found {
 		r.found[i].score = r.found[i].bm25
 	}
-	for i, c := range r.order() {
+	for i, c := range r.sortCandidates() {
 		c.wordRank = i + 1
 	}
 	for i := range r.found {
 		r.found[i].score = clip(r.found[i].near.cosine)
 	}
-	order := r.order()
+	order := r.sortCandidates()
 	for i, c := range order {
 		c.vectorRank = i + 1
 	}

@@ -1,30 +1,29 @@
 package search
 
-// topK keeps the items with the highest scores, the lowest of them first. An item enters
-// if it is above floor, which rises once limit items are held, or on it and earlier in
-// the view's order. So which of many equals are kept does not depend on the order in
-// which they are offered.
+// topK is a min-heap of the highest-scoring chunks. Its floor rises once it holds limit items. An
+// item enters if it is above the floor, or equal to it and earlier in the view's order. So the
+// result of ties does not depend on the order of the offers.
 type topK struct {
-	items []scored
+	items []scoredChunk
 	limit int
 	floor float32
 	view  *View
 }
 
-// scored is a chunk with a score. source and at say where a scan found it.
-type scored struct {
+// scoredChunk is a chunk with a score. source and at locate the row where a scan found it.
+type scoredChunk struct {
 	score  float32
-	chunk  uint32 // of the view
+	chunk  uint32 // numbered within the view
 	source int32
 	at     int32
 }
 
 func newTopK(view *View, limit int, floor float32) *topK {
-	return &topK{view: view, limit: limit, floor: floor, items: make([]scored, 0, min(limit, 128))}
+	return &topK{view: view, limit: limit, floor: floor, items: make([]scoredChunk, 0, min(limit, 128))}
 }
 
 // offer adds s; the caller has checked that s.score >= t.floor.
-func (t *topK) offer(s scored) {
+func (t *topK) offer(s scoredChunk) {
 	switch {
 	case len(t.items) < t.limit:
 		t.items = append(t.items, s)
@@ -38,11 +37,11 @@ func (t *topK) offer(s scored) {
 	}
 }
 
-func (t *topK) worse(a, b *scored) bool {
+func (t *topK) worse(a, b *scoredChunk) bool {
 	if a.score != b.score {
 		return a.score < b.score
 	}
-	return t.view.order(a.chunk, b.chunk) > 0
+	return t.view.compareChunks(a.chunk, b.chunk) > 0
 }
 
 func (t *topK) up(i int) {

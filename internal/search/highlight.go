@@ -8,9 +8,8 @@ import (
 // Range is a range of bytes in a text.
 type Range struct{ Start, End int }
 
-// Highlight returns where text has the words of query, merged and in order.
-// language is that of text; query words are compared in the form they have in
-// that language.
+// Highlight returns the merged, sorted ranges of text that match the words of query. language is
+// the language of text, and is also used to analyse the query.
 func Highlight(text, query, language string) []Range {
 	return NewHighlighter(query).Highlight(text, language)
 }
@@ -18,34 +17,33 @@ func Highlight(text, query, language string) []Range {
 // Highlighter highlights one query in several texts: the query is analysed once
 // for each language. It is not safe for concurrent use.
 type Highlighter struct {
-	query   string
-	rest    string             // outside quotation marks
-	phrases []string           // inside, as spelt
-	words   map[string]*wanted // by language
-	others  map[string]*wanted // of them, those outside quotation marks
-	hashed  []*hashed          // for passages
+	query         string
+	unquoted      string                  // the query without its quoted phrases
+	phrases       []string                // normalised as phraseText
+	words         map[string]*wordMatcher // by language
+	unquotedWords map[string]*wordMatcher // like words, for unquoted
+	hashMatchers  []*hashMatcher          // for passages
 
-	// What a search made of the query.
+	// analysed and languages reuse the search's analysis of the query.
 	analysed  []queryTerm
 	languages []string
 
-	// Each text has the use of these in turn.
+	// These buffers are reused for each text.
 	found  []match
 	parts  []Range
 	tokens tokenizer
 
-	// Weights is what the words of the query count when a snippet is chosen, by default
-	// all the same.
+	// Weights are the weights of the query words for choosing a snippet. By default all are equal.
 	Weights map[string]float64
 }
 
 // NewHighlighter returns a highlighter of query.
 func NewHighlighter(query string) *Highlighter {
-	h := &Highlighter{query: query, words: make(map[string]*wanted), others: make(map[string]*wanted)}
+	h := &Highlighter{query: query, words: make(map[string]*wordMatcher), unquotedWords: make(map[string]*wordMatcher)}
 	var quoted []string
-	quoted, h.rest = cutQuotes(cutText(query, MaxQueryBytes))
+	quoted, h.unquoted = cutQuotes(cutText(query, MaxQueryBytes))
 	for _, q := range quoted {
-		h.phrases = append(h.phrases, spell(q).text)
+		h.phrases = append(h.phrases, newPhraseText(q).text)
 	}
 	return h
 }
@@ -69,29 +67,29 @@ func (h *Highlighter) wordsIn(language string) []queryTerm {
 	return h.analysed
 }
 
-// weightOf is what a word of the query counts.
+// weightOf returns the weight of a query word.
 func (h *Highlighter) weightOf(word string) float64 {
 	if h.Weights == nil {
 		return 1
 	}
-	return max(h.Weights[word], leastWeight)
+	return max(h.Weights[word], minWeight)
 }
 
-// Highlight is as the function Highlight.
+// Highlight is like the function [Highlight].
 func (h *Highlighter) Highlight(text, language string) []Range {
-	return merge(h.matches(text, language))
+	return mergeRanges(h.matches(text, language))
 }
 
-// matches finds the phrases and words, in order. They are valid until the next call.
+// matches returns the phrase and word matches in order. They are valid until the next call.
 func (h *Highlighter) matches(text, language string) []match {
-	matches := h.quoted(text)
+	matches := h.matchPhrases(text)
 	known, analyse := h.words, h.wordsIn
-	if len(matches) > 0 { // the words of a phrase that is there are marked in it only
-		known, analyse = h.others, func(l string) []queryTerm { return analyzeQuery(h.rest, []string{l}) }
+	if len(matches) > 0 { // if a phrase matches, its words are highlighted only inside it
+		known, analyse = h.unquotedWords, func(l string) []queryTerm { return analyzeQuery(h.unquoted, []string{l}) }
 	}
 	words, ok := known[language]
 	if !ok {
-		words = h.queryWords(analyse(language), language)
+		words = h.newWordMatcher(analyse(language), language)
 		known[language] = words
 	}
 	matches = matchesIn(&h.tokens, text, words, matches)
@@ -109,7 +107,7 @@ func sortMatches(matches []match) {
 	})
 }
 
-func merge(matches []match) []Range {
+func mergeRanges(matches []match) []Range {
 	out := slices.Grow([]Range(nil), len(matches))
 	for _, m := range matches {
 		if n := len(out); n > 0 && m.Start <= out[n-1].End {
@@ -121,13 +119,13 @@ func merge(matches []match) []Range {
 	return out
 }
 
-// quoted finds the query's phrases.
-func (h *Highlighter) quoted(text string) []match {
+// matchPhrases finds the query's phrases in text.
+func (h *Highlighter) matchPhrases(text string) []match {
 	out := h.found[:0]
 	if len(h.phrases) == 0 {
 		return out
 	}
-	s := spell(text)
+	s := newPhraseText(text)
 	for i, p := range h.phrases {
 		for _, r := range s.find(p) {
 			out = append(out, match{Range: r, word: -1 - i, weight: phraseWeight})
@@ -143,45 +141,45 @@ type match struct {
 	weight float64
 }
 
-// leastWeight is that of words that were not searched for.
-const leastWeight = 0.01
+// minWeight is the weight of words that were not searched for.
+const minWeight = 0.01
 
-// phraseWeight is more than the rarest word has.
+// phraseWeight exceeds the weight of the rarest word.
 const phraseWeight = 100
 
-// wanted is the words of a query in one language.
-type wanted struct {
-	forms   map[string]int // index term → place of the word
-	begin   map[string]int // single characters of dense scripts
-	weights []float64      // by place
-	sieve   sieve
-	stemmer *stemmer
-	seen    map[string]int // words of texts that passed the sieve → place, or -1
+// wordMatcher matches tokens against the query words in one language.
+type wordMatcher struct {
+	forms    map[string]int // index term → index of the word
+	prefixes map[string]int // single characters of dense scripts
+	weights  []float64      // by index of the word
+	filter   prefixFilter
+	stemmer  *stemmer
+	seen     map[string]int // token that passed the filter → index of the word, or -1
 }
 
-func (h *Highlighter) queryWords(words []queryTerm, language string) *wanted {
-	w := &wanted{forms: make(map[string]int, 2*len(words)), begin: make(map[string]int), seen: make(map[string]int),
-		sieve: newSieve(language), stemmer: newStemmer(language)}
+func (h *Highlighter) newWordMatcher(words []queryTerm, language string) *wordMatcher {
+	w := &wordMatcher{forms: make(map[string]int, 2*len(words)), prefixes: make(map[string]int), seen: make(map[string]int),
+		filter: newPrefixFilter(language), stemmer: newStemmer(language)}
 	for i, q := range words {
 		w.weights = append(w.weights, h.weightOf(q.word))
 		for _, f := range q.forms {
 			w.forms[f.term] = i
-			w.sieve.add(f.term)
+			w.filter.add(f.term)
 		}
-		if q.begin {
-			w.begin[q.word] = i
+		if q.prefix {
+			w.prefixes[q.word] = i
 		}
 	}
-	for _, q := range words { // most matches are spelled as in the question
-		if ascii(q.word) {
+	for _, q := range words { // most matches are spelled as in the query
+		if isASCII(q.word) {
 			w.seen[q.word] = w.forms[q.forms[0].term]
 		}
 	}
 	return w
 }
 
-// find returns the word that a token of a text is, -1 if none.
-func (w *wanted) find(t token) int {
+// find returns the index of the query word that t matches, or -1.
+func (w *wordMatcher) find(t token) int {
 	for _, term := range w.stemmer.termsOf(t) {
 		if word, ok := w.forms[term]; ok {
 			return word
@@ -190,23 +188,23 @@ func (w *wanted) find(t token) int {
 	return -1
 }
 
-// matchesIn appends where text has the words.
-func matchesIn(tokens *tokenizer, text string, words *wanted, out []match) []match {
+// matchesIn appends the matches of words in text.
+func matchesIn(tokens *tokenizer, text string, words *wordMatcher, out []match) []match {
 	if len(words.forms) == 0 {
 		return out
 	}
 	out = slices.Grow(out, 16)
-	tokens.only = &words.sieve
+	tokens.filter = &words.filter
 	tokens.emit = func(t token) {
-		if t.dense && len(words.begin) > 0 {
+		if t.dense && len(words.prefixes) > 0 {
 			_, size := utf8.DecodeRune(t.text)
-			if word, ok := words.begin[string(t.text[:size])]; ok {
+			if word, ok := words.prefixes[string(t.text[:size])]; ok {
 				_, size = utf8.DecodeRuneInString(text[t.start:])
 				out = append(out, match{Range{t.start, t.start + size}, word, words.weights[word]})
 				return
 			}
 		}
-		if !words.sieve.passes(t.text) {
+		if !words.filter.passes(t.text) {
 			return
 		}
 		word, ok := words.seen[string(t.text)]

@@ -11,48 +11,50 @@ import (
 // ErrClosed is returned by a method that changes an index after Close.
 var ErrClosed = errors.New("search: the index is closed")
 
-// Options of an [Index].
+// Options configure an [Index].
 type Options struct {
-	// Scanners is the node's allowance for spreading one large scan over several
-	// cores, shared by its indexes. Nil: every search runs on its own goroutine.
+	// Scanners is the node's allowance of goroutines for parallel scans, shared by its indexes. If
+	// it is nil, each search runs only on its own goroutine.
 	Scanners *Scanners
-	// Memory is the node's cap, against which the index counts until it is closed. Nil: none.
+	// Memory is the node's memory limit, against which the index counts until it is closed. Nil
+	// means no limit.
 	Memory *Memory
-	// GiveWay asks the owner to close the index, since others need its room. It must not
-	// block, and the owner may decline. Nil: the index stays.
+	// GiveWay asks the owner to evict the index by closing it, because other indexes need the
+	// memory. It must not block, and the owner may decline. If it is nil, the index is never
+	// evicted.
 	GiveWay func(*Index)
-	// Authentic tells [Load] that nobody can have forged the snapshot. Its checksum then stands
-	// in for the checks that read every posting.
+	// Authentic tells [Load] that the snapshot cannot have been forged. The checksum then replaces
+	// the validation of every posting.
 	Authentic bool
 }
 
-// Index is the search index of one knowledge base. All methods may be called
-// from any goroutine; writers take turns, readers never wait.
+// Index is the search index of one knowledge base. It is safe for concurrent use. Writers are
+// serialised, and readers never wait.
 type Index struct {
-	mu      sync.Mutex // held by writers, for microseconds
-	view    atomic.Pointer[View]
-	merging chan struct{} // closed when the merge under way ends; nil when there is none
-	closed  bool
-	ctx     context.Context // ends merges
-	stop    context.CancelFunc
-	merges  sync.WaitGroup
-	options Options
-	member  *member      // of options.Memory
-	rest    atomic.Int32 // how long no document has come or gone, see [Index.tick]
+	mu        sync.Mutex // held by writers, for microseconds
+	view      atomic.Pointer[View]
+	merging   chan struct{} // closed when the running merge ends; nil if none runs
+	closed    bool
+	ctx       context.Context // cancels merges
+	stop      context.CancelFunc
+	merges    sync.WaitGroup
+	options   Options
+	usage     *indexUsage  // account in options.Memory
+	idleState atomic.Int32 // how recently documents changed, see [Index.tick]
 }
 
 // New returns an empty index at revision 0. It starts no goroutine.
 func New(opt Options) *Index {
-	return newIndex(&View{shared: &shared{scanner: opt.Scanners}}, opt)
+	return newIndex(&View{shared: &viewShared{scanner: opt.Scanners}}, opt)
 }
 
 func newIndex(v *View, opt Options) *Index {
-	v.arrange()
+	v.layOut()
 	x := &Index{options: opt}
 	x.ctx, x.stop = context.WithCancel(context.Background())
 	x.view.Store(v)
 	if opt.Memory != nil {
-		opt.Memory.join(x)
+		opt.Memory.register(x)
 	}
 	return x
 }
@@ -60,19 +62,19 @@ func newIndex(v *View, opt Options) *Index {
 // View returns the current state.
 func (x *Index) View() *View { return x.view.Load() }
 
-// Batch is a change that searches see at once or not at all.
+// Batch is a change that becomes visible to searches atomically.
 type Batch struct {
 	Revision uint64     // of the knowledge base after the change
 	Add      []*Segment // each document replaces the live one with its id
-	// Attach replaces a document only while its live version and attempt are the
-	// same, and is dropped otherwise: vectors that come after the document was
-	// replaced or removed do not bring it back.
+	// Attach replaces a document only if its live version and attempt are the same, and is ignored
+	// otherwise. So vectors that arrive after a document was replaced or removed do not bring it
+	// back.
 	Attach []*Segment
 	Remove []string // document ids, removed before anything is added; unknown ones are ignored
 }
 
-// Apply makes the next view. Within a batch, later segments win. It returns
-// [ErrClosed] after Close and no other error.
+// Apply publishes the next view. Within a batch, later segments win. The only error is
+// [ErrClosed], after Close.
 func (x *Index) Apply(b Batch) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -82,11 +84,11 @@ func (x *Index) Apply(b Batch) error {
 	e := edit{view: x.view.Load()}
 	e.begin()
 	for _, id := range b.Remove {
-		e.kill(id)
+		e.remove(id)
 	}
 	for _, s := range b.Add {
 		for i := range s.docs {
-			e.kill(s.docs[i].id)
+			e.remove(s.docs[i].id)
 		}
 		e.add(segView{seg: s})
 	}
@@ -94,19 +96,19 @@ func (x *Index) Apply(b Batch) error {
 		e.attach(s)
 	}
 	if len(b.Add)+len(b.Attach)+len(b.Remove) > 0 {
-		x.rest.Store(stirred)
+		x.idleState.Store(stateChanged)
 	}
 	x.publish(e.segs, b.Revision)
 	return nil
 }
 
-// Renew takes the contents of another index in place of its own, at once. The other one
-// is closed then. A merge under way is of no consequence: nothing that it took is left.
+// Renew atomically replaces the contents of x with those of by, and closes by. A running merge has
+// no effect, because none of its sources remain.
 func (x *Index) Renew(by *Index) error {
 	by.mu.Lock()
 	by.closed = true
 	by.stop()
-	by.account()
+	by.updateUsage()
 	by.mu.Unlock()
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -115,8 +117,8 @@ func (x *Index) Renew(by *Index) error {
 	}
 	next := *by.View()
 	x.view.Store(&next)
-	x.rest.Store(stirred)
-	x.account()
+	x.idleState.Store(stateChanged)
+	x.updateUsage()
 	return nil
 }
 
@@ -125,23 +127,23 @@ func (x *Index) Renew(by *Index) error {
 func (x *Index) publish(segs []segView, revision uint64) {
 	old := x.view.Load()
 	segs = slices.DeleteFunc(segs, func(s segView) bool { return s.deadCount == len(s.seg.docs) })
-	next := &View{segs: segs, revision: revision, dated: old.dated, shared: old.shared}
-	next.arrange()
+	next := &View{segs: segs, revision: revision, legacyTerms: old.legacyTerms, shared: old.shared}
+	next.layOut()
 	x.view.Store(next)
-	x.account()
+	x.updateUsage()
 	x.startMerging()
 }
 
-// startMerging begins what is due. The caller holds mu.
+// startMerging starts the merge loop if a merge is due. The caller holds mu.
 func (x *Index) startMerging() {
-	if x.merging == nil && !x.closed && len(x.due()) > 0 {
+	if x.merging == nil && !x.closed && len(x.nextMerge()) > 0 {
 		x.merging = make(chan struct{})
 		x.merges.Go(x.mergeLoop)
 	}
 }
 
-// merged says that the merge under way has ended. The caller holds mu.
-func (x *Index) merged() {
+// endMerge signals that the running merge has ended. The caller holds mu.
+func (x *Index) endMerge() {
 	close(x.merging)
 	x.merging = nil
 }
@@ -151,17 +153,17 @@ func (x *Index) Close() {
 	x.mu.Lock()
 	x.closed = true
 	x.stop()
-	x.account()
+	x.updateUsage()
 	x.mu.Unlock()
 	x.merges.Wait()
 }
 
-// edit is a change of the list of segments under way. Segments and bitmaps of
-// the old view are never written to.
+// edit is a copy-on-write change to the list of segments. It never modifies the segments or
+// bitmaps of the old view.
 type edit struct {
 	view  *View
 	segs  []segView
-	owned []bool // the bitmaps of segs[i] are ours to write
+	owned []bool // the bitmaps of segs[i] are private copies
 }
 
 func (e *edit) begin() {
@@ -175,16 +177,16 @@ func (e *edit) add(s segView) {
 	e.owned = append(e.owned, false)
 }
 
-// kill takes the live document with that id out.
-func (e *edit) kill(id string) {
+// remove marks the live document with that id as dead.
+func (e *edit) remove(id string) {
 	for i := range e.segs {
 		if doc, ok := e.segs[i].seg.find(id); ok && !e.segs[i].deadDocs.has(doc) {
-			e.killAt(i, doc)
+			e.removeAt(i, doc)
 		}
 	}
 }
 
-func (e *edit) killAt(i int, doc uint32) {
+func (e *edit) removeAt(i int, doc uint32) {
 	s := &e.segs[i]
 	if !e.owned[i] {
 		s.deadDocs = cloneBitmap(s.deadDocs, len(s.seg.docs))
@@ -203,22 +205,22 @@ func (e *edit) attach(s *Segment) {
 	e.add(segView{seg: s})
 	last := len(e.segs) - 1
 	for doc := range s.docs {
-		at, old, ok := e.same(s, doc, last)
+		at, old, ok := e.findSameAttempt(s, doc, last)
 		if !ok {
-			e.killAt(last, uint32(doc))
+			e.removeAt(last, uint32(doc))
 			continue
 		}
-		e.killAt(at, old)
+		e.removeAt(at, old)
 	}
 }
 
-// same finds the live document of which d is another build.
-func (e *edit) same(of *Segment, d, before int) (at int, doc uint32, ok bool) {
-	want, version := &of.docs[d], of.said[d].Load().version
+// findSameAttempt finds the live document with the id, version and attempt of document d.
+func (e *edit) findSameAttempt(of *Segment, d, before int) (at int, doc uint32, ok bool) {
+	want, version := &of.docs[d], of.descs[d].Load().version
 	for i := range e.segs[:before] {
 		s := &e.segs[i]
 		if doc, found := s.seg.find(want.id); found && !s.deadDocs.has(doc) {
-			return i, doc, s.seg.said[doc].Load().version == version && s.seg.docs[doc].attempt == want.attempt
+			return i, doc, s.seg.descs[doc].Load().version == version && s.seg.docs[doc].attempt == want.attempt
 		}
 	}
 	return 0, 0, false

@@ -12,8 +12,8 @@ const (
 	bm25B  = 0.75
 )
 
-// wordTerm is a query word with its posting lists. Its forms in several
-// languages count as one word: one idf from the sum of their frequencies.
+// wordTerm is a query word with its posting lists. Its forms in several languages count as one
+// word, with one IDF from the sum of their frequencies.
 type wordTerm struct {
 	queryTerm
 	df    int
@@ -26,42 +26,42 @@ type wordList struct {
 	seg   int
 	list  []byte
 	share float32 // of the word's weight
-	term  int     // its place in the segment
-	skips []skip  // once a chunk was looked up
+	term  int     // index in the segment's dictionary
+	skips []skip  // set by the first lookup of a chunk
 }
 
-// namedDoc is a document whose name has a word.
+// namedDoc is a document whose name contains a query word.
 type namedDoc struct {
 	seg   int
 	doc   uint32
 	share float32
 }
 
-// accumulator holds one score per chunk of a view and the list of those that
-// have one, so that choosing and clearing cost what was found and not the size of
-// the index. All scores are zero between uses.
+// accumulator holds a score for each chunk of a view, and lists the chunks that have one. So the
+// cost of selecting and clearing depends on the matches, not on the size of the index. All scores
+// are zero between uses.
 type accumulator struct {
 	scores  []float32
 	touched []uint32 // chunks with a score are touched[:n]; one longer than scores
 	n       int
-	near    []scored    // room for [wordScores.leading]
-	found   []candidate // room for those of a search
+	near    []scoredChunk // buffer for [wordScores.contenders]
+	found   []candidate   // buffer for the candidates of a search
 }
 
-func (s *shared) accumulator(chunks int) *accumulator {
+func (s *viewShared) accumulator(chunks int) *accumulator {
 	a, _ := s.scores.Get().(*accumulator)
 	if a == nil || cap(a.scores) < chunks {
-		room := chunks + chunks/4
-		a = &accumulator{scores: make([]float32, room), touched: make([]uint32, room+1)}
+		size := chunks + chunks/4
+		a = &accumulator{scores: make([]float32, size), touched: make([]uint32, size+1)}
 	}
 	a.scores = a.scores[:chunks]
 	a.touched = a.touched[:chunks+1]
 	return a
 }
 
-// release zeroes what was written and gives the accumulator back.
-func (s *shared) release(a *accumulator) {
-	if a.n > len(a.scores)/16 { // one in each line of the processor's cache
+// release zeroes the scores and returns the accumulator to the pool.
+func (s *viewShared) release(a *accumulator) {
+	if a.n > len(a.scores)/16 { // about one score in each CPU cache line
 		clear(a.scores)
 		a.n = 0
 	}
@@ -79,7 +79,7 @@ func (v *View) lookUp(words []queryTerm) []wordTerm {
 		t := wordTerm{queryTerm: w, lists: make([]wordList, 0, min(len(v.segs), 16))}
 		for i := range v.segs {
 			for _, f := range w.forms {
-				t.read(i, &v.segs[i], f)
+				t.addSegment(i, &v.segs[i], f)
 			}
 		}
 		t.df = min(t.df, v.chunks)
@@ -89,15 +89,15 @@ func (v *View) lookUp(words []queryTerm) []wordTerm {
 	return terms
 }
 
-// read adds what a segment has of one form.
-func (t *wordTerm) read(at int, s *segView, f form) {
+// addSegment adds a segment's posting lists and name matches for one form.
+func (t *wordTerm) addSegment(at int, s *segView, f form) {
 	d := &s.seg.terms
 	for i := d.search(f.term); i < d.len(); i++ {
-		if term := d.term(i); string(term) != f.term && (!t.begin || !bytes.HasPrefix(term, []byte(f.term))) {
+		if term := d.term(i); string(term) != f.term && (!t.prefix || !bytes.HasPrefix(term, []byte(f.term))) {
 			break
 		}
 		t.lists = append(t.lists, wordList{seg: at, list: d.list(i), share: f.share, term: i})
-		if f.share > 1-foldedShare { // the spelling of a folded word is among these
+		if f.share > 1-foldedShare { // skip the exact spelling: the folded term's count includes it
 			t.df += postingCount(d.list(i))
 		}
 	}
@@ -114,8 +114,8 @@ func idf(df, n int) float64 {
 	return math.Log(1 + (float64(n-df)+0.5)/(float64(df)+0.5))
 }
 
-// bound is the highest score that any chunk can reach: Σ(idf·(k1+1)).
-func bound(terms []wordTerm) float64 {
+// maxBM25 returns the highest score that any chunk can reach: Σ(idf·(k1+1)).
+func maxBM25(terms []wordTerm) float64 {
 	sum := 0.0
 	for i := range terms {
 		sum += terms[i].idf * (bm25K1 + 1)
@@ -123,8 +123,8 @@ func bound(terms []wordTerm) float64 {
 	return sum
 }
 
-// nameShare is what a word in a document's name counts for each of its chunks, next to
-// one that fills the chunk.
+// nameShare is what a word in a document's name adds to each of its chunks, relative to the
+// highest score of that word in a text.
 const nameShare = 0.5
 
 // add raises the score of one chunk.
@@ -144,8 +144,8 @@ type scorer struct {
 	weight, fixed, perTerm float32
 }
 
-// add reads the list as postingReader does, by hand: this is the inner loop of
-// every search by words.
+// add decodes the list inline instead of using postingReader, because this is the inner loop of
+// every keyword search.
 func (s scorer) add(list []byte) {
 	n, size := binary.Uvarint(list)
 	list = list[size:]
@@ -172,13 +172,13 @@ func (s scorer) add(list []byte) {
 		if score == 0 {
 			found++
 		}
-		scores[chunk] = score + worth(s.weight, frequency, s.fixed, s.perTerm, lengths[chunk])
+		scores[chunk] = score + termScore(s.weight, frequency, s.fixed, s.perTerm, lengths[chunk])
 	}
 	s.into.n = found
 }
 
-// worth is what a word adds to the score of a chunk. The conversion keeps a compiler from fusing
-// the product into the sum in one place and not in another.
-func worth(weight, frequency, fixed, perTerm float32, length uint16) float32 {
+// termScore returns what a word adds to the score of a chunk. The conversion keeps the compiler
+// from fusing the multiply and add at some call sites but not at others.
+func termScore(weight, frequency, fixed, perTerm float32, length uint16) float32 {
 	return weight * frequency / (frequency + fixed + float32(perTerm*float32(length)))
 }

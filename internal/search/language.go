@@ -6,46 +6,47 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// What a word of a question says for a language, by the share of the language's chunks
-// that have it: as much for it as against it at usualShare. A word that the language's
-// chunks lack may still be of it.
+// A query word is evidence for a language according to the share of the language's chunks that
+// contain it. The evidence is zero at neutralShare. Its negative value is bounded, because a word
+// that no chunk contains may still belong to the language.
 const (
-	usualShare   = 0.003
-	unknownWord  = -1.5
-	unknownUpTo  = 20   // chunks that say little about a language
-	enoughSaid   = 1.0  // for a language to be told
-	aheadOfOther = 1.5  // of the next one
-	sampledWords = 32   // of a question
-	sampledTexts = 1000 // that have a word, in each segment
+	neutralShare        = 0.003
+	unknownWordEvidence = -1.5
+	smoothingChunks     = 20   // added to the chunk count, since few chunks say little about a language
+	minEvidence         = 1.0  // needed to detect a language
+	minEvidenceMargin   = 1.5  // over the next best language
+	sampledWords        = 32   // per query
+	sampledPostings     = 1000 // per word and segment
 )
 
-// Language tells the language of a question, which is often too short to tell by itself:
-// the language whose chunks have its words. It is "" when that is not clear.
+// Language detects the language of a query. A query is often too short to classify by itself, so
+// the result is the language whose chunks contain its words. It is "" if the evidence is unclear.
 func (v *View) Language(question string) string {
 	best, first, second := "", math.Inf(-1), math.Inf(-1)
 	for _, language := range v.languages {
 		total := 0
 		for i := range v.segs {
-			total += v.segs[i].seg.spoken[language]
+			total += v.segs[i].seg.languageChunks[language]
 		}
 		if language == "" || total == 0 {
 			continue
 		}
-		switch said := v.speaksFor(language, total, question); {
-		case said > first:
-			best, first, second = language, said, first
-		case said > second:
-			second = said
+		switch evidence := v.languageEvidence(language, total, question); {
+		case evidence > first:
+			best, first, second = language, evidence, first
+		case evidence > second:
+			second = evidence
 		}
 	}
-	if first < enoughSaid || first < second+aheadOfOther {
+	if first < minEvidence || first < second+minEvidenceMargin {
 		return ""
 	}
 	return best
 }
 
-// speaksFor sums what the words of a question say for a language with so many chunks.
-func (v *View) speaksFor(language string, chunks int, question string) float64 {
+// languageEvidence sums the evidence of the query's words for a language that has the given number
+// of chunks.
+func (v *View) languageEvidence(language string, chunks int, question string) float64 {
 	sum, seen := 0.0, make(map[string]bool)
 	st := newStemmer(language)
 	t := tokenizer{emit: func(t token) {
@@ -57,25 +58,25 @@ func (v *View) speaksFor(language string, chunks int, question string) float64 {
 		if !t.dense {
 			word = st.terms(word, t.stem)[0]
 		}
-		having := 0.0
+		count := 0.0
 		for i := range v.segs {
-			having += v.segs[i].seg.having(word, language)
+			count += v.segs[i].seg.countInLanguage(word, language)
 		}
-		if having == 0 {
-			sum += unknownWord
+		if count == 0 {
+			sum += unknownWordEvidence
 			return
 		}
-		sum += max(unknownWord, math.Log(having/float64(chunks+unknownUpTo)/usualShare))
+		sum += max(unknownWordEvidence, math.Log(count/float64(chunks+smoothingChunks)/neutralShare))
 	}}
 	t.run(norm.NFC.String(cutText(question, MaxQueryBytes)))
 	return sum
 }
 
-// having returns how many chunks of documents in a language have a term, judged by the
-// first of them that have it.
-func (s *Segment) having(term, language string) float64 {
-	spoken := s.spoken[language]
-	if spoken == 0 {
+// countInLanguage estimates how many chunks of documents in a language contain a term, from the
+// first postings of the term.
+func (s *Segment) countInLanguage(term, language string) float64 {
+	inLanguage := s.languageChunks[language]
+	if inLanguage == 0 {
 		return 0
 	}
 	at := s.terms.search(term)
@@ -84,29 +85,29 @@ func (s *Segment) having(term, language string) float64 {
 	}
 	list := s.terms.list(at)
 	switch n := postingCount(list); {
-	case spoken == s.Chunks():
+	case inLanguage == s.Chunks():
 		return float64(n)
-	case n < sampledTexts/4: // most words: to remember them all would cost more
-		return s.sample(list, language)
+	case n < sampledPostings/4: // most terms: caching them all would cost more
+		return s.sampleInLanguage(list, language)
 	}
-	known, ok := s.terms.learnt.spoken.Load(spokenTerm{at, language})
+	known, ok := s.terms.cache.languageCounts.Load(termLanguage{at, language})
 	if !ok {
-		known = s.sample(list, language)
-		s.terms.learnt.spoken.Store(spokenTerm{at, language}, known)
+		known = s.sampleInLanguage(list, language)
+		s.terms.cache.languageCounts.Store(termLanguage{at, language}, known)
 	}
 	return known.(float64)
 }
 
-// spokenTerm is the place of a term, and a language.
-type spokenTerm struct {
+// termLanguage is the index of a term, and a language.
+type termLanguage struct {
 	at       int
 	language string
 }
 
-func (s *Segment) sample(list []byte, language string) float64 {
-	read, found, spoken := 0, 0, s.chunksIn(language)
-	for p := readPostings(list); read < sampledTexts && p.next(); read++ {
-		if spoken.has(uint32(p.chunk)) {
+func (s *Segment) sampleInLanguage(list []byte, language string) float64 {
+	read, found, inLanguage := 0, 0, s.chunksIn(language)
+	for p := readPostings(list); read < sampledPostings && p.next(); read++ {
+		if inLanguage.has(uint32(p.chunk)) {
 			found++
 		}
 	}
@@ -115,7 +116,7 @@ func (s *Segment) sample(list []byte, language string) float64 {
 
 // chunksIn returns the chunks of the documents in a language.
 func (s *Segment) chunksIn(language string) bitmap {
-	if known, ok := s.terms.learnt.chunks.Load(language); ok {
+	if known, ok := s.terms.cache.chunks.Load(language); ok {
 		return known.(bitmap)
 	}
 	chunks := newBitmap(s.Chunks())
@@ -124,14 +125,14 @@ func (s *Segment) chunksIn(language string) bitmap {
 			chunks.setRange(s.docStart[i], s.docStart[i+1])
 		}
 	}
-	s.terms.learnt.chunks.Store(language, chunks)
+	s.terms.cache.chunks.Store(language, chunks)
 	return chunks
 }
 
 // countLanguages counts the chunks of documents in each language.
 func (s *Segment) countLanguages() {
-	s.spoken = make(map[string]int)
+	s.languageChunks = make(map[string]int)
 	for i := range s.docs {
-		s.spoken[s.docs[i].language] += int(s.docStart[i+1] - s.docStart[i])
+		s.languageChunks[s.docs[i].language] += int(s.docStart[i+1] - s.docStart[i])
 	}
 }

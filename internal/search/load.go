@@ -15,21 +15,21 @@ import (
 // Errors of [Load]. A snapshot that cannot be loaded costs a rebuild from the
 // journal's chunks, never data.
 var (
-	// ErrCorrupt: the bytes are not a whole snapshot.
+	// ErrCorrupt reports bytes that are not a complete, valid snapshot.
 	ErrCorrupt = errors.New("search: corrupt snapshot")
-	// ErrVersion: a snapshot written by another version of this package.
+	// ErrVersion reports a snapshot format that this version cannot read.
 	ErrVersion = errors.New("search: snapshot of an unknown version")
 )
 
-// Load reads a snapshot written by [View.WriteTo] and returns an index at its
-// revision. Errors wrap [ErrCorrupt], [ErrVersion] or the reader's error; memory
-// grows only with the bytes that really came.
+// Load reads a snapshot written by [View.WriteTo] and returns an index at its revision. Errors
+// wrap [ErrCorrupt], [ErrVersion] or the reader's error. Memory grows only with the bytes actually
+// read.
 func Load(r io.Reader, opt Options) (*Index, error) {
 	d := newDecoder(r)
-	v := &View{shared: &shared{scanner: opt.Scanners}}
-	d.room.of, d.authentic = opt.Memory, opt.Authentic
+	v := &View{shared: &viewShared{scanner: opt.Scanners}}
+	d.reserved.memory, d.authentic = opt.Memory, opt.Authentic
 	err := d.run(v)
-	d.room.end()
+	d.reserved.release()
 	if err != nil {
 		return nil, err
 	}
@@ -44,16 +44,16 @@ type decoder struct {
 	left uint64 // bytes of the payload not read yet
 	err  error
 
-	room      lease
+	reserved  reservation
 	authentic bool
 	scratch   [256]byte
 }
 
-// readPiece is how many bytes are read at a time. Most go past the buffer.
-const readPiece = 64 << 10
+// readSize is how many bytes are read at a time. Reads of this size bypass the buffer.
+const readSize = 64 << 10
 
 func newDecoder(r io.Reader) *decoder {
-	return &decoder{r: bufio.NewReaderSize(r, readPiece/16), sum: newChecksum(), left: uint64(snapshotHeader)}
+	return &decoder{r: bufio.NewReaderSize(r, readSize/16), sum: newChecksum(), left: uint64(snapshotHeader)}
 }
 
 func (d *decoder) run(v *View) error {
@@ -65,10 +65,10 @@ func (d *decoder) run(v *View) error {
 		return d.err
 	case magic != snapshotMagic:
 		return fmt.Errorf("%w: not a snapshot", ErrCorrupt)
-	case version < datedVersion || version > snapshotVersion:
+	case version < legacyVersion || version > snapshotVersion:
 		return fmt.Errorf("%w: %d", ErrVersion, version)
 	}
-	v.dated = version == datedVersion
+	v.legacyTerms = version == legacyVersion
 	v.revision = d.u64()
 	chunks := 0
 	for range d.u32() {
@@ -80,7 +80,7 @@ func (d *decoder) run(v *View) error {
 			return fmt.Errorf("%w: too many chunks", ErrCorrupt)
 		}
 		s.seg.measure()
-		d.room.take(s.seg.fixed)
+		d.reserved.add(s.seg.fixedBytes)
 		v.segs = append(v.segs, s)
 	}
 	if d.err == nil && d.left != 0 {
@@ -97,10 +97,10 @@ func (d *decoder) run(v *View) error {
 	return d.err
 }
 
-// uniqueLive tells whether each id is live in one segment only.
+// uniqueLive reports whether each id is live in one segment only.
 func uniqueLive(segs []segView) bool {
 	if len(segs) < 2 {
-		return true // ids differ inside a segment
+		return true // ids are unique within a segment
 	}
 	seen := make(map[string]bool)
 	for i := range segs {
@@ -122,7 +122,7 @@ func (d *decoder) fail(why string) {
 	}
 }
 
-// take reads n bytes into new memory, which grows only as bytes come in.
+// take reads n bytes into a new slice, which grows only as bytes arrive.
 func (d *decoder) take(n int) []byte {
 	if d.err == nil && (n < 0 || uint64(n) > d.left) {
 		d.fail("a length beyond the end")
@@ -146,7 +146,7 @@ func (d *decoder) take(n int) []byte {
 	return nil
 }
 
-// fill reads len(p) bytes, and tells whether they came.
+// fill reads len(p) bytes and reports whether it succeeded.
 func (d *decoder) fill(p []byte) bool {
 	if uint64(len(p)) > d.left {
 		d.fail("truncated")
@@ -165,10 +165,10 @@ func (d *decoder) fill(p []byte) bool {
 	return d.err == nil
 }
 
-// read sums up each piece while it is in the processor's cache.
+// read fills p, and checksums each piece while it is in the CPU cache.
 func (d *decoder) read(p []byte) error {
 	for len(p) > 0 {
-		n, err := d.r.Read(p[:min(len(p), readPiece)])
+		n, err := d.r.Read(p[:min(len(p), readSize)])
 		_, _ = d.sum.Write(p[:n]) // never fails
 		if p = p[n:]; err != nil && len(p) > 0 {
 			return err
@@ -204,22 +204,22 @@ func (d *decoder) text() string {
 
 func (d *decoder) blob() []byte { return d.take(int(d.u32())) }
 
-// words reads n numbers after room.
-func (d *decoder) words(n int, room ...uint32) []uint32 {
+// u32s reads n numbers and returns them after prefix.
+func (d *decoder) u32s(n int, prefix ...uint32) []uint32 {
 	raw := d.take(4 * n)
 	if d.err != nil {
 		return nil
 	}
-	out := make([]uint32, len(room)+n)
-	copy(out, room)
+	out := make([]uint32, len(prefix)+n)
+	copy(out, prefix)
 	for i := range n {
-		out[len(room)+i] = binary.LittleEndian.Uint32(raw[4*i:])
+		out[len(prefix)+i] = binary.LittleEndian.Uint32(raw[4*i:])
 	}
 	return out
 }
 
-// rising tells whether x begins with 0, never falls and ends with last.
-func rising(x []uint32, last int) bool {
+// validOffsets reports whether x is sorted, begins with 0 and ends with last.
+func validOffsets(x []uint32, last int) bool {
 	return len(x) > 0 && x[0] == 0 && slices.IsSorted(x) && x[len(x)-1] == uint32(last)
 }
 
@@ -230,10 +230,10 @@ func (d *decoder) segment() segView {
 	}
 	s := &Segment{docs: make([]docMeta, 0, min(uint64(docs), d.left, 1<<16))}
 	v := segView{seg: s}
-	var said []*described
+	var desc []*storedDescription
 	for i := 0; i < docs && d.err == nil; i++ {
 		doc, about := d.doc()
-		s.docs, said = append(s.docs, doc), append(said, about)
+		s.docs, desc = append(s.docs, doc), append(desc, about)
 		if d.u8() != 0 {
 			v.deadCount++
 			for len(v.deadDocs) <= i>>6 {
@@ -242,9 +242,9 @@ func (d *decoder) segment() segView {
 			v.deadDocs.set(uint32(i))
 		}
 	}
-	s.docs, s.said = tight(s.docs), newDescriptions(said)
-	s.docStart = d.words(docs, 0)
-	if d.err == nil && (!rising(s.docStart, chunks) || !s.orderByID()) {
+	s.docs, s.descs = shrinkToFit(s.docs), newDescriptions(desc)
+	s.docStart = d.u32s(docs, 0)
+	if d.err == nil && (!validOffsets(s.docStart, chunks) || !s.orderByID()) {
 		d.fail("the documents of a segment do not fit together")
 	}
 	if d.err == nil {
@@ -252,7 +252,7 @@ func (d *decoder) segment() segView {
 	}
 	flags := d.u8()
 	if flags&hasPages != 0 {
-		s.pages = d.words(chunks)
+		s.pages = d.u32s(chunks)
 	}
 	raw := d.take(2 * chunks)
 	s.lengths = make([]uint16, len(raw)/2)
@@ -269,14 +269,14 @@ func (d *decoder) segment() segView {
 		s.vectors = append(s.vectors, d.vectors(chunks))
 	}
 	d.checkVectors(s.vectors)
-	d.bury(&v)
+	d.markDead(&v)
 	return v
 }
 
-// names reads the words of the documents' names, or makes them if they are not stored.
-func (d *decoder) names(s *Segment, stored bool) *nameWords {
+// names reads the index of document names, or builds it if it is not stored.
+func (d *decoder) names(s *Segment, stored bool) *nameIndex {
 	if !stored && d.err == nil {
-		return newNameWords(s.nameKeys())
+		return newNameIndex(s.nameKeys())
 	}
 	raw := d.take(8 * int(d.u32()))
 	keys := make([]uint64, len(raw)/8)
@@ -285,11 +285,11 @@ func (d *decoder) names(s *Segment, stored bool) *nameWords {
 			d.fail("the name of a document that is not there")
 		}
 	}
-	return newNameWords(keys)
+	return newNameIndex(keys)
 }
 
-// bury makes the bitmaps of a segment's dead whole.
-func (d *decoder) bury(v *segView) {
+// markDead completes the bitmaps of a segment's dead documents and chunks.
+func (d *decoder) markDead(v *segView) {
 	if d.err != nil || v.deadCount == 0 {
 		return
 	}
@@ -304,30 +304,30 @@ func (d *decoder) bury(v *segView) {
 	}
 }
 
-func (d *decoder) doc() (docMeta, *described) {
-	m, said := docMeta{id: d.text()}, &described{version: int64(d.u64())}
-	m.attempt, said.name = d.text(), d.text()
+func (d *decoder) doc() (docMeta, *storedDescription) {
+	m, desc := docMeta{id: d.text()}, &storedDescription{version: int64(d.u64())}
+	m.attempt, desc.name = d.text(), d.text()
 	m.title, m.mediaType, m.language, m.created = d.text(), d.text(), d.text(), int64(d.u64())
 	for i := d.u32(); i > 0 && d.err == nil; i-- {
-		p := pair{key: d.text(), value: d.text()}
-		if n := len(said.metadata); n > 0 && said.metadata[n-1].key >= p.key {
+		p := metadataEntry{key: d.text(), value: d.text()}
+		if n := len(desc.metadata); n > 0 && desc.metadata[n-1].key >= p.key {
 			d.fail("metadata out of order")
 		}
-		said.metadata = append(said.metadata, p)
+		desc.metadata = append(desc.metadata, p)
 	}
 	if m.id == "" {
 		d.fail("a document without an id")
 	}
-	return m, said
+	return m, desc
 }
 
 func (d *decoder) terms(chunks int) termDict {
 	n := int(d.u32())
-	t := termDict{offsets: d.words(n, 0), starts: d.words(n, 0), blob: d.blob(), postings: d.blob()}
+	t := termDict{offsets: d.u32s(n, 0), starts: d.u32s(n, 0), blob: d.blob(), postings: d.blob()}
 	if d.err != nil {
 		return termDict{}
 	}
-	if !rising(t.offsets, len(t.blob)) || !rising(t.starts, len(t.postings)) {
+	if !validOffsets(t.offsets, len(t.blob)) || !validOffsets(t.starts, len(t.postings)) {
 		d.fail("the terms of a segment do not fit together")
 		return termDict{}
 	}
@@ -337,7 +337,7 @@ func (d *decoder) terms(chunks int) termDict {
 			return termDict{}
 		}
 	}
-	t.mark()
+	t.buildSparseIndex()
 	return t
 }
 
@@ -349,15 +349,15 @@ func (d *decoder) vectors(chunks int) vectorSet {
 		d.fail("a vector set of a wrong size")
 		return v
 	}
-	v.chunks = d.words(n)
+	v.chunks = d.u32s(n)
 	v.scales = make([]float32, 0, len(v.chunks))
-	for _, bits := range d.words(n) {
+	for _, bits := range d.u32s(n) {
 		scale := math.Float32frombits(bits)
 		if math.IsNaN(float64(scale)) || scale < 0 || scale > math.MaxFloat32 {
 			d.fail("a scale that is not a number")
 		}
 		v.scales = append(v.scales, scale)
-		v.widest = max(v.widest, scale)
+		v.maxScale = max(v.maxScale, scale)
 	}
 	v.high = d.plane(len(v.chunks), v.stride())
 	if shape&lacksLow == 0 {
@@ -371,14 +371,14 @@ func (d *decoder) vectors(chunks int) vectorSet {
 	case shape&hasCodes != 0:
 		d.codes(&v)
 	default:
-		v.code(never)
+		v.buildCodes(neverStop)
 	}
 	return v
 }
 
-// plane reads rows to where there is room for them.
+// plane reads rows into memory, or into a file if they do not fit.
 func (d *decoder) plane(rows, stride int) *plane {
-	w := planeWriter{stride: stride, file: d.room.place(rows, stride)}
+	w := planeWriter{stride: stride, file: d.reserved.reservePlane(rows, stride)}
 	if w.file == nil {
 		return newPlane(stride, asInt8(d.take(rows*stride)))
 	}
@@ -389,7 +389,7 @@ func (d *decoder) plane(rows, stride int) *plane {
 	return w.finish()
 }
 
-// checkVectors holds the order that findVectors and merges rely on.
+// checkVectors verifies the order that findVectors and merges rely on.
 func (d *decoder) checkVectors(sets []vectorSet) {
 	for i := 1; i < len(sets) && d.err == nil; i++ {
 		a, b := &sets[i-1], &sets[i]

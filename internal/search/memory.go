@@ -13,43 +13,43 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Memory is the cap on what the indexes of a node hold together, with their merges and
-// loads. [Memory.Run] enforces it. A nil Memory caps nothing.
+// Memory limits the total memory of a node's indexes, including their merges and loads.
+// [Memory.Run] enforces the limit. A nil Memory has no limit.
 type Memory struct {
-	limit   int64
-	scratch scratch
-	merges  *semaphore.Weighted // of mergeBudget bytes
-	wake    chan struct{}
+	limit  int64
+	disk   spillStore
+	merges *semaphore.Weighted // of mergeBudget bytes
+	wake   chan struct{}
 
-	// Bytes of a plane that is worth a file, and of vectors that are scanned in full and
-	// therefore stay in memory. Tests lower them.
-	worthFile, scannedInFull int64
+	// minSpillBytes is the smallest plane that is spilled to disk. Up to pinnedScanBytes, an
+	// index's vectors are scanned in full and therefore stay in memory. Tests lower both.
+	minSpillBytes, pinnedScanBytes int64
 
-	held    atomic.Int64 // by indexes and leases
-	garbage atomic.Int64 // what they let go of since memory was last given back
-	changes atomic.Int64 // of held
-	gaveWay atomic.Int64
+	held      atomic.Int64 // by indexes and reservations
+	garbage   atomic.Int64 // bytes released since memory was last returned to the OS
+	changes   atomic.Int64 // counts changes of held
+	evictions atomic.Int64
 
 	mu      sync.Mutex
-	members map[*member]struct{}
+	indexes map[*indexUsage]struct{}
 }
 
-// NewMemory makes a cap of limit bytes. Vectors that have no room go to files in dir.
+// NewMemory returns a limit of the given bytes. Vectors that do not fit are spilled to files in dir.
 func NewMemory(limit int64, dir string, log *slog.Logger) *Memory {
-	m := &Memory{limit: limit, wake: make(chan struct{}, 1), members: make(map[*member]struct{}),
-		worthFile: 512 << 10, scannedInFull: 16 << 20,
-		scratch: scratch{dir: dir, log: log, open: make(map[*os.File]int64)}}
+	m := &Memory{limit: limit, wake: make(chan struct{}, 1), indexes: make(map[*indexUsage]struct{}),
+		minSpillBytes: 512 << 10, pinnedScanBytes: 16 << 20,
+		disk: spillStore{dir: dir, log: log, open: make(map[*os.File]int64)}}
 	m.merges = semaphore.NewWeighted(m.mergeBudget())
 	return m
 }
 
-// MemoryStats tell how a [Memory] is used.
+// MemoryStats are the counters of a [Memory].
 type MemoryStats struct {
 	Limit   int64 // bytes
 	Held    int64 // bytes in memory
 	OnDisk  int64 // bytes of vectors in files
 	Indexes int64
-	GaveWay int64 // indexes that were closed to make room
+	GaveWay int64 // indexes evicted to free memory
 }
 
 // Stats reads the counters.
@@ -58,13 +58,13 @@ func (m *Memory) Stats() MemoryStats {
 		return MemoryStats{}
 	}
 	indexes := len(m.residents())
-	return MemoryStats{Limit: m.limit, Held: m.held.Load(), OnDisk: m.scratch.bytes(), Indexes: int64(indexes), GaveWay: m.gaveWay.Load()}
+	return MemoryStats{Limit: m.limit, Held: m.held.Load(), OnDisk: m.disk.bytes(), Indexes: int64(indexes), GaveWay: m.evictions.Load()}
 }
 
-// smallMerge is the size in bytes up to which a merge waits for no other one.
+// smallMerge is the size in bytes up to which a merge does not wait for others.
 const smallMerge = 4 << 20
 
-// mergeBudget is how many bytes, rows of vectors aside, all larger merges make at a time.
+// mergeBudget returns how many bytes all larger merges may build at a time, excluding vector planes.
 func (m *Memory) mergeBudget() int64 {
 	if m == nil {
 		return math.MaxInt64
@@ -83,106 +83,108 @@ func (m *Memory) add(bytes int64) {
 	}
 }
 
-// member is the account of an index. It does not keep the index alive: one whose owner
-// ended while it was being loaded is closed by nobody.
-type member struct {
-	index weak.Pointer[Index]
-	held  atomic.Int64
-	used  atomic.Int64 // Unix nanoseconds
-	asked atomic.Int64 // when it was last asked to give way
+// indexUsage is the memory account of an index. Its pointer is weak, because nobody closes an
+// index whose owner stopped while it was loading.
+type indexUsage struct {
+	index          weak.Pointer[Index]
+	held           atomic.Int64
+	lastUsed       atomic.Int64 // Unix nanoseconds
+	evictRequested atomic.Int64 // when eviction was last requested, in Unix nanoseconds
 }
 
-func (m *Memory) join(x *Index) {
+func (m *Memory) register(x *Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.member = &member{index: weak.Make(x)}
+	x.usage = &indexUsage{index: weak.Make(x)}
 	x.Use()
 	m.mu.Lock()
-	m.members[x.member] = struct{}{}
+	m.indexes[x.usage] = struct{}{}
 	m.mu.Unlock()
-	x.account()
+	x.updateUsage()
 }
 
-func (m *Memory) leave(a *member) {
+func (m *Memory) unregister(a *indexUsage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, there := m.members[a]; there && a.asked.Load() > a.used.Load() {
-		m.gaveWay.Add(1)
+	if _, there := m.indexes[a]; there && a.evictRequested.Load() > a.lastUsed.Load() {
+		m.evictions.Add(1)
 	}
-	delete(m.members, a)
+	delete(m.indexes, a)
 	m.add(-a.held.Swap(0))
 }
 
-// Use notes that the index is needed now: others give way before it.
+// Use marks the index as recently used, so that others are evicted first.
 func (x *Index) Use() {
-	if x.member != nil {
-		x.member.used.Store(time.Now().UnixNano())
+	if x.usage != nil {
+		x.usage.lastUsed.Store(time.Now().UnixNano())
 	}
 }
 
-// account tells the node's memory what the index holds now. The caller holds mu.
-func (x *Index) account() {
+// updateUsage reports the index's current size to the node's Memory. The caller holds mu.
+func (x *Index) updateUsage() {
 	switch m := x.options.Memory; {
 	case m == nil:
 	case x.closed:
-		m.leave(x.member)
+		m.unregister(x.usage)
 	default:
 		held := x.View().bytes()
-		m.add(held - x.member.held.Swap(held))
+		m.add(held - x.usage.held.Swap(held))
 	}
 }
 
-// lease is what a merge or a load holds before an index has it. Without a Memory it counts nothing.
-type lease struct {
-	of   *Memory
-	held int64
-	turn int64 // of the budget of merges
+// reservation is the memory that a merge or a load holds before an index owns it. Without a Memory
+// it counts nothing.
+type reservation struct {
+	memory *Memory
+	held   int64
+	budget int64 // bytes held of the merge budget
 }
 
-// awaitTurn waits until the budget of merges has room for so many bytes, and takes them.
-func (l *lease) awaitTurn(ctx context.Context, bytes int64) error {
-	if l.of != nil && bytes > smallMerge {
-		turn := min(bytes, l.of.mergeBudget())
-		if err := l.of.merges.Acquire(ctx, turn); err != nil {
+// acquireMergeBudget waits until the merge budget allows bytes, and reserves them.
+func (l *reservation) acquireMergeBudget(ctx context.Context, bytes int64) error {
+	if l.memory != nil && bytes > smallMerge {
+		budget := min(bytes, l.memory.mergeBudget())
+		if err := l.memory.merges.Acquire(ctx, budget); err != nil {
 			return err
 		}
-		l.turn = turn
+		l.budget = budget
 	}
-	l.take(bytes)
+	l.add(bytes)
 	return nil
 }
 
-func (l *lease) take(bytes int64) {
-	if l.of != nil {
+func (l *reservation) add(bytes int64) {
+	if l.memory != nil {
 		l.held += bytes
-		l.of.add(bytes)
+		l.memory.add(bytes)
 	}
 }
 
-// end is idempotent.
-func (l *lease) end() {
-	l.take(-l.held)
-	if l.turn > 0 {
-		l.of.merges.Release(l.turn)
-		l.turn = 0
+// release frees the reservation. It is idempotent.
+func (l *reservation) release() {
+	l.add(-l.held)
+	if l.budget > 0 {
+		l.memory.merges.Release(l.budget)
+		l.budget = 0
 	}
 }
 
-// place finds room for a plane: a file, or memory if it returns nil.
-func (l *lease) place(rows, stride int) *rowFile {
+// reservePlane returns a file for a plane that does not fit in memory. Otherwise it reserves the
+// memory and returns nil.
+func (l *reservation) reservePlane(rows, stride int) *rowFile {
 	bytes := int64(rows) * int64(stride)
-	if m := l.of; m != nil && bytes >= m.worthFile && l.held+bytes > m.scannedInFull && !m.scratch.resting() && !m.fits(bytes) {
-		if f, err := m.scratch.create(stride); err == nil {
+	if m := l.memory; m != nil && bytes >= m.minSpillBytes && l.held+bytes > m.pinnedScanBytes && !m.disk.failedRecently() && !m.fits(bytes) {
+		if f, err := m.disk.create(stride); err == nil {
 			return f
 		}
 	}
-	l.take(bytes)
+	l.add(bytes)
 	return nil
 }
 
-// writer begins a plane where there is room for it.
-func (l *lease) writer(rows, stride int) *planeWriter {
-	w := &planeWriter{stride: stride, file: l.place(rows, stride)}
+// writer starts a plane in memory or in a file, as reservePlane decides.
+func (l *reservation) writer(rows, stride int) *planeWriter {
+	w := &planeWriter{stride: stride, file: l.reservePlane(rows, stride)}
 	if w.file == nil {
 		w.rows = make([]int8, 0, rows*stride)
 	}

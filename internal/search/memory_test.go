@@ -22,8 +22,8 @@ const heldDims = 64
 // capped is a cap under which planes of any size go to disk.
 func capped(t *testing.T, limit int64) *Memory {
 	m := NewMemory(limit, t.TempDir(), slog.New(slog.DiscardHandler))
-	m.worthFile, m.scannedInFull = 1, 0
-	t.Cleanup(m.scratch.closeAll)
+	m.minSpillBytes, m.pinnedScanBytes = 1, 0
+	t.Cleanup(m.disk.closeAll)
 	return m
 }
 
@@ -95,7 +95,7 @@ func TestN2_VectorsOnDiskAnswerAsInMemory(t *testing.T) {
 	}
 	var searches sync.WaitGroup
 	searches.Go(func() { check("while they move") })
-	m.relieve(t.Context())
+	m.reclaim(t.Context())
 	searches.Wait()
 	if err := x.Compact(t.Context()); err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestN2_VectorsOnDiskAnswerAsInMemory(t *testing.T) {
 	}
 	defer x.Close()
 	check("loaded")
-	if s := m.Stats(); s.Held != x.View().segs[0].seg.fixed || s.OnDisk < 695*2*heldDims {
+	if s := m.Stats(); s.Held != x.View().segs[0].seg.fixedBytes || s.OnDisk < 695*2*heldDims {
 		t.Errorf("%+v", s)
 	}
 }
@@ -127,7 +127,7 @@ func TestN2_FilesOfVectorsAreSealedAndNameless_INV15(t *testing.T) {
 	if _, err := f.file.ReadAt(stored, 0); err != nil || bytes.Contains(stored, asBytes(p.rows(3, 4, nil))[:12]) {
 		t.Errorf("a row is in plain, or %v", err)
 	}
-	if names, err := os.ReadDir(m.scratch.dir); err != nil || len(names) > 0 {
+	if names, err := os.ReadDir(m.disk.dir); err != nil || len(names) > 0 {
 		t.Error(names, err)
 	}
 	f.file.WriteAt(stored[:f.offset(1)], f.offset(1)) // a good row in another's place
@@ -144,14 +144,14 @@ func TestN2_FilesOfVectorsAreSealedAndNameless_INV15(t *testing.T) {
 func TestN2_WithoutADiskVectorsStayInMemory(t *testing.T) {
 	m := capped(t, 1)
 	rows := slices.Repeat([]int8{1, 2, 3}, planeBlock*lanes)
-	w := (&lease{of: m}).writer(3*planeBlock, lanes)
+	w := (&reservation{memory: m}).writer(3*planeBlock, lanes)
 	w.write(rows[:planeBlock*lanes])
 	w.broken = true
 	w.write(rows[planeBlock*lanes:])
 	if !slices.Equal(w.finish().resident(), rows) {
 		t.Error("rows were lost when the disk got full")
 	}
-	os.Remove(m.scratch.dir)
+	os.Remove(m.disk.dir)
 	want, _ := nearestIn(t, grown(t, Options{}))
 	if got, err := nearestIn(t, grown(t, Options{Memory: m})); err != nil || got != want || m.Stats().OnDisk != 0 {
 		t.Errorf("%v, %+v", err, m.Stats())
@@ -162,13 +162,13 @@ func TestN2_TheColdestGivesWayBeforeVectorsGoToDisk(t *testing.T) {
 	m := capped(t, 1<<30)
 	opt := Options{Memory: m, GiveWay: (*Index).Close}
 	cold, coldest, hot := grown(t, opt), grown(t, opt), grown(t, opt)
-	cold.member.used.Add(-int64(time.Hour))
-	coldest.member.used.Add(-int64(2 * time.Hour))
+	cold.usage.lastUsed.Add(-int64(time.Hour))
+	coldest.usage.lastUsed.Add(-int64(2 * time.Hour))
 	each := hot.View().bytes()
 	for i, limit := range []int64{2 * each, each * 3 / 4} {
 		hot.Use()
 		m.limit = limit
-		m.relieve(t.Context())
+		m.reclaim(t.Context())
 		if s := m.Stats(); s.Held > limit || s.GaveWay != int64(i+1) || (s.OnDisk > 0) != (i == 1) || !coldest.closed || hot.closed {
 			t.Errorf("%+v", s)
 		}
@@ -178,16 +178,16 @@ func TestN2_TheColdestGivesWayBeforeVectorsGoToDisk(t *testing.T) {
 func TestN2_MergesStayWithinTheirBudget(t *testing.T) {
 	segs := slices.Repeat([]segView{{seg: numbered(t, 0)}}, 20)
 	for room, want := range map[int64]int{1: 0, 3: 3, 50: 20} {
-		if got := len(pickMerge(segs, room*segs[0].seg.fixed)); got != want {
+		if got := len(pickMerge(segs, room*segs[0].seg.fixedBytes)); got != want {
 			t.Errorf("room for %d: %d are merged", room, got)
 		}
 	}
 	m := capped(t, 1)
-	first := &lease{of: m}
-	if err := first.awaitTurn(t.Context(), 1<<30); err != nil || m.merges.TryAcquire(1) {
+	first := &reservation{memory: m}
+	if err := first.acquireMergeBudget(t.Context(), 1<<30); err != nil || m.merges.TryAcquire(1) {
 		t.Errorf("a second one has its turn, or %v", err)
 	}
-	if first.end(); !m.merges.TryAcquire(m.mergeBudget()) || m.held.Load() != 0 {
+	if first.release(); !m.merges.TryAcquire(m.mergeBudget()) || m.held.Load() != 0 {
 		t.Error("the budget was not given back")
 	}
 }

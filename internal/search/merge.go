@@ -5,41 +5,41 @@ import (
 	"slices"
 )
 
-// mergeSegments makes one segment of the live documents of segs, in order. moved
-// tells for each source where its documents went, -1 for the dead. The result is
-// nil when nothing lives or when stop said so.
-func mergeSegments(segs []segView, room *lease, stop func() bool) (out *Segment, moved [][]int) {
-	m := merger{segs: segs, room: room, out: &Segment{}, chunkAt: make([][]int32, len(segs)), moved: make([][]int, len(segs))}
-	m.documents()
+// mergeSegments builds one segment from the live documents of segs, in order. moved maps each
+// source's documents to their new indexes, or to -1 if they are dead. The result is nil if no
+// document is live or if stop interrupted the merge.
+func mergeSegments(segs []segView, reserved *reservation, stop func() bool) (out *Segment, moved [][]int) {
+	m := merger{segs: segs, reserved: reserved, out: &Segment{}, chunkAt: make([][]int32, len(segs)), moved: make([][]int, len(segs))}
+	m.mergeDocuments()
 	if len(m.out.docs) == 0 {
 		return nil, m.moved
 	}
-	m.out.said = newDescriptions(m.said)
+	m.out.descs = newDescriptions(m.descs)
 	m.out.orderByID()
 	m.out.countLanguages()
-	m.names()
-	if !m.words(stop) || !m.vectors(stop) {
+	m.mergeNames()
+	if !m.mergeTerms(stop) || !m.mergeVectors(stop) {
 		return nil, m.moved
 	}
 	m.out.measure()
 	return m.out, m.moved
 }
 
-// never stops nothing.
-func never() bool { return false }
+// neverStop is the stop function for work that cannot be interrupted.
+func neverStop() bool { return false }
 
 type merger struct {
-	segs    []segView
-	chunkAt [][]int32 // per source: chunk → chunk in out, -1 when dead
-	moved   [][]int   // per source: document → document in out, -1 when dead
-	said    []*described
-	room    *lease
-	// out is no part of the merger: else it would keep its sources alive, and they theirs.
+	segs     []segView
+	chunkAt  [][]int32 // per source: chunk → chunk in out, -1 when dead
+	moved    [][]int   // per source: document → document in out, -1 when dead
+	descs    []*storedDescription
+	reserved *reservation
+	// out is a pointer: embedded in the merger, it would keep its sources alive, and they theirs.
 	out *Segment
 }
 
-// documents lays out documents and chunks.
-func (m *merger) documents() {
+// mergeDocuments lays out documents and chunks.
+func (m *merger) mergeDocuments() {
 	s := m.out
 	s.docStart = append(s.docStart, 0)
 	pages := slices.ContainsFunc(m.segs, func(v segView) bool { return v.seg.pages != nil })
@@ -57,7 +57,7 @@ func (m *merger) documents() {
 				continue
 			}
 			m.moved[i][d] = len(s.docs)
-			s.docs, m.said = append(s.docs, v.seg.docs[d]), append(m.said, v.seg.said[d].Load())
+			s.docs, m.descs = append(s.docs, v.seg.docs[d]), append(m.descs, v.seg.descs[d].Load())
 			for c := from; c < to; c++ {
 				m.chunkAt[i][c] = int32(len(s.lengths))
 				s.lengths = append(s.lengths, v.seg.lengths[c])
@@ -75,7 +75,7 @@ func (m *merger) documents() {
 		}
 	}
 	slices.Sort(s.languages)
-	s.docs, s.docStart, s.lengths, s.pages = tight(s.docs), tight(s.docStart), tight(s.lengths), tight(s.pages)
+	s.docs, s.docStart, s.lengths, s.pages = shrinkToFit(s.docs), shrinkToFit(s.docStart), shrinkToFit(s.lengths), shrinkToFit(s.pages)
 }
 
 func (s *Segment) page(chunk uint32) uint32 {
@@ -85,8 +85,8 @@ func (s *Segment) page(chunk uint32) uint32 {
 	return s.pages[chunk]
 }
 
-// names moves the words of names with their documents.
-func (m *merger) names() {
+// mergeNames renumbers the entries of the name indexes.
+func (m *merger) mergeNames() {
 	var keys []uint64
 	for i := range m.segs {
 		for _, k := range m.segs[i].seg.names.all() {
@@ -95,10 +95,10 @@ func (m *merger) names() {
 			}
 		}
 	}
-	m.out.names = newNameWords(keys)
+	m.out.names = newNameIndex(keys)
 }
 
-// cursor is a place in the sorted terms of one source.
+// cursor is a position in the sorted terms of one source.
 type cursor struct {
 	source, term int
 	text         []byte
@@ -109,8 +109,8 @@ func (c *cursor) before(o *cursor) bool {
 	return order < 0 || order == 0 && c.source < o.source
 }
 
-// words merges the dictionaries and postings; false when stop said so.
-func (m *merger) words(stop func() bool) bool {
+// mergeTerms merges the dictionaries and postings. It returns false if stop interrupted it.
+func (m *merger) mergeTerms(stop func() bool) bool {
 	h := make([]cursor, 0, len(m.segs))
 	blob, postings := 0, 0
 	for i := range m.segs {
@@ -121,7 +121,7 @@ func (m *merger) words(stop func() bool) bool {
 		}
 	}
 	for i := len(h)/2 - 1; i >= 0; i-- {
-		sink(h, i)
+		siftDown(h, i)
 	}
 	out := termDict{blob: make([]byte, 0, blob), postings: make([]byte, 0, postings+postings/32), offsets: []uint32{0}, starts: []uint32{0}}
 	var group []cursor
@@ -149,14 +149,13 @@ func (m *merger) words(stop func() bool) bool {
 		out.offsets = append(out.offsets, uint32(len(out.blob)))
 		out.starts = append(out.starts, uint32(len(out.postings)))
 	}
-	out.blob, out.postings, out.offsets, out.starts = tight(out.blob), tight(out.postings), tight(out.offsets), tight(out.starts)
-	out.mark()
+	out.blob, out.postings, out.offsets, out.starts = shrinkToFit(out.blob), shrinkToFit(out.postings), shrinkToFit(out.offsets), shrinkToFit(out.starts)
+	out.buildSparseIndex()
 	m.out.terms = out
 	return true
 }
 
-// collect gathers the live postings of one term; they rise because sources are
-// laid out in order.
+// collect gathers the live postings of one term. They are sorted, because sources are laid out in order.
 func (m *merger) collect(group []cursor, hits []occurrence) []occurrence {
 	for _, c := range group {
 		at := m.chunkAt[c.source]
@@ -180,12 +179,12 @@ func (m *merger) advance(h []cursor) []cursor {
 		h[0] = h[len(h)-1]
 		h = h[:len(h)-1]
 	}
-	sink(h, 0)
+	siftDown(h, 0)
 	return h
 }
 
-// sink restores the heap below i.
-func sink(h []cursor, i int) {
+// siftDown restores the heap below i.
+func siftDown(h []cursor, i int) {
 	for {
 		least := i
 		for child := 2*i + 1; child <= 2*i+2 && child < len(h); child++ {

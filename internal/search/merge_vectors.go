@@ -2,8 +2,8 @@ package search
 
 import "slices"
 
-// vectors moves the quantised rows as they are; false when stop said so.
-func (m *merger) vectors(stop func() bool) bool {
+// mergeVectors copies the quantised rows unchanged. It returns false if stop interrupted it.
+func (m *merger) mergeVectors(stop func() bool) bool {
 	var b vectorBuilder
 	for i := range m.segs {
 		for j := range m.segs[i].seg.vectors {
@@ -23,7 +23,7 @@ func (m *merger) vectors(stop func() bool) bool {
 	return !stop()
 }
 
-// liveRows are rows [from, to) of a set that live and stand together.
+// liveRows is a contiguous range [from, to) of live rows in a set.
 type liveRows struct {
 	set      *vectorSet
 	from, to int
@@ -50,7 +50,7 @@ func (m *merger) fill(to *vectorSet) {
 			return nil
 		}
 		var buf []int8
-		w := m.room.writer(len(to.chunks), to.stride())
+		w := m.reserved.writer(len(to.chunks), to.stride())
 		for _, r := range runs {
 			r.set.blocks(planeOf(r.set), r.from, r.to, &buf, w.write)
 		}

@@ -12,9 +12,9 @@ import (
 func MillionWords(b *testing.B) func(question int, skipping bool) {
 	const segments, chunks, words = 8, 125_000, 200
 	r := rand.New(rand.NewPCG(1, 1))
-	v := &View{shared: &shared{}}
+	v := &View{shared: &viewShared{}}
 	for i := range segments {
-		s := &Segment{docs: []docMeta{{id: fmt.Sprint(i)}}, docStart: []uint32{0, chunks}, names: newNameWords(nil), total: 110 * chunks}
+		s := &Segment{docs: []docMeta{{id: fmt.Sprint(i)}}, docStart: []uint32{0, chunks}, names: newNameIndex(nil), total: 110 * chunks}
 		for range chunks {
 			s.lengths = append(s.lengths, uint16(70+r.IntN(81)))
 		}
@@ -33,10 +33,10 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 			d.blob, d.postings = fmt.Appendf(d.blob, "%03d", word), list.out
 			d.offsets, d.starts = append(d.offsets, uint32(len(d.blob))), append(d.starts, uint32(len(d.postings)))
 		}
-		d.mark()
+		d.buildSparseIndex()
 		v.segs = append(v.segs, segView{seg: s})
 	}
-	v.arrange()
+	v.layOut()
 	return func(question int, skipping bool) {
 		r, text := rand.New(rand.NewPCG(uint64(question%100), 2)), ""
 		for range 5 {

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// nameWords finds the documents of a segment by the words of their names. It is not
-// in the postings because names change while their documents stay.
-type nameWords struct {
+// nameIndex finds the documents of a segment by the words of their names. It is separate from the
+// postings, because a document can be renamed without reindexing.
+type nameIndex struct {
 	mu   sync.RWMutex
 	keys []uint64 // sorted and distinct: hash of a term, then the document
 }
 
-// docBits is the room for a document in a key: a segment has at most MaxSegmentChunks.
+// docBits is the width of the document in a key: a segment has at most MaxSegmentChunks.
 const docBits = 24
 
 func nameKey(term string, doc uint32) uint64 {
@@ -28,7 +28,7 @@ func nameKey(term string, doc uint32) uint64 {
 func appendNameKeys(keys []uint64, doc uint32, name string, s *stemmer) []uint64 {
 	t := tokenizer{emit: func(t token) {
 		if t.dense || t.name {
-			_, first := utf8.DecodeRune(t.text) // a search for one character
+			_, first := utf8.DecodeRune(t.text) // for single-character queries
 			keys = append(keys, nameKey(string(t.text), doc), nameKey(string(t.text[:first]), doc))
 			return
 		}
@@ -40,13 +40,13 @@ func appendNameKeys(keys []uint64, doc uint32, name string, s *stemmer) []uint64
 	return keys
 }
 
-func newNameWords(keys []uint64) *nameWords {
+func newNameIndex(keys []uint64) *nameIndex {
 	slices.Sort(keys)
-	return &nameWords{keys: tight(slices.Compact(keys))}
+	return &nameIndex{keys: shrinkToFit(slices.Compact(keys))}
 }
 
-// rename takes the words of a document's former name for those of its new one.
-func (n *nameWords) rename(doc uint32, from, to, language string) {
+// rename replaces the words of a document's old name with those of its new name.
+func (n *nameIndex) rename(doc uint32, from, to, language string) {
 	s := newStemmer(language)
 	former, next := appendNameKeys(nil, doc, from, s), appendNameKeys(nil, doc, to, s)
 	n.mu.Lock()
@@ -64,7 +64,7 @@ func (n *nameWords) rename(doc uint32, from, to, language string) {
 }
 
 // find appends the documents that have a term in their names.
-func (n *nameWords) find(term string, docs []uint32) []uint32 {
+func (n *nameIndex) find(term string, docs []uint32) []uint32 {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	if len(n.keys) == 0 {
@@ -79,19 +79,19 @@ func (n *nameWords) find(term string, docs []uint32) []uint32 {
 }
 
 // all returns a copy of the keys.
-func (n *nameWords) all() []uint64 {
+func (n *nameIndex) all() []uint64 {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	return slices.Clone(n.keys)
 }
 
-// say replaces what is said of a document. One caller at a time.
-func (s *Segment) say(doc uint32, d *described) {
-	if was := s.said[doc].Load().name; was != d.name {
-		// Before the description: a merge that sees the new name has its words.
+// setDescription replaces the description of a document. Callers must be serialised.
+func (s *Segment) setDescription(doc uint32, d *storedDescription) {
+	if was := s.descs[doc].Load().name; was != d.name {
+		// Update the name index first, so that a merge that sees the new name also has its words.
 		s.names.rename(doc, was, d.name, s.docs[doc].language)
 	}
-	s.said[doc].Store(d)
+	s.descs[doc].Store(d)
 }
 
 // nameKeys makes the keys of all documents.
@@ -103,7 +103,7 @@ func (s *Segment) nameKeys() []uint64 {
 		if stemmers[language] == nil {
 			stemmers[language] = newStemmer(language)
 		}
-		keys = appendNameKeys(keys, uint32(doc), s.said[doc].Load().name, stemmers[language])
+		keys = appendNameKeys(keys, uint32(doc), s.descs[doc].Load().name, stemmers[language])
 	}
 	return keys
 }

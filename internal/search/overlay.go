@@ -2,17 +2,17 @@ package search
 
 import "slices"
 
-// Overlay is v without the hidden documents and with all of top, under top's revision. Documents
-// that both have must be among the hidden. It shares the segments of both, and so costs what
-// differs and not what v holds.
+// Overlay returns v without the hidden documents and with all of top, at top's revision. Documents
+// in both views must be hidden. The result shares the segments of both, so its cost depends on the
+// difference and not on the size of v.
 func (v *View) Overlay(hidden []string, top *View) *View {
 	e := edit{view: v}
 	e.begin()
 	for _, id := range hidden {
-		e.kill(id)
+		e.remove(id)
 	}
 	segs := slices.DeleteFunc(e.segs, func(s segView) bool { return s.deadCount == len(s.seg.docs) })
-	out := &View{segs: append(segs, top.segs...), revision: top.revision, dated: v.dated, shared: v.shared}
-	out.arrange()
+	out := &View{segs: append(segs, top.segs...), revision: top.revision, legacyTerms: v.legacyTerms, shared: v.shared}
+	out.layOut()
 	return out
 }

@@ -6,31 +6,31 @@ import (
 	"slices"
 )
 
-// Passage is a text whose terms and sentences are known, for all questions that find it. To make
-// one stems each of its words, and so pays for a text that is shown often. It never changes.
+// Passage is an immutable text with its terms and sentences precomputed, for highlighting by any
+// query. Building one stems every word, which pays off for a text that is shown often.
 type Passage struct {
 	text, language string
-	terms          []uint64    // hashes, token by token
-	spots          []termPlace // of terms
-	parts          []Range     // as in a snippet
+	terms          []uint64   // hashes, token by token
+	spans          []termSpan // parallel to terms
+	parts          []Range    // as in a snippet
 	narrow         bool
 }
 
-// termPlace is where the token of a term stands.
-type termPlace struct {
+// termSpan is the byte range of a term's token.
+type termSpan struct {
 	start, end uint16
 	further    uint8 // terms of the same token that follow
 }
 
 var termSeed = maphash.MakeSeed()
 
-// NewPassage returns nil for a text that is very long, or in a script without spaces: its tokens
-// are not stemmed, and as quickly read as looked up.
+// NewPassage returns nil for a very long text, and for a script without spaces, whose tokens are
+// not stemmed and are as fast to read as to look up.
 func NewPassage(text, language string) *Passage {
 	if len(text) > math.MaxUint16 {
 		return nil
 	}
-	p := &Passage{text: text, language: language, narrow: ascii(text)}
+	p := &Passage{text: text, language: language, narrow: isASCII(text)}
 	stemmer, dense := newStemmer(language), false
 	tokens := tokenizer{emit: func(t token) {
 		if dense = dense || t.dense; dense {
@@ -39,68 +39,68 @@ func NewPassage(text, language string) *Passage {
 		terms := stemmer.termsOf(t)
 		for i, term := range terms {
 			p.terms = append(p.terms, maphash.String(termSeed, term))
-			p.spots = append(p.spots, termPlace{uint16(t.start), uint16(t.end), uint8(len(terms) - 1 - i)})
+			p.spans = append(p.spans, termSpan{uint16(t.start), uint16(t.end), uint8(len(terms) - 1 - i)})
 		}
 	}}
 	if tokens.run(text); dense {
 		return nil
 	}
 	s := snippet{text: text, narrow: p.narrow}
-	s.cut()
-	p.terms, p.spots, p.parts = tight(p.terms), tight(p.spots), tight(s.parts)
+	s.split()
+	p.terms, p.spans, p.parts = shrinkToFit(p.terms), shrinkToFit(p.spans), shrinkToFit(s.parts)
 	return p
 }
 
-// Bytes is about what p takes beside its text.
+// Bytes returns the approximate size of p, excluding its text.
 func (p *Passage) Bytes() int { return 128 + 14*len(p.terms) + 16*len(p.parts) }
 
-// ShowPassage is [Highlighter.Show] of the text that p was made of.
+// ShowPassage is like [Highlighter.Show] for the text of p.
 func (h *Highlighter) ShowPassage(p *Passage) (marks []Range, part Range) {
 	if len(h.phrases) > 0 {
 		return h.Show(p.text, p.language)
 	}
-	h.found = h.hashedIn(p.language).matches(p, h.found[:0])
+	h.found = h.hashMatcherFor(p.language).matches(p, h.found[:0])
 	sortMatches(h.found)
 	s := snippet{text: p.text, matches: h.found, parts: p.parts, narrow: p.narrow}
-	return merge(s.matches), s.choose()
+	return mergeRanges(s.matches), s.choose()
 }
 
-// hashed is the words of a query in one language, by the hashes of their terms.
-type hashed struct {
+// hashMatcher matches a passage against the query words in one language, by term hash.
+type hashMatcher struct {
 	language string
-	maybe    [4]uint64 // a bit for the lowest byte of each
+	maybe    [4]uint64 // prefilter: a bit for the lowest byte of each hash
 	terms    []uint64
-	words    []match // of terms, without a range
+	words    []match // parallel to terms, without ranges
 }
 
-func (h *Highlighter) hashedIn(language string) *hashed {
-	for _, w := range h.hashed {
+func (h *Highlighter) hashMatcherFor(language string) *hashMatcher {
+	for _, w := range h.hashMatchers {
 		if w.language == language {
 			return w
 		}
 	}
 	words := h.wordsIn(language)
-	w := &hashed{language: language, terms: make([]uint64, 0, 2*len(words)), words: make([]match, 0, 2*len(words))}
-	for i, q := range slices.Backward(words) { // of two words that have one term, the later counts
+	w := &hashMatcher{language: language, terms: make([]uint64, 0, 2*len(words)), words: make([]match, 0, 2*len(words))}
+	for i, q := range slices.Backward(words) { // if two words share a term, the later one wins
 		for _, f := range q.forms {
 			term := maphash.String(termSeed, f.term)
 			w.maybe[term>>6&3] |= 1 << (term & 63)
 			w.terms, w.words = append(w.terms, term), append(w.words, match{word: i, weight: h.weightOf(q.word)})
 		}
 	}
-	h.hashed = append(h.hashed, w)
+	h.hashMatchers = append(h.hashMatchers, w)
 	return w
 }
 
-// matches appends where p has the words.
-func (w *hashed) matches(p *Passage, out []match) []match {
+// matches appends the matches in p.
+func (w *hashMatcher) matches(p *Passage, out []match) []match {
 	for i := 0; i < len(p.terms); i++ {
 		term := p.terms[i]
 		if w.maybe[term>>6&3]>>(term&63)&1 == 0 {
 			continue
 		}
 		if at := slices.Index(w.terms, term); at >= 0 {
-			m, spot := w.words[at], p.spots[i]
+			m, spot := w.words[at], p.spans[i]
 			m.Range = Range{int(spot.start), int(spot.end)}
 			out, i = append(out, m), i+int(spot.further)
 		}

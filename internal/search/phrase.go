@@ -6,31 +6,31 @@ import (
 	"slices"
 )
 
-// Texts reads chunks for a search that has phrases, in the order asked, with their
-// headings. A chunk that is not there any more has no text. No texts at all: they
-// cannot be read now, and phrases are not looked for.
+// Texts reads the text of chunks, including their headings, for phrase matching. The results are
+// in the order of chunks, and a chunk that no longer exists has empty text. A nil result means
+// that texts are unavailable, and phrases are then not matched.
 type Texts func(ctx context.Context, chunks []Hit) ([]string, error)
 
-// maxPhraseTexts is how many texts are read for the phrases of a search: those that
-// have all the words of one, the best by words first.
+// maxPhraseTexts limits the texts read for the phrases of one search. Candidates contain all words
+// of a phrase, and those with the best keyword scores are read.
 const maxPhraseTexts = 2000
 
 // phrase is a part of a query in quotation marks.
 type phrase struct {
-	text  string // as spelt
+	text  string // normalised as phraseText
 	words []wordTerm
 }
 
-// phrases narrows the search to the chunks that have most of the query's phrases. If
-// none has any, a query that asks for more is answered without them.
-func (r *run) phrases(ctx context.Context) error {
+// applyPhrases restricts the search to the chunks that contain the most of the query's phrases. If
+// no chunk contains any and the query has other words, the phrases are ignored.
+func (r *searchRun) applyPhrases(ctx context.Context) error {
 	if r.query.Texts == nil {
 		return nil
 	}
 	quoted, rest := cutQuotes(cutText(r.query.Text, MaxQueryBytes))
 	var list []phrase
 	for _, q := range quoted {
-		p := phrase{text: spell(q).text}
+		p := phrase{text: newPhraseText(q).text}
 		p.words = r.view.lookUp(phraseWords(q, r.view.languagesFor(r.query.Language)))
 		list = append(list, p)
 	}
@@ -40,12 +40,12 @@ func (r *run) phrases(ctx context.Context) error {
 	if err := r.words.read(ctx, len(r.words.unread)); err != nil {
 		return err
 	}
-	asked := r.having(list)
-	texts, err := r.query.Texts(ctx, asked.hits)
-	if err != nil || texts == nil && len(asked.hits) > 0 {
+	candidates := r.findPhraseCandidates(list)
+	texts, err := r.query.Texts(ctx, candidates.hits)
+	if err != nil || texts == nil && len(candidates.hits) > 0 {
 		return err
 	}
-	held := asked.holding(r.view, list, texts)
+	held := candidates.bestMatches(r.view, list, texts)
 	if len(held) == 0 {
 		r.result.Plan.NoPhrase = true
 		if hasWords(rest) {
@@ -56,8 +56,8 @@ func (r *run) phrases(ctx context.Context) error {
 	return nil
 }
 
-// phraseWords gives the words of a phrase, each of which a text must have to hold it. A
-// compound is one: its parts may stand there as one word.
+// phraseWords returns the words that a text must contain to match a phrase. A compound counts as
+// one word, because the text may have its parts joined.
 func phraseWords(quoted string, languages []string) []queryTerm {
 	var out []queryTerm
 	for _, w := range analyzeAll(quoted, languages) {
@@ -72,15 +72,15 @@ func phraseWords(quoted string, languages []string) []queryTerm {
 	return out
 }
 
-// asked is the chunks whose texts are read.
-type asked struct {
-	chunks []uint32 // of the view
+// phraseCandidates are the chunks whose texts are read for phrase matching.
+type phraseCandidates struct {
+	chunks []uint32 // numbered within the view
 	hits   []Hit
 }
 
-// having returns the allowed chunks that have all words of a phrase.
-func (r *run) having(list []phrase) asked {
-	var found []scored
+// findPhraseCandidates returns the allowed chunks that contain all words of some phrase.
+func (r *searchRun) findPhraseCandidates(list []phrase) phraseCandidates {
+	var found []scoredChunk
 	for i := range r.view.segs {
 		s := &r.view.segs[i]
 		any := newBitmap(s.seg.Chunks())
@@ -91,17 +91,17 @@ func (r *run) having(list []phrase) asked {
 		}
 		for c, ok := any.next(0); ok; c, ok = any.next(c + 1) {
 			if r.allowed[i] == nil || r.allowed[i].has(c) {
-				found = append(found, scored{chunk: s.base + c, score: r.words.of(s.base + c)})
+				found = append(found, scoredChunk{chunk: s.base + c, score: r.words.score(s.base + c)})
 			}
 		}
 	}
 	if len(found) > maxPhraseTexts {
-		slices.SortFunc(found, func(a, b scored) int {
-			return cmp.Or(cmp.Compare(b.score, a.score), r.view.order(a.chunk, b.chunk))
+		slices.SortFunc(found, func(a, b scoredChunk) int {
+			return cmp.Or(cmp.Compare(b.score, a.score), r.view.compareChunks(a.chunk, b.chunk))
 		})
 		found = found[:maxPhraseTexts]
 	}
-	var out asked
+	var out phraseCandidates
 	for _, f := range found {
 		c := candidate{chunk: f.chunk}
 		r.locate(&c)
@@ -139,18 +139,18 @@ func (s *segView) withAll(i int, words []wordTerm) bitmap {
 	return all
 }
 
-// holding returns the chunks that have the most phrases in their text, or in the name
-// or title of their document.
-func (a *asked) holding(v *View, list []phrase, texts []string) []uint32 {
+// bestMatches returns the chunks that contain the most phrases in their text, or in the name or
+// title of their document.
+func (a *phraseCandidates) bestMatches(v *View, list []phrase, texts []string) []uint32 {
 	most := 1
 	var out []uint32
 	for i, chunk := range a.chunks {
 		s := v.segmentOf(chunk)
 		doc := s.seg.docOf(chunk - s.base)
-		places := []spelt{spell(texts[i]), spell(s.seg.docs[doc].title), spell(s.seg.said[doc].Load().name)}
+		places := []phraseText{newPhraseText(texts[i]), newPhraseText(s.seg.docs[doc].title), newPhraseText(s.seg.descs[doc].Load().name)}
 		n := 0
 		for _, p := range list {
-			if slices.ContainsFunc(places, func(s spelt) bool { return len(s.find(p.text)) > 0 }) {
+			if slices.ContainsFunc(places, func(s phraseText) bool { return len(s.find(p.text)) > 0 }) {
 				n++
 			}
 		}
@@ -164,9 +164,9 @@ func (a *asked) holding(v *View, list []phrase, texts []string) []uint32 {
 	return out
 }
 
-// allowOnly takes all other chunks out of the search. What these have in common counts
-// as a word would, also where it is made of words that say nothing by themselves.
-func (r *run) allowOnly(chunks []uint32) {
+// allowOnly restricts the search to chunks. Their phrase match scores like a query word, even if
+// the phrase consists of stop words.
+func (r *searchRun) allowOnly(chunks []uint32) {
 	for i := range r.view.segs {
 		r.allowed[i] = newBitmap(r.view.segs[i].seg.Chunks())
 	}

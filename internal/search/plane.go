@@ -5,16 +5,16 @@ import (
 	"sync/atomic"
 )
 
-// plane is rows of int8, all of one length. They are in memory or in a [rowFile], and may
-// move there while they are read. Rows that cannot be read come as zeros, and
-// [View.Err] tells so from then on.
+// plane is a matrix of int8 rows. The rows are in memory or in a [rowFile], and may be spilled
+// while they are being read. Unreadable rows read as zeros, and [View.Err] reports the error from
+// then on.
 type plane struct {
 	stride int
 	memory atomic.Pointer[[]int8] // nil once the rows are in file
 	file   atomic.Pointer[rowFile]
 }
 
-// planeBlock is how many rows are read or written at a time where all of them are.
+// planeBlock is how many rows a sequential read or write handles at a time.
 const planeBlock = 256
 
 func newPlane(stride int, rows []int8) *plane {
@@ -33,7 +33,8 @@ func (p *plane) resident() []int8 {
 	return nil
 }
 
-// rows returns the rows [from, to), to be read only. They may lie in *buf, which grows as needed.
+// rows returns the rows [from, to), which must not be modified. They may be stored in *buf, which
+// grows as needed.
 func (p *plane) rows(from, to int, buf *[]int8) []int8 {
 	if rows := p.memory.Load(); rows != nil {
 		return (*rows)[from*p.stride : to*p.stride]
@@ -58,7 +59,7 @@ func (p *plane) dot(q []int16, from int, out []int32) {
 	})
 }
 
-// err tells why rows could not be read. p may be nil.
+// err returns the error that made rows unreadable. p may be nil.
 func (p *plane) err() error {
 	if p != nil {
 		if f := p.file.Load(); f != nil {
@@ -75,23 +76,24 @@ func (p *plane) grow() []int8 {
 	return (*rows)[len(*rows)-p.stride:]
 }
 
-// tighten gives back what a plane that is not shared yet has grown too much. p may be nil.
-func (p *plane) tighten() {
+// shrink frees the spare capacity of a plane that is not shared yet. p may be nil.
+func (p *plane) shrink() {
 	if rows := p.resident(); rows != nil {
-		*p.memory.Load() = tight(rows)
+		*p.memory.Load() = shrinkToFit(rows)
 	}
 }
 
-// tight returns x without room worth speaking of behind it. slices.Clip only hides that room.
-func tight[T any](x []T) []T {
+// shrinkToFit returns x without significant spare capacity. slices.Clip alone would hide that
+// capacity but not free it.
+func shrinkToFit[T any](x []T) []T {
 	if cap(x)-len(x) > len(x)/16+8 {
 		x = slices.Clone(x)
 	}
 	return slices.Clip(x)
 }
 
-// moveTo puts the rows into a file of s.
-func (p *plane) moveTo(s *scratch) error {
+// spillTo moves the rows to a file of s.
+func (p *plane) spillTo(s *spillStore) error {
 	f, err := s.create(p.stride)
 	if err != nil {
 		return err
@@ -100,17 +102,17 @@ func (p *plane) moveTo(s *scratch) error {
 		s.close(f.file)
 		return err
 	}
-	p.file.Store(f) // first: who finds no rows in memory finds the file
+	p.file.Store(f) // first, so that a reader that finds no rows in memory finds the file
 	p.memory.Store(nil)
 	return nil
 }
 
-// planeWriter makes a plane of a known size, in memory or straight in a file.
+// planeWriter builds a plane of a known size, in memory or directly in a file.
 type planeWriter struct {
 	stride int
-	rows   []int8   // not in file
+	rows   []int8   // not written to file yet
 	file   *rowFile // nil: all stays in memory
-	broken bool     // the file takes no more
+	broken bool     // a write to file has failed
 }
 
 func (w *planeWriter) write(rows []int8) {
@@ -119,7 +121,8 @@ func (w *planeWriter) write(rows []int8) {
 	}
 }
 
-// flush falls back on memory when the disk takes no more: the cap is worth less than the index.
+// flush writes the buffered rows. If the write fails they stay in memory: exceeding the limit is
+// better than losing the index.
 func (w *planeWriter) flush() {
 	if w.file == nil || w.broken {
 		return
@@ -131,21 +134,22 @@ func (w *planeWriter) flush() {
 
 func (w *planeWriter) finish() *plane {
 	if w.flush(); w.file == nil {
-		return newPlane(w.stride, tight(w.rows))
+		return newPlane(w.stride, shrinkToFit(w.rows))
 	}
 	p := &plane{stride: w.stride}
 	p.file.Store(w.file)
 	if w.broken {
 		all := make([]int8, 0, w.file.count*w.stride+len(w.rows))
 		if all = p.rows(0, w.file.count, &all); p.err() == nil {
-			w.file.of.close(w.file.file)
+			w.file.store.close(w.file.file)
 			return newPlane(w.stride, append(all, w.rows...))
 		}
 	}
 	return p
 }
 
-// blocks calls take with the rows [from, to) of a plane of v, some at a time. A nil plane has zeros.
+// blocks calls take with the rows [from, to) of a plane of v, one block at a time. A nil plane
+// reads as zeros.
 func (v *vectorSet) blocks(p *plane, from, to int, buf *[]int8, take func([]int8)) {
 	for ; from < to; from += planeBlock {
 		n := min(planeBlock, to-from)

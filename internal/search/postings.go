@@ -64,8 +64,8 @@ func (r *postingReader) next() bool {
 	return true
 }
 
-// validPostings tells whether a list read from outside is well-formed, not empty
-// and names only chunks below n.
+// validPostings reports whether an untrusted list is well-formed, is not empty and refers only to
+// chunks below n.
 func validPostings(list []byte, n int) bool {
 	count, size := binary.Uvarint(list)
 	if size <= 0 || count == 0 || count > uint64(n) {

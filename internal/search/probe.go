@@ -10,31 +10,31 @@ import (
 )
 
 const (
-	// A filter that lets at most narrowRows × the root of the number of vectors through has these
-	// all compared, which is quicker than to read the codes of the others in vain.
-	narrowRows = 35
+	// If a filter allows at most flatScanFactor × √(vectors) rows, all of them are compared. That
+	// is faster than reading the codes of excluded rows.
+	flatScanFactor = 35
 
-	shortlistRows = 0.6 // × the root of the number of vectors, at least
-	widenBy       = 4   // a shortlist that was too short
-	widenedTimes  = 2
+	shortlistFactor = 0.6 // minimum shortlist, × √(vectors)
+	widenBy         = 4   // factor for a shortlist that was too short
+	maxWidenings    = 2
 
-	// See lead. To score some more chunks is cheap; to read the codes again is not.
-	safeLead  = 2
-	leastLead = 0.75
+	// These are thresholds for lead. Scoring more chunks is cheap; reading the codes again is not.
+	safeLead = 2
+	minLead  = 0.75
 )
 
-// probed says what a search by codes has read.
-type probed struct{ codes, visited, clusters int }
+// probeStats counts what a search over codes has read.
+type probeStats struct{ codes, visited, clusters int }
 
 // run returns the limit nearest chunks, best first. The first n of them are the
 // true nearest when s.exact is set.
-func (s *scan) run(ctx context.Context, limit, n int) ([]nearest, error) {
-	narrow := int(narrowRows * math.Sqrt(float64(s.vectors)))
-	if s.vectors <= provenUpTo || s.allowed <= max(narrow, 2*widenBy*limit) {
+func (s *scan) run(ctx context.Context, limit, n int) ([]neighbor, error) {
+	narrow := int(flatScanFactor * math.Sqrt(float64(s.vectors)))
+	if s.vectors <= maxExactVectors || s.allowed <= max(narrow, 2*widenBy*limit) {
 		return s.flat(ctx, limit, n)
 	}
-	probes, uncoded := s.divide()
-	var found []nearest
+	probes, uncoded := s.splitByCodes()
+	var found []neighbor
 	for _, p := range probes {
 		near, err := p.run(ctx, limit, n)
 		if err != nil {
@@ -43,10 +43,10 @@ func (s *scan) run(ctx context.Context, limit, n int) ([]nearest, error) {
 		found = append(found, near...)
 	}
 	if found = s.bestOf(found); len(found) < limit {
-		s.probed = probed{}
+		s.probeStats = probeStats{}
 		return s.flat(ctx, limit, n)
 	}
-	top, err := uncoded.pass(ctx, limit, found[limit-1].cosine-uncoded.slack())
+	top, err := uncoded.pass(ctx, limit, found[limit-1].cosine-uncoded.errorBound())
 	if err != nil {
 		return nil, err
 	}
@@ -58,17 +58,18 @@ func (s *scan) run(ctx context.Context, limit, n int) ([]nearest, error) {
 	return found[:limit], nil
 }
 
-// divide makes a probe for each vector of the query that meets codes, and a scan of the rest.
-func (s *scan) divide() (probes []*probe, uncoded *scan) {
+// splitByCodes returns a probe for each query vector whose sets have codes, and a scan of the
+// remaining sets.
+func (s *scan) splitByCodes() (probes []*probe, uncoded *scan) {
 	uncoded = &scan{scanners: s.scanners, view: s.view}
 	for i := range s.sources {
 		src := &s.sources[i]
 		switch {
-		case src.open == 0:
+		case src.allowedRows == 0:
 		case src.set.codes == nil:
 			uncoded.sources = append(uncoded.sources, *src)
 			uncoded.vectors += len(src.set.chunks)
-			uncoded.allowed += src.open
+			uncoded.allowed += src.allowedRows
 		default:
 			if len(probes) == 0 || probes[len(probes)-1].query != src.query {
 				probes = append(probes, &probe{scan: s, query: src.query})
@@ -84,14 +85,14 @@ type probe struct {
 	scan    *scan
 	query   *queryVector
 	parts   []codes.Part
-	sources []int32 // of the scan, by part
+	sources []int32 // index of each part's source in the scan
 	vectors int
-	chunks  int // that the vectors stretch over
+	chunks  int // that the vectors span
 }
 
 func (p *probe) add(source int) {
 	src := &p.scan.sources[source]
-	part, allowed, chunks := codes.Part{Set: src.set.codes, Allowed: src.open}, src.allowed, src.set.chunks
+	part, allowed, chunks := codes.Part{Set: src.set.codes, Allowed: src.allowedRows}, src.allowed, src.set.chunks
 	if allowed != nil {
 		part.Allows = func(row int) bool { return allowed.has(chunks[row]) }
 	}
@@ -100,35 +101,35 @@ func (p *probe) add(source int) {
 	p.chunks += min(len(chunks), int(chunks[len(chunks)-1]-chunks[0])+1)
 }
 
-// run scores chunks of a shortlist exactly, and of a longer one if that was too short.
-func (p *probe) run(ctx context.Context, limit, n int) ([]nearest, error) {
+// run scores a shortlist exactly, and retries with a longer one if it was too short.
+func (p *probe) run(ctx context.Context, limit, n int) ([]neighbor, error) {
 	s, query := p.scan, codes.NewQuery(p.query.values, p.query.scale)
 	least := max(limit, DefaultCandidates, 2*n)
-	// Some windows of a chunk come together, seldom all.
+	// A shortlist often has several windows of one chunk, but seldom all.
 	rows := int(1.25 * float64(least) * math.Sqrt(float64(p.vectors)/float64(p.chunks)))
-	// The more vectors there are, the closer they stand behind the nearest.
-	rows = max(rows, int(shortlistRows*math.Sqrt(float64(s.allowed))))
+	// With more vectors, the runners-up are closer to the nearest.
+	rows = max(rows, int(shortlistFactor*math.Sqrt(float64(s.allowed))))
 	for widened := 0; ; rows, widened = rows*widenBy, widened+1 {
 		list, err := query.Search(ctx, p.parts, min(rows, p.vectors))
 		if err != nil {
 			return nil, err
 		}
 		found, enough := s.scoreEnough(p.chunksOf(list.Candidates), least, n)
-		s.probed.codes += list.Read
-		if enough || len(list.Candidates) < rows || widened >= widenedTimes && len(found) >= limit {
-			s.probed.visited += list.Visited
-			s.probed.clusters += list.Clusters
+		s.probeStats.codes += list.Read
+		if enough || len(list.Candidates) < rows || widened >= maxWidenings && len(found) >= limit {
+			s.probeStats.visited += list.Visited
+			s.probeStats.clusters += list.Clusters
 			return found, nil
 		}
 	}
 }
 
-// chunksOf returns the chunks that candidates are windows of, each with its best estimate.
-func (p *probe) chunksOf(candidates []codes.Candidate) []scored {
-	items := make([]scored, len(candidates))
+// chunksOf maps candidate windows to their chunks, each with its best estimate.
+func (p *probe) chunksOf(candidates []codes.Candidate) []scoredChunk {
+	items := make([]scoredChunk, len(candidates))
 	for i, c := range candidates {
 		src := &p.scan.sources[p.sources[c.Part]]
-		items[i] = scored{score: c.Estimate, chunk: src.base + src.set.chunks[c.Row], source: p.sources[c.Part], at: c.Row}
+		items[i] = scoredChunk{score: c.Estimate, chunk: src.base + src.set.chunks[c.Row], source: p.sources[c.Part], at: c.Row}
 	}
 	first, seen := items[:0], newChunkSet(len(items))
 	for _, item := range items {
@@ -139,19 +140,19 @@ func (p *probe) chunksOf(candidates []codes.Candidate) []scored {
 	return first
 }
 
-// scoreEnough scores the first least items, and more until the rest is unlikely to have one of
-// the n nearest. It returns false when it ran out of items before.
-func (s *scan) scoreEnough(items []scored, least, n int) ([]nearest, bool) {
+// scoreEnough scores the first least items, and continues until the rest is unlikely to contain
+// one of the n nearest. It returns false if it ran out of items first.
+func (s *scan) scoreEnough(items []scoredChunk, least, n int) ([]neighbor, bool) {
 	found := s.score(items[:min(least, len(items))])
 	for len(found) < len(items) && lead(items, found, n) <= safeLead {
 		found = append(found, s.score(items[len(found):min(len(found)*3/2, len(items))])...)
 	}
-	return found, len(found) < len(items) || len(found) >= least && lead(items, found, n) > leastLead
+	return found, len(found) < len(items) || len(found) >= least && lead(items, found, n) > minLead
 }
 
-// lead tells how far the n-th best cosine lies above the last estimate that was checked, in
-// units of how far off these estimates were.
-func lead(items []scored, found []nearest, n int) float64 {
+// lead returns how far the n-th best cosine lies above the last checked estimate, in units of the
+// estimates' root mean square error.
+func lead(items []scoredChunk, found []neighbor, n int) float64 {
 	cosines, squares := make([]float32, len(found)), 0.0
 	for i, f := range found {
 		off := float64(f.cosine - items[i].score)
@@ -162,14 +163,14 @@ func lead(items []scored, found []nearest, n int) float64 {
 	return float64(cosines[len(found)-n]-items[len(found)-1].score) / typical
 }
 
-// account tells a plan which way the scan took.
-func (s *scan) account(plan *Plan) {
-	plan.Vectors, plan.Codes, plan.Rescored = s.compared, s.probed.codes, s.rescored
+// fillPlan records the scan's strategy and counters in plan.
+func (s *scan) fillPlan(plan *Plan) {
+	plan.Vectors, plan.Codes, plan.Rescored = s.compared, s.probeStats.codes, s.rescored
 	plan.Exact, plan.Goroutines = s.exact, s.workers
 	switch {
 	case plan.Codes > 0:
 		plan.Why = fmt.Sprintf("%d vectors are too many to compare: 1-bit codes of the nearest %d of %d clusters, candidates rescored",
-			s.vectors, s.probed.visited, s.probed.clusters)
+			s.vectors, s.probeStats.visited, s.probeStats.clusters)
 	case plan.Exact:
 		plan.Why = "flat scan of all vectors, candidates rescored at 16 bits, proven by the error bound"
 	default:

@@ -7,30 +7,30 @@ import (
 	"sort"
 )
 
-// lookCost is how many postings are read in the time of one look at a chunk in a list.
-const lookCost = 24
+// lookupCost is the cost of looking up one chunk in a list, in postings read.
+const lookupCost = 24
 
-// roundingRoom widens bounds by more than sums of 32-bit numbers can be off.
-const roundingRoom = 1.001
+// roundingSlack widens bounds by more than the rounding error of float32 sums.
+const roundingSlack = 1.001
 
-// wordScores finds the best chunks by BM25 without reading the lists of frequent words, where it
-// can (MaxScore). Words are read from the rarest on. Once all that are left cannot lift a chunk
-// from nothing to among the best, they are only looked up for the chunks that are near enough.
+// wordScores finds the best chunks by BM25, and skips the lists of frequent words where it can
+// (MaxScore). It reads the words rarest first. Once the remaining words cannot lift an unscored
+// chunk into the top, they are only looked up for the chunks that are close enough.
 //
-// Read or looked up, a score is the same sum in the same order, and so the same to the last bit.
+// Reading and looking up add the same values in the same order, so scores are bit-identical.
 type wordScores struct {
 	view           *View
 	sums           *accumulator // of the words that were read
 	unread         []unreadWord
 	fixed, perTerm float32
-	postings       int // read
+	postings       int // read so far
 }
 
 type unreadWord struct {
-	lists    []wordList // by segment
-	weight   float32
-	postings int
-	rest     float32 // the most that this word and those after it add to a score
+	lists        []wordList // by segment
+	weight       float32
+	postings     int
+	maxRemaining float32 // upper bound of what this word and the later ones add to a score
 }
 
 func (v *View) scoreWords(terms []wordTerm, sums *accumulator) *wordScores {
@@ -49,7 +49,7 @@ func (v *View) scoreWords(terms []wordTerm, sums *accumulator) *wordScores {
 				seg, shares = l.seg, 0
 			}
 			shares += l.share
-			u.rest = max(u.rest, u.weight*shares)
+			u.maxRemaining = max(u.maxRemaining, u.weight*shares)
 			u.postings += postingCount(l.list)
 		}
 		for _, n := range terms[i].named {
@@ -61,7 +61,7 @@ func (v *View) scoreWords(terms []wordTerm, sums *accumulator) *wordScores {
 	}
 	slices.SortStableFunc(w.unread, func(a, b unreadWord) int { return cmp.Compare(b.weight, a.weight) })
 	for i := len(w.unread) - 2; i >= 0; i-- {
-		w.unread[i].rest += w.unread[i+1].rest
+		w.unread[i].maxRemaining += w.unread[i+1].maxRemaining
 	}
 	return w
 }
@@ -88,57 +88,59 @@ func (w *wordScores) read(ctx context.Context, n int) error {
 }
 
 // best returns the limit best chunks that are allowed and have a score, in no order.
-func (w *wordScores) best(ctx context.Context, allowed []bitmap, limit int) ([]scored, error) {
+func (w *wordScores) best(ctx context.Context, allowed []bitmap, limit int) ([]scoredChunk, error) {
 	for len(w.unread) > 0 {
 		if w.maySkip(allowed, limit) {
-			return w.bestByLooks(allowed, limit), nil
+			return w.bestByLookups(allowed, limit), nil
 		}
 		if err := w.read(ctx, 1); err != nil {
 			return nil, err
 		}
 	}
-	near, floor := w.leading(w.sums.touched[:w.sums.n], allowed, limit, 0)
+	near, floor := w.contenders(w.sums.touched[:w.sums.n], allowed, limit, 0)
 	return w.view.cutAt(near, floor, limit), nil
 }
 
-// maySkip tells that no chunk without a sum can be among the best, and that looks seem quicker
-// than to read on. It costs little beside the next list: the best of all are at least as good as
-// the best of the first chunks, those of the rarest words, and a sample says how many are near.
+// maySkip reports whether no unscored chunk can reach the top, and lookups seem faster than
+// reading on. The check is cheap compared with reading the next list. The best chunks of the
+// rarest words give a lower bound for the top scores, and a sample estimates how many chunks are
+// close to it.
 func (w *wordScores) maySkip(allowed []bitmap, limit int) bool {
 	const samples = 128
 	next, a := &w.unread[0], w.sums
-	if next.postings < limit*lookCost {
+	if next.postings < limit*lookupCost {
 		return false
 	}
-	_, floor := w.leading(a.touched[:min(a.n, next.postings/8)], allowed, limit, 0)
-	if next.rest*roundingRoom >= floor {
+	_, floor := w.contenders(a.touched[:min(a.n, next.postings/8)], allowed, limit, 0)
+	if next.maxRemaining*roundingSlack >= floor {
 		return false
 	}
 	near, step := 0, 1+a.n/samples
 	for i := step / 2; i < a.n; i += step {
-		if a.scores[a.touched[i]]+next.rest >= floor {
+		if a.scores[a.touched[i]]+next.maxRemaining >= floor {
 			near += step
 		}
 	}
-	return near*lookCost <= next.postings
+	return near*lookupCost <= next.postings
 }
 
-func (w *wordScores) bestByLooks(allowed []bitmap, limit int) []scored {
-	near, floor := w.leading(w.sums.touched[:w.sums.n], allowed, limit, w.unread[0].rest)
-	top := newHighest(limit)
+func (w *wordScores) bestByLookups(allowed []bitmap, limit int) []scoredChunk {
+	near, floor := w.contenders(w.sums.touched[:w.sums.n], allowed, limit, w.unread[0].maxRemaining)
+	top := newScoreHeap(limit)
 	for i := range near {
-		near[i].score = w.reaching(near[i].chunk, max(floor, top.floor()))
+		near[i].score = w.scoreIfAbove(near[i].chunk, max(floor, top.floor()))
 		top.offer(near[i].score)
 	}
 	return w.view.cutAt(near, top.floor(), limit)
 }
 
-// leading returns the lowest of the limit best sums of allowed chunks, 0 if there are fewer, and
-// the chunks that may reach it with so much more. They are valid until the next call.
-func (w *wordScores) leading(chunks []uint32, allowed []bitmap, limit int, more float32) (near []scored, floor float32) {
-	v, a, top := w.view, w.sums, newHighest(limit)
+// contenders returns the lowest of the limit best sums of allowed chunks, or 0 if there are fewer.
+// It also returns the chunks that could reach that floor by gaining more. They are valid until the
+// next call.
+func (w *wordScores) contenders(chunks []uint32, allowed []bitmap, limit int, more float32) (near []scoredChunk, floor float32) {
+	v, a, top := w.view, w.sums, newScoreHeap(limit)
 	near, least := a.near[:0], float32(0)
-	at := 0 // the segment that the last chunk was in: lists go segment by segment
+	at := 0 // segment of the previous chunk: lists are ordered by segment
 	for _, c := range chunks {
 		score := a.scores[c]
 		if score <= least {
@@ -148,25 +150,25 @@ func (w *wordScores) leading(chunks []uint32, allowed []bitmap, limit int, more 
 			at = v.segmentAt(c)
 		}
 		if allowed[at] == nil || allowed[at].has(c-v.segs[at].base) {
-			near = append(near, scored{score: score, chunk: c})
+			near = append(near, scoredChunk{score: score, chunk: c})
 			top.offer(score)
-			least = max(0, top.floor()/roundingRoom-more)
+			least = max(0, top.floor()/roundingSlack-more)
 		}
 	}
 	a.near = near
-	return slices.DeleteFunc(near, func(s scored) bool { return s.score <= least }), top.floor()
+	return slices.DeleteFunc(near, func(s scoredChunk) bool { return s.score <= least }), top.floor()
 }
 
-// of returns the score of any chunk.
-func (w *wordScores) of(chunk uint32) float32 { return w.reaching(chunk, 0) }
+// score returns the score of any chunk.
+func (w *wordScores) score(chunk uint32) float32 { return w.scoreIfAbove(chunk, 0) }
 
-// reaching returns the score of a chunk, or 0 as soon as it is certain to be below floor.
-func (w *wordScores) reaching(chunk uint32, floor float32) float32 {
+// scoreIfAbove returns the score of a chunk, or 0 as soon as it is certain to be below floor.
+func (w *wordScores) scoreIfAbove(chunk uint32, floor float32) float32 {
 	score, seg := w.sums.scores[chunk], w.view.segmentAt(chunk)
 	s := &w.view.segs[seg]
 	for i := range w.unread {
 		u := &w.unread[i]
-		if (score+u.rest)*roundingRoom < floor {
+		if (score+u.maxRemaining)*roundingSlack < floor {
 			return 0
 		}
 		first := sort.Search(len(u.lists), func(j int) bool { return u.lists[j].seg >= seg })
@@ -176,16 +178,16 @@ func (w *wordScores) reaching(chunk uint32, floor float32) float32 {
 				l.skips = s.seg.terms.skipsOf(l.term)
 			}
 			if f := frequencyIn(l.list, l.skips, chunk-s.base); f > 0 {
-				score += worth(u.weight*l.share, float32(f), w.fixed, w.perTerm, s.seg.lengths[chunk-s.base])
+				score += termScore(u.weight*l.share, float32(f), w.fixed, w.perTerm, s.seg.lengths[chunk-s.base])
 			}
 		}
 	}
 	return score
 }
 
-// cutAt returns the chunks above floor, and of those on it the first in the view's order, up to limit.
-func (v *View) cutAt(near []scored, floor float32, limit int) []scored {
-	best, equal := make([]scored, 0, min(limit, len(near))), near[:0]
+// cutAt returns up to limit chunks: those above floor, then those equal to it in the view's order.
+func (v *View) cutAt(near []scoredChunk, floor float32, limit int) []scoredChunk {
+	best, equal := make([]scoredChunk, 0, min(limit, len(near))), near[:0]
 	for _, s := range near {
 		if s.score > floor {
 			best = append(best, s)
@@ -196,22 +198,22 @@ func (v *View) cutAt(near []scored, floor float32, limit int) []scored {
 	if len(best)+len(equal) <= limit {
 		return append(best, equal...)
 	}
-	for _, p := range v.firstPlaces(equal, limit-len(best)) {
-		best = append(best, scored{score: floor, chunk: p.chunk})
+	for _, p := range v.firstPositions(equal, limit-len(best)) {
+		best = append(best, scoredChunk{score: floor, chunk: p.chunk})
 	}
 	return best
 }
 
-// firstPlaces returns the first n of chunks in the view's order. Most are told by one comparison.
-func (v *View) firstPlaces(chunks []scored, n int) []place {
-	first := make([]place, 0, 2*n)
-	var last place // of the n first so far
+// firstPositions returns the first n of chunks in the view's order. Most chunks need only one comparison.
+func (v *View) firstPositions(chunks []scoredChunk, n int) []chunkPosition {
+	first := make([]chunkPosition, 0, 2*n)
+	var last chunkPosition // of the first n so far
 	cut := func() {
-		slices.SortFunc(first, place.compare)
+		slices.SortFunc(first, chunkPosition.compare)
 		first = first[:min(n, len(first))]
 	}
 	for _, s := range chunks {
-		if p := v.placeOf(s.chunk); last.document == "" || p.compare(last) < 0 {
+		if p := v.positionOf(s.chunk); last.document == "" || p.compare(last) < 0 {
 			first = append(first, p)
 		}
 		if len(first) == 2*n {
@@ -223,15 +225,15 @@ func (v *View) firstPlaces(chunks []scored, n int) []place {
 	return first
 }
 
-// highest is a heap of the highest scores, which begins full of zeros. Unlike [topK] it need not
-// tell equals apart, of which words make many.
-type highest []float32
+// scoreHeap is a min-heap of the highest scores, initially all zeros. Unlike [topK] it does not
+// break ties, which are frequent in keyword scores.
+type scoreHeap []float32
 
-func newHighest(limit int) highest { return make(highest, limit) }
+func newScoreHeap(limit int) scoreHeap { return make(scoreHeap, limit) }
 
-func (h highest) floor() float32 { return h[0] }
+func (h scoreHeap) floor() float32 { return h[0] }
 
-func (h highest) offer(score float32) {
+func (h scoreHeap) offer(score float32) {
 	if score <= h[0] {
 		return
 	}

@@ -9,25 +9,25 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// Mode says which lists a search uses. Numbers as in granary.v1.SearchMode.
+// Mode selects keyword, semantic or hybrid search. The values match granary.v1.SearchMode.
 type Mode uint8
 
 // The modes. The zero Mode means ModeHybrid.
 const (
-	ModeHybrid  Mode = 1 // words and vectors, fused
-	ModeVector  Mode = 2 // vectors alone
-	ModeKeyword Mode = 3 // words alone
+	ModeHybrid  Mode = 1 // keyword and semantic search, fused
+	ModeVector  Mode = 2 // semantic search only
+	ModeKeyword Mode = 3 // keyword search only
 )
 
-// Fusion says how two lists become one. Numbers as in granary.v1.Fusion.
+// Fusion selects how the keyword and vector candidates are combined. The values match granary.v1.Fusion.
 type Fusion uint8
 
 // The fusions. The zero Fusion means FusionConvex.
 const (
-	// FusionConvex is w × bm25/Σ(idf·(k1+1)) + (1−w) × cosine: both parts lie in
-	// 0..1 whatever else was found, so scores of two searches compare.
+	// FusionConvex is w × bm25/Σ(idf·(k1+1)) + (1−w) × cosine. Both parts lie in 0..1 regardless
+	// of the other candidates, so scores are comparable across searches.
 	FusionConvex Fusion = 1
-	// FusionReciprocalRank is w × 61/(60+rank by words) + (1−w) × 61/(60+rank by vectors).
+	// FusionReciprocalRank is w × 61/(60+keyword rank) + (1−w) × 61/(60+vector rank).
 	FusionReciprocalRank Fusion = 2
 )
 
@@ -43,24 +43,24 @@ const (
 // ErrInvalidQuery is the cause of every error about a query itself.
 var ErrInvalidQuery = errors.New("search: invalid query")
 
-// Query asks one question.
+// Query is a search request.
 type Query struct {
-	Text          string                 // the question's words, at most MaxQueryBytes are read
+	Text          string                 // at most MaxQueryBytes are read
 	Language      string                 // ISO 639-1 of Text, "" when unknown
-	Vectors       []pipeline.QueryVector // the question embedded, one per space it is known in
-	Second        []float32              // the question as the second model embeds it; nil: candidates are scored once
-	Scaled        bool                   // Vectors are of the built-in model, whose cosines are known to say how well a chunk answers
+	Vectors       []pipeline.QueryVector // the query's embeddings, one per space
+	Second        []float32              // the query's embedding by the rescoring model; nil: no rescoring
+	Scaled        bool                   // Vectors come from the built-in model, whose cosines are calibrated
 	Mode          Mode
 	Fusion        Fusion
 	TopN          int      // hits wanted, 0 = DefaultTopN
 	Candidates    int      // taken from each list before fusion, 0 = DefaultCandidates
-	KeywordWeight *float64 // w, 0..1; nil: chosen for the question in convex fusion, else DefaultKeywordWeight
+	KeywordWeight *float64 // w, 0..1; nil: chosen per query in convex fusion, else DefaultKeywordWeight
 	MinScore      float64  // hits below are dropped
-	Diversity     float64  // by how much each further chunk of a document counts less, 0..1
+	Diversity     float64  // penalty for further similar chunks of a document, 0..1
 	Filter        *Filter  // nil: everything
 	Explain       bool     // fill Plan.Terms
-	Texts         Texts    // reads chunks to look for phrases in; nil: quotation marks mean nothing
-	Outside       Outside  // has the vectors; nil: the index does
+	Texts         Texts    // reads chunks for phrase matching; nil: quotation marks are ignored
+	Outside       Outside  // searches an external vector store; nil: the index has the vectors
 }
 
 // complete checks q and fills the defaults; errors wrap [ErrInvalidQuery].
@@ -114,14 +114,14 @@ func (q Query) complete() (Query, error) {
 // Result answers a [Query].
 type Result struct {
 	Hits       []Hit              // best first
-	Doubtful   bool               // no chunk seems to answer the question
+	Doubtful   bool               // low confidence: no chunk seems to answer the query
 	Candidates int                // chunks that were scored by both lists
 	Revision   uint64             // of the view that answered
-	Weights    map[string]float64 // of the question's words, for a [Highlighter]
+	Weights    map[string]float64 // of the query words, for a [Highlighter]
 	Plan       Plan
-	view       *View       // that answered
-	words      []queryTerm // of the question
-	languages  []string    // in which they were analysed; nil: they were not
+	view       *View       // the view that was searched
+	words      []queryTerm // the analysed query
+	languages  []string    // in which words were analysed; nil: no analysis
 }
 
 // Hit refers to one chunk.
@@ -133,10 +133,10 @@ type Hit struct {
 	Page       int // 1-based, 0 when the format has none
 	Score      float64
 	Parts      Parts
-	chunk      uint32 // of the view
+	chunk      uint32 // numbered within the view
 }
 
-// Parts says what a hit's score is made of.
+// Parts are the components of a hit's score.
 type Parts struct {
 	BM25      float64        // raw, k1 1.2, b 0.75
 	Keyword   float64        // BM25 / Σ(idf·(k1+1)) over the query's words, 0..1
@@ -146,35 +146,35 @@ type Parts struct {
 	Window    int            // index of the best window in the chunk
 }
 
-// The reasons why a search was answered with less than its mode asked for.
+// The reasons why a search could not use the requested mode.
 const (
 	ReasonNoQueryVectors = "NO_QUERY_VECTORS" // the query was not embedded
 	ReasonNoVectors      = "NO_VECTORS"       // no chunk has a vector in a space of the query yet
 	ReasonNoWords        = "NO_WORDS"         // the query has no words
 )
 
-// Plan says how an answer came about.
+// Plan describes how a search was executed.
 type Plan struct {
-	Mode              Mode   // the mode carried out
-	Reason            string // why it is not the one asked for, "" when it is
+	Mode              Mode   // the mode actually used
+	Reason            string // why Mode differs from the requested one; "" if it does not
 	Exact             bool   // the vector list's first TopN are proven to be the nearest
-	Why               string // in words
+	Why               string // human-readable strategy
 	Kernel            string // "avx2", "neon" or "go"
 	Segments          int
 	Chunks            int     // live
-	Allowed           int     // of those, chunks that the filter lets through
+	Allowed           int     // live chunks that match the filter
 	Postings          int     // read
 	Vectors           int     // scanned
-	Codes             int     // of vectors, read in their stead
+	Codes             int     // 1-bit codes read instead of vectors
 	Rescored          int     // chunks scored with both planes
 	Goroutines        int     // that scanned
-	Asked             int     // times that vectors outside of the index were asked
-	KeywordWeight     float64 // of words, in convex fusion
+	Asked             int     // requests to the external vector store
+	KeywordWeight     float64 // in convex fusion
 	KeywordCandidates int
 	VectorCandidates  int
-	NoPhrase          bool // the query has phrases, and no chunk has one
-	Pending           int  // candidates by words that have no vector in a space of the query
-	Second            int  // candidates that the second model scored, too
+	NoPhrase          bool // the query has phrases, and no chunk contains one
+	Pending           int  // keyword candidates that have no vector in a space of the query
+	Second            int  // candidates scored by the rescoring model
 
 	AnalyzeTime, FilterTime, KeywordTime, VectorTime, FuseTime time.Duration
 
@@ -185,6 +185,6 @@ type Plan struct {
 type TermPlan struct {
 	Word   string
 	Forms  []string // as indexed, one per language of the index at most
-	Chunks int      // that hold it, not-yet-merged dead ones included
+	Chunks int      // that contain it, including dead ones not yet merged away
 	IDF    float64
 }

@@ -6,22 +6,22 @@ import (
 	"unicode/utf8"
 )
 
-// quotes gives the marks that may end what a mark begins, in the languages that use it.
-var quotes = map[rune]string{
+// closingQuotes maps an opening quotation mark to the marks that may close it, in any language.
+var closingQuotes = map[rune]string{
 	'"': `"`, '＂': `＂`, '\'': `'`, '〝': `〞〟`,
 	'“': `”“"`, '”': `”`, '„': `“”"`, '‘': `’‘`, '’': `’`, '‚': `‘’`,
 	'«': `»`, '»': `«»`, '‹': `›`, '›': `‹›`,
 	'「': `」`, '『': `』`, '《': `》`, '〈': `〉`,
 }
 
-// cutQuotes returns what a query has in quotation marks, and the rest.
+// cutQuotes splits a query into its quoted phrases and the rest.
 func cutQuotes(query string) (quoted []string, rest string) {
 	var other strings.Builder
-	word := false // the character before is of a word: a mark here is an apostrophe, or inches
+	word := false // the previous character is part of a word, so a mark here is an apostrophe or an inch sign
 	for i := 0; i < len(query); {
 		r, size := decode(query, i)
-		if ends := quotes[r]; ends != "" && (!word || r >= 0x3000) {
-			if to, after := closing(query, i+size, ends); to > 0 && hasWords(query[i+size:to]) {
+		if ends := closingQuotes[r]; ends != "" && (!word || r >= 0x3000) {
+			if to, after := findClosingQuote(query, i+size, ends); to > 0 && hasWords(query[i+size:to]) {
 				quoted = append(quoted, query[i+size:to])
 				other.WriteByte(' ')
 				i, word = after, false
@@ -35,9 +35,9 @@ func cutQuotes(query string) (quoted []string, rest string) {
 	return quoted, other.String()
 }
 
-// closing returns where the first of the marks stands that ends a quotation begun
-// before start, and what follows it; 0 if none does.
-func closing(query string, start int, marks string) (at, after int) {
+// findClosingQuote returns the position of the first of marks that closes a quotation opened
+// before start, and the position after it. It returns zeros if there is none.
+func findClosingQuote(query string, start int, marks string) (at, after int) {
 	for i := start; i < len(query); {
 		r, size := decode(query, i)
 		if strings.ContainsRune(marks, r) && i > start {
@@ -62,30 +62,30 @@ func hasWords(text string) bool {
 	return strings.ContainsFunc(text, func(r rune) bool { class := classOf(r); return class != classBreak && class != classSkip })
 }
 
-// spelt is a text as phrases are compared with it: in small letters, without accents
-// and what stands between words, but between numbers. So hyphens and line ends do not
-// matter, and no word is taken for a part of another one.
-type spelt struct {
+// phraseText is a text normalised for phrase matching: lower case, without accents, and without
+// separators except between numbers. So hyphens and line breaks do not matter. Word boundaries are
+// kept in words, so that a word never matches a part of another.
+type phraseText struct {
 	text  string
-	words []spot // in order
+	words []wordSpan // in order
 }
 
-// spot is a word: where it stands in the spelt text, and in the text itself.
-type spot struct {
+// wordSpan locates a word in the normalised text and in the original text.
+type wordSpan struct {
 	at, end int
 	in      Range
 }
 
-func spell(text string) spelt {
+func newPhraseText(text string) phraseText {
 	var b strings.Builder
-	var out spelt
+	var out phraseText
 	add := func(word string, in Range) {
 		if n := b.Len(); n > 0 && isDigit(word[0]) && isDigit(b.String()[n-1]) {
 			b.WriteByte(' ')
 		}
 		at := b.Len()
 		b.WriteString(word)
-		out.words = append(out.words, spot{at, b.Len(), in})
+		out.words = append(out.words, wordSpan{at, b.Len(), in})
 	}
 	t := tokenizer{emit: func(t token) {
 		switch {
@@ -94,7 +94,7 @@ func spell(text string) spelt {
 			_, length := utf8.DecodeRuneInString(text[t.start:])
 			add(string(t.text[:size]), Range{t.start, t.start + length})
 		case t.counted:
-			if word := unaccented(string(t.text)); word != "" {
+			if word := stripAccents(string(t.text)); word != "" {
 				add(word, Range{t.start, t.end})
 			}
 		}
@@ -104,8 +104,8 @@ func spell(text string) spelt {
 	return out
 }
 
-// find returns where the words of phrase stand one after another.
-func (s *spelt) find(phrase string) []Range {
+// find returns the ranges where the words of phrase occur consecutively.
+func (s *phraseText) find(phrase string) []Range {
 	var out []Range
 	for i := 0; i < len(s.words); i++ {
 		first := s.words[i]

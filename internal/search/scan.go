@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	scanBlock    = 256    // rows per call of the kernel
-	scanTask     = 16_384 // rows a goroutine takes at a time
-	scoreAhead   = 3      // rows that are on their way from memory while one is scored
-	parallelFrom = 50_000 // vectors worth more than one goroutine: ~1 ms of scanning
-	provenUpTo   = 40_000 // vectors that are all compared, with a second pass to prove the answer exact
+	scanBlock          = 256    // rows per call of the kernel
+	scanTask           = 16_384 // rows a goroutine takes at a time
+	prefetchDistance   = 3      // rows prefetched while one is scored
+	minParallelVectors = 50_000 // vectors worth more than one goroutine: ~1 ms of scanning
+	maxExactVectors    = 40_000 // up to this many vectors, all are compared and a second pass proves the result exact
 )
 
-// Scanners is an allowance of extra goroutines for large scans, shared by all
-// indexes of a node: a scan takes what is free at its start and never waits.
+// Scanners is an allowance of extra goroutines for large scans, shared by all indexes of a node. A
+// scan takes those that are free when it starts, and never waits.
 type Scanners struct{ free atomic.Int64 }
 
-// NewScanners allows n extra goroutines; a node gives its number of cores less
-// those that should stay free for other work.
+// NewScanners allows n extra goroutines. A node passes its number of cores, minus those reserved
+// for other work.
 func NewScanners(n int) *Scanners {
 	s := &Scanners{}
 	s.free.Store(int64(n))
 	return s
 }
 
-func (s *Scanners) take(most int) int {
+func (s *Scanners) acquire(most int) int {
 	if s == nil {
 		return 0
 	}
@@ -47,7 +47,7 @@ func (s *Scanners) take(most int) int {
 	}
 }
 
-func (s *Scanners) give(n int) {
+func (s *Scanners) release(n int) {
 	if s != nil {
 		s.free.Add(int64(n))
 	}
@@ -55,37 +55,37 @@ func (s *Scanners) give(n int) {
 
 // source is a set of vectors that a query is compared with.
 type source struct {
-	set     *vectorSet
-	query   *queryVector
-	allowed bitmap // nil: all chunks
-	base    uint32
-	open    int // rows of allowed chunks, if all chunks have equally many
+	set         *vectorSet
+	query       *queryVector
+	allowed     bitmap // nil: all chunks
+	base        uint32
+	allowedRows int // estimate that assumes equally many rows per chunk
 }
 
-// nearest is a chunk with its exact cosine.
-type nearest struct {
+// neighbor is a chunk with its exact cosine.
+type neighbor struct {
 	chunk  uint32
 	cosine float32
 	window int
 	space  pipeline.Space
 }
 
-// scan is one search by vectors.
+// scan is the state of one vector search.
 type scan struct {
-	sources  []source
-	vectors  int
-	allowed  int // of them, about
-	compared int // of them, those in sets that were scanned
-	probed   probed
-	rescored int
-	workers  int
-	exact    bool
-	scanners *Scanners
-	view     *View
+	sources    []source
+	vectors    int
+	allowed    int // approximate number of allowed vectors
+	compared   int // vectors in the sets that were scanned
+	probeStats probeStats
+	rescored   int
+	workers    int
+	exact      bool
+	scanners   *Scanners
+	view       *View
 }
 
-// sourcesOf lists what the query's vectors can be compared with.
-func (v *View) sourcesOf(vectors []pipeline.QueryVector, allowed []bitmap) *scan {
+// newScan prepares a scan of the sets that the query's vectors can be compared with.
+func (v *View) newScan(vectors []pipeline.QueryVector, allowed []bitmap) *scan {
 	s := &scan{scanners: v.shared.scanner, view: v}
 	for i := range vectors {
 		q := quantizeQuery(vectors[i].Vector)
@@ -96,7 +96,7 @@ func (v *View) sourcesOf(vectors []pipeline.QueryVector, allowed []bitmap) *scan
 				if chunks := int64(seg.seg.Chunks()); allowed[j] != nil {
 					open = int((int64(open)*int64(allowed[j].count()) + chunks - 1) / chunks)
 				}
-				s.sources = append(s.sources, source{set: set, query: &q, allowed: allowed[j], base: seg.base, open: open})
+				s.sources = append(s.sources, source{set: set, query: &q, allowed: allowed[j], base: seg.base, allowedRows: open})
 				s.allowed += open
 				s.vectors += len(set.chunks)
 			}
@@ -105,8 +105,8 @@ func (v *View) sourcesOf(vectors []pipeline.QueryVector, allowed []bitmap) *scan
 	return s
 }
 
-// flat is run by comparing all vectors that are allowed.
-func (s *scan) flat(ctx context.Context, limit, n int) ([]nearest, error) {
+// flat is like run, but compares all allowed vectors.
+func (s *scan) flat(ctx context.Context, limit, n int) ([]neighbor, error) {
 	s.compared = s.vectors
 	top, err := s.pass(ctx, limit, float32(math.Inf(-1)))
 	if err != nil {
@@ -117,17 +117,17 @@ func (s *scan) flat(ctx context.Context, limit, n int) ([]nearest, error) {
 	if s.exact || len(found) == 0 {
 		return found, nil
 	}
-	// What the first pass left out has a high-plane score of at most floor. Only
-	// if that plus the error reaches the n-th exact score can it matter.
+	// Chunks that the first pass omitted have a high-plane score of at most floor. They matter
+	// only if floor plus the error bound reaches the n-th exact score.
 	worst := found[min(n, len(found))-1].cosine
-	if top.floor+s.slack() < worst {
+	if top.floor+s.errorBound() < worst {
 		s.exact = true
 		return found, nil
 	}
-	if s.allowed > provenUpTo {
+	if s.allowed > maxExactVectors {
 		return found, nil
 	}
-	all, err := s.pass(ctx, s.vectors, worst-s.slack())
+	all, err := s.pass(ctx, s.vectors, worst-s.errorBound())
 	if err != nil {
 		return nil, err
 	}
@@ -136,13 +136,13 @@ func (s *scan) flat(ctx context.Context, limit, n int) ([]nearest, error) {
 	return found[:min(limit, len(found))], nil
 }
 
-// slack is the most by which a score of the high plane can differ from the exact
-// one: half a step in every value of the vector, and the rounding of the query.
-func (s *scan) slack() float32 {
+// errorBound returns the largest difference between a high-plane score and the exact one: half a
+// quantisation step in every value of the vector, plus the rounding of the query.
+func (s *scan) errorBound() float32 {
 	var e float64
 	for i := range s.sources {
 		src := &s.sources[i]
-		e = max(e, float64(src.set.widest)*(0.5*float64(src.query.sum)+64*float64(src.set.dims)*float64(src.query.scale)))
+		e = max(e, float64(src.set.maxScale)*(0.5*float64(src.query.sum)+64*float64(src.set.dims)*float64(src.query.scale)))
 	}
 	return float32(e) + 1e-6
 }
@@ -150,7 +150,7 @@ func (s *scan) slack() float32 {
 // task is a range of rows of a source.
 type task struct{ source, from, to int }
 
-// pass scans the high planes for the limit best chunks from floor on.
+// pass scans the high planes for the limit best chunks that score at least floor.
 func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error) {
 	var tasks []task
 	for i := range s.sources {
@@ -160,9 +160,9 @@ func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error
 		}
 	}
 	extra := 0
-	if s.allowed >= parallelFrom {
-		extra = s.scanners.take(len(tasks)/2 - 1)
-		defer s.scanners.give(extra)
+	if s.allowed >= minParallelVectors {
+		extra = s.scanners.acquire(len(tasks)/2 - 1)
+		defer s.scanners.release(extra)
 	}
 	s.workers = 1 + extra
 	var next atomic.Int64
@@ -172,7 +172,7 @@ func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error
 			if i >= len(tasks) {
 				return
 			}
-			s.rows(tasks[i], top)
+			s.scanRows(tasks[i], top)
 		}
 	}
 	tops := make([]*topK, s.workers)
@@ -195,8 +195,8 @@ func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error
 	return tops[0], ctx.Err()
 }
 
-// rows scans the rows of one task.
-func (s *scan) rows(t task, top *topK) {
+// scanRows scans the rows of one task.
+func (s *scan) scanRows(t task, top *topK) {
 	src := &s.sources[t.source]
 	set := src.set
 	var out [scanBlock]int32
@@ -218,14 +218,14 @@ func (s *scan) rows(t task, top *topK) {
 				i++
 				score = max(score, float32(out[i])*set.scales[from+i]*src.query.scale)
 			}
-			top.offer(scored{score: score, chunk: src.base + chunk, source: int32(t.source), at: int32(at)})
+			top.offer(scoredChunk{score: score, chunk: src.base + chunk, source: int32(t.source), at: int32(at)})
 		}
 		from = to
 	}
 }
 
-// nextRun returns the next rows of allowed chunks: from ≤ row < to ≤ limit, empty
-// when the search goes on at from, which is end when there are none left.
+// nextRun returns the next range of rows of allowed chunks, ending no later than limit. An empty
+// range means that the scan continues at its position, which is end if no rows are left.
 func nextRun(chunks []uint32, allowed bitmap, from, limit, end int) (int, int) {
 	if !allowed.has(chunks[from]) {
 		chunk, ok := allowed.next(chunks[from])
@@ -243,39 +243,39 @@ func nextRun(chunks []uint32, allowed bitmap, from, limit, end int) (int, int) {
 }
 
 // rescore computes the exact cosine of the best window of each chunk, best first.
-func (s *scan) rescore(items []scored) []nearest { return s.bestOf(s.score(items)) }
+func (s *scan) rescore(items []scoredChunk) []neighbor { return s.bestOf(s.score(items)) }
 
-// score is rescore in the order of items.
-func (s *scan) score(items []scored) []nearest {
-	found := make([]nearest, len(items))
+// score is like rescore, but keeps the order of items.
+func (s *scan) score(items []scoredChunk) []neighbor {
+	found := make([]neighbor, len(items))
 	for i, item := range items {
-		if next := i + scoreAhead; next < len(items) {
+		if next := i + prefetchDistance; next < len(items) {
 			s.sources[items[next].source].set.prefetch(int(items[next].at))
 		}
 		src := &s.sources[item.source]
-		found[i] = nearest{chunk: item.chunk, space: src.set.space}
+		found[i] = neighbor{chunk: item.chunk, space: src.set.space}
 		found[i].cosine, found[i].window = src.set.bestAt(src.query, int(item.at))
 	}
 	s.rescored += len(found)
 	return found
 }
 
-// bestOf sorts found, best first, and leaves each chunk once.
-func (s *scan) bestOf(found []nearest) []nearest {
-	slices.SortFunc(found, func(a, b nearest) int {
+// bestOf sorts found, best first, and removes duplicate chunks.
+func (s *scan) bestOf(found []neighbor) []neighbor {
+	slices.SortFunc(found, func(a, b neighbor) int {
 		switch {
 		case a.cosine > b.cosine:
 			return -1
 		case a.cosine < b.cosine:
 			return 1
 		}
-		return s.view.order(a.chunk, b.chunk)
+		return s.view.compareChunks(a.chunk, b.chunk)
 	})
 	seen := newChunkSet(len(found))
-	return slices.DeleteFunc(found, func(n nearest) bool { return !seen.add(n.chunk) })
+	return slices.DeleteFunc(found, func(n neighbor) bool { return !seen.add(n.chunk) })
 }
 
-// prefetch asks for what [scan.cosine] will read.
+// prefetch starts loading the rows that [scan.cosine] will read.
 func (s *scan) prefetch(v *View, chunk uint32) {
 	base := v.segmentOf(chunk).base
 	for i := range s.sources {
@@ -289,7 +289,7 @@ func (s *scan) prefetch(v *View, chunk uint32) {
 
 // cosine computes the exact cosine of one chunk of the view, and false when it
 // has no vector in any space of the query.
-func (s *scan) cosine(v *View, chunk uint32) (n nearest, ok bool) {
+func (s *scan) cosine(v *View, chunk uint32) (n neighbor, ok bool) {
 	base := v.segmentOf(chunk).base
 	for i := range s.sources {
 		src := &s.sources[i]
@@ -297,7 +297,7 @@ func (s *scan) cosine(v *View, chunk uint32) (n nearest, ok bool) {
 			continue
 		}
 		if c, w, has := src.set.best(src.query, chunk-base); has && (!ok || c > n.cosine) {
-			n, ok = nearest{chunk: chunk, cosine: c, window: w, space: src.set.space}, true
+			n, ok = neighbor{chunk: chunk, cosine: c, window: w, space: src.set.space}, true
 		}
 	}
 	return n, ok

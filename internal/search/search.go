@@ -8,16 +8,15 @@ import (
 	"time"
 )
 
-// Search answers q from this state. It returns ctx's error when ctx ends first,
-// errors that wrap [ErrInvalidQuery] or [ErrUnreadable], those of [Query.Texts], and an [*OutsideError]; nothing
-// else can fail.
+// Search executes q on this view. It returns only these errors: ctx's error, errors that wrap
+// [ErrInvalidQuery] or [ErrUnreadable], those of [Query.Texts], and [*OutsideError].
 func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	q, err := q.complete()
 	if err != nil {
 		return Result{}, err
 	}
-	r := run{view: v, query: q}
-	if err := r.do(ctx); err != nil {
+	r := searchRun{view: v, query: q}
+	if err := r.execute(ctx); err != nil {
 		return Result{}, fmt.Errorf("search: %w", err)
 	}
 	if err := v.Err(); err != nil {
@@ -26,29 +25,29 @@ func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	return r.result, nil
 }
 
-// run is one search under way.
-type run struct {
+// searchRun is the state of one search.
+type searchRun struct {
 	view   *View
 	query  Query
 	result Result
 
-	allowed []bitmap // per segment; nil: all chunks
-	terms   []wordTerm
-	bound   float64
-	words   *wordScores
-	scan    *scan              // nil: none, or outside
-	known   map[uint32]nearest // chunks with the cosines that came from outside; nil: none were asked for
-	found   []candidate
+	allowed  []bitmap // per segment; nil: all chunks
+	terms    []wordTerm
+	bound    float64
+	words    *wordScores
+	scan     *scan               // nil: no vector search, or an external one
+	external map[uint32]neighbor // cosines from the external vector store; nil: it was not queried
+	found    []candidate
 }
 
 // candidate is a chunk with both its exact scores.
 type candidate struct {
 	chunk      uint32
 	bm25       float64
-	near       nearest
+	near       neighbor
 	embedded   bool // near is real, not an estimate
 	score      float64
-	doc        *docMeta // with version, ordinal and page, once located
+	doc        *docMeta // set by locate, as are version, ordinal and page
 	version    int64
 	ordinal    int
 	page       int
@@ -56,7 +55,7 @@ type candidate struct {
 	vectorRank int
 }
 
-func (r *run) do(ctx context.Context) error {
+func (r *searchRun) execute(ctx context.Context) error {
 	v, plan := r.view, &r.result.Plan
 	r.result.Revision, r.result.view = v.revision, v
 	plan.Kernel = kernel()
@@ -76,20 +75,20 @@ func (r *run) do(ctx context.Context) error {
 	}
 	if r.query.Mode != ModeVector {
 		r.terms = v.lookUp(r.analyze())
-		r.terms, r.bound = focus(r.terms)
+		r.terms, r.bound = weighTerms(r.terms)
 		r.result.Weights = make(map[string]float64, len(r.terms))
 		for i := range r.terms {
 			r.result.Weights[r.terms[i].word] = r.terms[i].idf
 		}
 	}
 	step(&plan.AnalyzeTime)
-	if err := r.allow(ctx); err != nil {
+	if err := r.applyFilter(ctx); err != nil {
 		return err
 	}
 	step(&plan.FilterTime)
 	r.words = v.scoreWords(r.terms, sums)
 	if r.query.Mode != ModeVector {
-		if err := r.phrases(ctx); err != nil {
+		if err := r.applyPhrases(ctx); err != nil {
 			return err
 		}
 	}
@@ -98,47 +97,47 @@ func (r *run) do(ctx context.Context) error {
 		return err
 	}
 	step(&plan.KeywordTime)
-	near, err := r.vectors(ctx, words)
+	near, err := r.searchVectors(ctx, words)
 	if err != nil {
 		return err
 	}
 	step(&plan.VectorTime)
-	found, near, err := r.others(ctx, words, near)
+	found, near, err := r.addOtherDocuments(ctx, words, near)
 	if err != nil {
 		return err
 	}
-	r.decide()
-	r.gather(found, near)
-	r.result.Doubtful = r.doubt()
-	r.secondOpinion()
+	r.resolveMode()
+	r.mergeCandidates(found, near)
+	r.result.Doubtful = r.isLowConfidence()
+	r.applyRescoringModel()
 	r.fuse()
-	r.hits()
+	r.buildHits()
 	step(&plan.FuseTime)
 	r.explain()
 	return nil
 }
 
-// bestByWords returns the candidates by words. Where these alone decide, no hit comes from behind
-// the best chunks of as many documents as hits are wanted, so a few candidates are mostly enough.
-func (r *run) bestByWords(ctx context.Context) ([]scored, error) {
+// bestByWords returns the keyword candidates. In keyword mode, no hit ranks below the best chunks
+// of TopN documents, so a few candidates are usually enough.
+func (r *searchRun) bestByWords(ctx context.Context) ([]scoredChunk, error) {
 	q := &r.query
 	if q.Mode == ModeKeyword && q.Diversity == 0 {
 		return r.words.best(ctx, r.allowed, q.TopN)
 	}
-	if few := fewCandidates * q.TopN; q.Mode == ModeKeyword && !q.Explain && 2*few <= q.Candidates {
+	if few := candidatesPerHit * q.TopN; q.Mode == ModeKeyword && !q.Explain && 2*few <= q.Candidates {
 		best, err := r.words.best(ctx, r.allowed, few)
-		if err != nil || len(best) < few || r.view.documentsOf(best, q.TopN) == q.TopN {
+		if err != nil || len(best) < few || r.view.countDocuments(best, q.TopN) == q.TopN {
 			return best, err
 		}
 	}
 	return r.words.best(ctx, r.allowed, q.Candidates)
 }
 
-// fewCandidates for each hit are mostly of enough documents.
-const fewCandidates = 3
+// candidatesPerHit is how many keyword candidates per hit usually span enough documents.
+const candidatesPerHit = 3
 
-// documentsOf counts the documents of chunks, up to most.
-func (v *View) documentsOf(chunks []scored, most int) (n int) {
+// countDocuments counts the distinct documents of chunks, up to most.
+func (v *View) countDocuments(chunks []scoredChunk, most int) (n int) {
 	seen := newChunkSet(most)
 	for i := 0; i < len(chunks) && n < most; i++ {
 		if seen.add(v.firstOfDocument(chunks[i].chunk)) {
@@ -148,17 +147,17 @@ func (v *View) documentsOf(chunks []scored, most int) (n int) {
 	return n
 }
 
-// analyze returns the words of the question, and leaves them for the highlighter if they suit it.
-func (r *run) analyze() []queryTerm {
+// analyze returns the query words, and saves them for the highlighter if it can reuse them.
+func (r *searchRun) analyze() []queryTerm {
 	languages := r.view.languagesFor(r.query.Language)
 	words := analyzeQuery(r.query.Text, languages)
-	if len(languages) <= mostTold {
+	if len(languages) <= maxTrackedLanguages {
 		r.result.words, r.result.languages = words, languages
 	}
 	return words
 }
 
-// languagesFor is the languages in which a query is analysed.
+// languagesFor returns the languages in which a query is analysed.
 func (v *View) languagesFor(language string) []string {
 	if language == "" || slices.Contains(v.languages, language) {
 		return v.languages
@@ -166,8 +165,8 @@ func (v *View) languagesFor(language string) []string {
 	return append(slices.Clone(v.languages), language)
 }
 
-// allow evaluates the filter and takes out the dead.
-func (r *run) allow(ctx context.Context) error {
+// applyFilter computes the allowed chunks: those that are live and match the filter.
+func (r *searchRun) applyFilter(ctx context.Context) error {
 	r.allowed = make([]bitmap, len(r.view.segs))
 	plan := &r.result.Plan
 	for i := range r.view.segs {
@@ -179,7 +178,7 @@ func (r *run) allow(ctx context.Context) error {
 		plan.Chunks += n - s.dead
 		switch {
 		case r.query.Filter != nil:
-			r.allowed[i] = r.query.Filter.chunks(s)
+			r.allowed[i] = r.query.Filter.matchingChunks(s)
 			plan.Allowed += r.allowed[i].count()
 		case s.dead > 0:
 			r.allowed[i] = s.deadChunks.without(n)
@@ -191,8 +190,8 @@ func (r *run) allow(ctx context.Context) error {
 	return nil
 }
 
-// vectors scans for the nearest chunks.
-func (r *run) vectors(ctx context.Context, words []scored) ([]nearest, error) {
+// searchVectors returns the nearest chunks.
+func (r *searchRun) searchVectors(ctx context.Context, words []scoredChunk) ([]neighbor, error) {
 	plan := &r.result.Plan
 	plan.Exact, plan.Why = true, "words only"
 	if r.query.Mode == ModeKeyword || len(r.query.Vectors) == 0 {
@@ -200,27 +199,27 @@ func (r *run) vectors(ctx context.Context, words []scored) ([]nearest, error) {
 	}
 	if r.query.Outside != nil {
 		plan.Exact, plan.Why = false, "vectors searched outside of the index, hits of committed versions kept"
-		r.known = make(map[uint32]nearest)
-		return r.outside(ctx, r.allowed, words, plan.Allowed < plan.Chunks)
+		r.external = make(map[uint32]neighbor)
+		return r.searchExternal(ctx, r.allowed, words, plan.Allowed < plan.Chunks)
 	}
-	r.scan = r.view.sourcesOf(r.query.Vectors, r.allowed)
+	r.scan = r.view.newScan(r.query.Vectors, r.allowed)
 	near, err := r.scan.run(ctx, r.query.Candidates, r.query.TopN)
 	if err != nil {
 		return nil, err
 	}
-	r.scan.account(plan)
+	r.scan.fillPlan(plan)
 	return near, nil
 }
 
-// decide settles the mode that can be carried out.
-func (r *run) decide() {
+// resolveMode determines the mode that can actually be used.
+func (r *searchRun) resolveMode() {
 	plan := &r.result.Plan
 	plan.Mode = r.query.Mode
 	noVectors := ""
 	switch {
 	case len(r.query.Vectors) == 0:
 		noVectors = ReasonNoQueryVectors
-	case r.scan != nil && len(r.scan.sources) == 0, r.known != nil && len(r.known) == 0 && plan.Allowed > 0:
+	case r.scan != nil && len(r.scan.sources) == 0, r.external != nil && len(r.external) == 0 && plan.Allowed > 0:
 		noVectors = ReasonNoVectors
 	}
 	switch {
@@ -235,8 +234,8 @@ func (r *run) decide() {
 	}
 }
 
-// gather joins both lists and computes the score that each candidate lacks.
-func (r *run) gather(words []scored, near []nearest) {
+// mergeCandidates joins both lists and computes the score that each candidate lacks.
+func (r *searchRun) mergeCandidates(words []scoredChunk, near []neighbor) {
 	plan := &r.result.Plan
 	plan.KeywordCandidates, plan.VectorCandidates = len(words), len(near)
 	plan.Postings = r.words.postings
@@ -244,10 +243,10 @@ func (r *run) gather(words []scored, near []nearest) {
 	seen := newChunkSet(len(near))
 	for _, n := range near {
 		seen.add(n.chunk)
-		r.found = append(r.found, candidate{chunk: n.chunk, bm25: float64(r.words.of(n.chunk)), near: n, embedded: true})
+		r.found = append(r.found, candidate{chunk: n.chunk, bm25: float64(r.words.score(n.chunk)), near: n, embedded: true})
 	}
 	for i, w := range words {
-		if next := i + scoreAhead; r.scan != nil && next < len(words) {
+		if next := i + prefetchDistance; r.scan != nil && next < len(words) {
 			r.scan.prefetch(r.view, words[next].chunk)
 		}
 		if seen.has(w.chunk) {
@@ -257,45 +256,45 @@ func (r *run) gather(words []scored, near []nearest) {
 		if r.scan != nil {
 			c.near, c.embedded = r.scan.cosine(r.view, w.chunk)
 		} else {
-			c.near, c.embedded = r.known[w.chunk]
+			c.near, c.embedded = r.external[w.chunk]
 		}
 		if !c.embedded {
 			plan.Pending++
 		}
 		r.found = append(r.found, c)
 	}
-	if r.scan == nil && r.known == nil {
+	if r.scan == nil && r.external == nil {
 		plan.Pending = 0
 	}
 	r.result.Candidates = len(r.found)
 }
 
-// locate looks up what document a candidate belongs to, once.
-func (r *run) locate(c *candidate) {
+// locate resolves a candidate's document, unless it is already known.
+func (r *searchRun) locate(c *candidate) {
 	if c.doc != nil {
 		return
 	}
 	s := r.view.segmentOf(c.chunk)
 	doc := s.seg.docOf(c.chunk - s.base)
-	c.doc, c.version, c.page = &s.seg.docs[doc], s.seg.said[doc].Load().version, int(s.seg.page(c.chunk-s.base))
+	c.doc, c.version, c.page = &s.seg.docs[doc], s.seg.descs[doc].Load().version, int(s.seg.page(c.chunk-s.base))
 	c.ordinal = int(c.chunk - s.base - s.seg.docStart[doc])
 }
 
-// compare orders candidates by score, and equals by their places.
-func (r *run) compare(a, b *candidate) int {
+// compare orders candidates by score, and breaks ties by position.
+func (r *searchRun) compare(a, b *candidate) int {
 	if a.score != b.score {
 		return cmp.Compare(b.score, a.score)
 	}
-	if a.bm25 != b.bm25 { // scores by words end at 1
+	if a.bm25 != b.bm25 { // keyword scores are capped at 1
 		return cmp.Compare(b.bm25, a.bm25)
 	}
 	r.locate(a)
 	r.locate(b)
-	return place{a.doc.id, a.chunk}.compare(place{b.doc.id, b.chunk})
+	return chunkPosition{a.doc.id, a.chunk}.compare(chunkPosition{b.doc.id, b.chunk})
 }
 
-// order lists the candidates, best first.
-func (r *run) order() []*candidate {
+// sortCandidates returns all candidates, best first.
+func (r *searchRun) sortCandidates() []*candidate {
 	order := make([]*candidate, len(r.found))
 	for i := range r.found {
 		order[i] = &r.found[i]
@@ -304,11 +303,12 @@ func (r *run) order() []*candidate {
 	return order
 }
 
-// front is the beginning of the order, as far as hits can come from it: up to the best chunk of as
-// many documents as hits are wanted. To order equals takes their documents, so the rest is spared.
-func (r *run) front() []*candidate {
+// topCandidates returns the sorted candidates that can become hits: those down to the best chunk
+// of the TopN-th document. It does not sort the rest, because breaking ties requires looking up
+// documents.
+func (r *searchRun) topCandidates() []*candidate {
 	for n := 2 * r.query.TopN; n < len(r.found); n *= 2 {
-		top := newHighest(n)
+		top := newScoreHeap(n)
 		for i := range r.found {
 			top.offer(float32(r.found[i].score))
 		}
@@ -327,16 +327,16 @@ func (r *run) front() []*candidate {
 			return front
 		}
 	}
-	return r.order()
+	return r.sortCandidates()
 }
 
-// hits turns the best candidates into references.
-func (r *run) hits() {
-	order := r.front()
+// buildHits turns the best candidates into hits.
+func (r *searchRun) buildHits() {
+	order := r.topCandidates()
 	if low := slices.IndexFunc(order, func(c *candidate) bool { return c.score < r.query.MinScore }); low >= 0 {
 		order = order[:low]
 	}
-	spread(r.view, r.query.Diversity, r.query.TopN, order, func(c *candidate) (string, uint32, float64) {
+	diversify(r.view, r.query.Diversity, r.query.TopN, order, func(c *candidate) (string, uint32, float64) {
 		r.locate(c)
 		return c.doc.id, c.chunk, c.score
 	})
@@ -347,14 +347,14 @@ func (r *run) hits() {
 			DocumentID: c.doc.id, Version: c.version, Attempt: c.doc.attempt,
 			chunk: c.chunk, Ordinal: c.ordinal, Page: c.page, Score: c.score,
 			Parts: Parts{
-				BM25: c.bm25, Keyword: r.keyword(c), Cosine: float64(c.near.cosine),
+				BM25: c.bm25, Keyword: r.keywordScore(c), Cosine: float64(c.near.cosine),
 				HasVector: c.embedded, Space: c.near.space, Window: c.near.window,
 			},
 		})
 	}
 }
 
-func (r *run) explain() {
+func (r *searchRun) explain() {
 	if !r.query.Explain {
 		return
 	}

@@ -23,7 +23,7 @@ var (
 	ErrInvalidVectors  = errors.New("search: invalid vectors")
 )
 
-// SegmentDoc is one version of a document as the index wants it.
+// SegmentDoc is one version of a document, as input to [BuildSegment].
 type SegmentDoc struct {
 	ID        string // document id; replaces any live version with this id
 	Version   int64
@@ -34,17 +34,17 @@ type SegmentDoc struct {
 	Language  string // ISO 639-1, "" when unknown
 	Created   time.Time
 	Metadata  map[string]string
-	Types     kb.ValueTypes    // of the metadata that is no text
+	Types     kb.ValueTypes    // types of the metadata values that are not text
 	Chunks    []pipeline.Chunk // in order; a hit's ordinal is the position here
 	// Embeddings is nil, or has one entry per chunk; an entry without vectors
 	// stands for a chunk not embedded yet.
 	Embeddings []pipeline.Embedding
-	// Second is nil, or has a vector of the second model per chunk; nil for one that it does
-	// not read.
+	// Second is nil, or has one vector of the rescoring model per chunk. An entry is nil for a
+	// chunk that the model does not support.
 	Second [][]float32
 }
 
-// docMeta is what filters and hits need to know of a document, beside its description.
+// docMeta holds what filters and hits need of a document, besides its description.
 type docMeta struct {
 	id        string
 	attempt   string
@@ -54,22 +54,23 @@ type docMeta struct {
 	created   int64 // Unix nanoseconds, 0 when unknown
 }
 
-// Segment is a piece of an index: some documents, their postings and their vectors. It
-// never changes, but for what is said of the documents. It may be shared by any number of indexes and goroutines.
+// Segment is a part of an index: some documents, their postings and their vectors. It is
+// immutable, except for the documents' descriptions. Any number of indexes and goroutines may
+// share it.
 type Segment struct {
-	docs      []docMeta
-	said      descriptions // of the docs; all else never changes
-	byID      []uint32     // indexes of docs, sorted by id
-	docStart  []uint32     // chunks of document d are [docStart[d], docStart[d+1])
-	pages     []uint32     // per chunk; nil when no chunk has a page
-	lengths   []uint16     // per chunk, in terms
-	total     uint64       // sum of lengths
-	terms     termDict
-	names     *nameWords
-	vectors   []vectorSet    // ordered by space and dims, one each
-	languages []string       // of the chunks, sorted, "" included
-	spoken    map[string]int // chunks of the documents in each language
-	fixed     int64          // bytes that cannot move to disk, as it was made
+	docs           []docMeta
+	descs          descriptions // parallel to docs; mutable
+	byID           []uint32     // indexes of docs, sorted by id
+	docStart       []uint32     // chunks of document d are [docStart[d], docStart[d+1])
+	pages          []uint32     // per chunk; nil when no chunk has a page
+	lengths        []uint16     // per chunk, in terms
+	total          uint64       // sum of lengths
+	terms          termDict
+	names          *nameIndex
+	vectors        []vectorSet    // ordered by space and dims, one each
+	languages      []string       // of the chunks, sorted, "" included
+	languageChunks map[string]int // chunk count by document language
+	fixedBytes     int64          // memory that cannot be spilled, measured at creation
 }
 
 // Documents returns the number of documents in the segment.
@@ -96,8 +97,9 @@ func (s *Segment) find(id string) (uint32, bool) {
 	return 0, false
 }
 
-// docOf returns the document that holds a chunk: the last one that starts no later, since those
-// without chunks share their start with the next. It looks first where an even spread would have it.
+// docOf returns the document that holds a chunk. This is the last document that starts at or
+// before the chunk, since empty documents share their start with the next. The search begins at
+// the interpolated position.
 func (s *Segment) docOf(chunk uint32) uint32 {
 	starts := s.docStart
 	lo := int(uint64(chunk) * uint64(len(s.docs)) / uint64(len(s.lengths)))
@@ -135,13 +137,13 @@ func (s *Segment) orderByID() bool {
 
 // termDict maps sorted terms to posting lists.
 type termDict struct {
-	blob     []byte   // all terms, one after another
-	offsets  []uint32 // term i is blob[offsets[i]:offsets[i+1]]
-	starts   []uint32 // its postings are postings[starts[i]:starts[i+1]]
-	postings []byte
-	guide    []uint64 // the head of the last of each guideEvery terms
-	last     uint64   // that of the last of all
-	learnt   *learnt
+	blob        []byte   // all terms, one after another
+	offsets     []uint32 // term i is blob[offsets[i]:offsets[i+1]]
+	starts      []uint32 // its postings are postings[starts[i]:starts[i+1]]
+	postings    []byte
+	sparseIndex []uint64 // prefixKey of every sparseIndexStep-th term
+	lastPrefix  uint64   // prefixKey of the last term
+	cache       *termCache
 }
 
 func (d *termDict) len() int { return max(0, len(d.offsets)-1) }
@@ -150,38 +152,38 @@ func (d *termDict) term(i int) []byte { return d.blob[d.offsets[i]:d.offsets[i+1
 
 func (d *termDict) list(i int) []byte { return d.postings[d.starts[i]:d.starts[i+1]] }
 
-// bytes is the memory the segment holds, in bytes, without the small change.
+// bytes returns the approximate memory that the segment holds.
 func (s *Segment) bytes() int64 {
-	n := s.fixed
+	n := s.fixedBytes
 	for i := range s.vectors {
 		n += int64(len(s.vectors[i].high.resident()) + len(s.vectors[i].low.resident()))
 	}
 	return n
 }
 
-// measure counts all but the planes, when the segment is whole.
+// measure computes the size of a complete segment, excluding its planes.
 func (s *Segment) measure() {
 	n := int64(len(s.byID)+len(s.docStart)+len(s.pages)+len(s.terms.offsets)+len(s.terms.starts)) * 4
 	n += int64(len(s.lengths))*2 + int64(len(s.names.all()))*8 + int64(len(s.terms.blob)+len(s.terms.postings))
-	n += int64(len(s.terms.guide))*8 + int64(len(s.terms.postings))*8/skipEvery // skips, if all words were asked for
+	n += int64(len(s.terms.sparseIndex))*8 + int64(len(s.terms.postings))*8/skipEvery // skip lists, if every term were queried
 	for i := range s.vectors {
 		v := &s.vectors[i]
 		n += v.codeBytes() + int64(len(v.chunks)+len(v.scales))*4
 	}
 	for i := range s.docs {
 		d := &s.docs[i]
-		said := s.said[i].Load()
-		n += docOverhead + int64(len(d.id)+len(d.attempt)+len(said.name)+len(d.title)+len(d.mediaType)+len(d.language))
-		for _, p := range said.metadata {
-			n += pairOverhead + int64(len(p.key)+len(p.value))
+		desc := s.descs[i].Load()
+		n += docOverhead + int64(len(d.id)+len(d.attempt)+len(desc.name)+len(d.title)+len(d.mediaType)+len(d.language))
+		for _, p := range desc.metadata {
+			n += metadataOverhead + int64(len(p.key)+len(p.value))
 		}
 	}
-	s.fixed = n + segmentOverhead
+	s.fixedBytes = n + segmentOverhead
 }
 
 // Sizes of the fixed parts on a 64-bit machine.
 const (
-	docOverhead     = 152
-	pairOverhead    = 40
-	segmentOverhead = 320
+	docOverhead      = 152
+	metadataOverhead = 40
+	segmentOverhead  = 320
 )

@@ -22,7 +22,7 @@ func skewedText(r *rand.Rand, n int) string {
 }
 
 func skewedView(t *testing.T, r *rand.Rand) *View {
-	v := &View{shared: &shared{}}
+	v := &View{shared: &viewShared{}}
 	for _, size := range []int{300, 3, 120} {
 		docs := make([]SegmentDoc, size)
 		for i := range docs {
@@ -40,14 +40,16 @@ func skewedView(t *testing.T, r *rand.Rand) *View {
 		}
 		v.segs = append(v.segs, segView{seg: seg})
 	}
-	v.arrange()
+	v.layOut()
 	return v
 }
 
 func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	v, skipped := skewedView(t, r), 0
-	byScore := func(a, b scored) int { return cmp.Or(cmp.Compare(b.score, a.score), v.order(a.chunk, b.chunk)) }
+	byScore := func(a, b scoredChunk) int {
+		return cmp.Or(cmp.Compare(b.score, a.score), v.compareChunks(a.chunk, b.chunk))
+	}
 	for i := range 150 {
 		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
 		terms := v.lookUp(analyzeQuery(question, nil))
@@ -56,13 +58,13 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 			t.Fatal(err)
 		}
 		allowed := make([]bitmap, len(v.segs))
-		var want []scored
+		var want []scoredChunk
 		for at, s := range v.segs {
 			allowed[at] = newBitmap(s.seg.Chunks())
 			for c := range uint32(s.seg.Chunks()) {
 				if score := all.sums.scores[s.base+c]; r.IntN(1+i%3) == 0 && score > 0 {
 					allowed[at].set(c)
-					want = append(want, scored{score: score, chunk: s.base + c})
+					want = append(want, scoredChunk{score: score, chunk: s.base + c})
 				}
 			}
 		}
@@ -73,7 +75,7 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 			t.Fatalf("%q: %v, %v; want %v", question, got, err, want)
 		}
 		for c, score := range all.sums.scores {
-			if got := some.of(uint32(c)); got != score {
+			if got := some.score(uint32(c)); got != score {
 				t.Fatalf("%q: chunk %d has %v, want %v", question, c, got, score)
 			}
 		}
@@ -89,15 +91,17 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 func TestC5_TheFirstOfASpreadAreThoseOfTheWhole(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 1))
 	v := vectorView(t, clustered(r, 60, 16, 3), 20)
-	read := func(s scored) (string, uint32, float64) { return fmt.Sprint(s.chunk / 20), s.chunk, float64(s.score) }
+	read := func(s scoredChunk) (string, uint32, float64) {
+		return fmt.Sprint(s.chunk / 20), s.chunk, float64(s.score)
+	}
 	for n := 1; n < 60; n++ {
-		var items []scored
+		var items []scoredChunk
 		for i, c := range r.Perm(60) {
-			items = append(items, scored{chunk: uint32(c), score: float32(20 - i/3)})
+			items = append(items, scoredChunk{chunk: uint32(c), score: float32(20 - i/3)})
 		}
 		whole, first := slices.Clone(items), slices.Clone(items)
-		spread(v, 0.5, len(whole), whole, read)
-		spread(v, 0.5, n, first, read)
+		diversify(v, 0.5, len(whole), whole, read)
+		diversify(v, 0.5, n, first, read)
 		if slices.Equal(whole, items) || !slices.Equal(first[:n], whole[:n]) {
 			t.Fatalf("the first %d are %v, and the whole is %v", n, first[:n], whole)
 		}
@@ -116,10 +120,10 @@ func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
 		}
 		st := newStemmer(language)
 		words := tokenizer{emit: func(word token) {
-			simple := word.text[0]-'a' < 26 && simpleWord(string(word.text), 0) > 0
+			simple := word.text[0]-'a' < 26 && simpleWordEnd(string(word.text), 0) > 0
 			for _, term := range st.terms(string(word.text), word.stem) {
-				s := newSieve(language)
-				if s.add(term); !s.passes(word.text) || simple && (!s.mayBegin(word.text[0], word.text[1]) || !s.mayBe(string(word.text)+" and more")) {
+				s := newPrefixFilter(language)
+				if s.add(term); !s.passes(word.text) || simple && (!s.matchesFirstTwo(word.text[0], word.text[1]) || !s.matchesPrefix(string(word.text)+" and more")) {
 					t.Fatalf("%s: %q has the term %q, and does not pass", language, word.text, term)
 				}
 			}
@@ -133,7 +137,7 @@ func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
 			words.run(word)
 		}
 	}
-	s := newSieve("en")
+	s := newPrefixFilter("en")
 	if s.add("rotat"); s.passes([]byte("river")) || s.passes([]byte("key")) {
 		t.Error("words pass that begin otherwise")
 	}
@@ -151,7 +155,7 @@ func TestC5_TheGuideLeadsToThePlaceOfATerm(t *testing.T) {
 			d.blob = append(d.blob, term...)
 			d.offsets = append(d.offsets, uint32(len(d.blob)))
 		}
-		d.mark()
+		d.buildSparseIndex()
 		for range 100 {
 			term := some()
 			if want, _ := slices.BinarySearch(terms, term); d.search(term) != want {
@@ -190,7 +194,7 @@ func TestC5_SmallLettersEndAtEveryOtherByte(t *testing.T) {
 			if c >= 'a' && c <= 'z' {
 				want++
 			}
-			if got := smallLetters(text, 0); got != want {
+			if got := skipLowercase(text, 0); got != want {
 				t.Fatalf("%q: %d, want %d", text, got, want)
 			}
 		}

@@ -6,18 +6,19 @@ import (
 	"sync"
 )
 
-// skipEvery is how many postings lie between two skips, which so take an eighth of a list at most.
+// skipEvery is the number of postings between two skips. Skips therefore take at most an eighth of
+// a list's size.
 const skipEvery = 64
 
-// learnt is what searches have found out about long posting lists, for the next ones. None of it
-// is stored or made ahead: few words are ever asked for.
-type learnt struct {
-	skips  sync.Map // place of a term → []skip
-	spoken sync.Map // spokenTerm → float64, see [Segment.having]
-	chunks sync.Map // language → bitmap
+// termCache caches what searches compute from long posting lists. Nothing in it is stored or
+// precomputed, because few terms are ever queried.
+type termCache struct {
+	skips          sync.Map // index of a term → []skip
+	languageCounts sync.Map // termLanguage → float64, see [Segment.countInLanguage]
+	chunks         sync.Map // language → bitmap
 }
 
-// skip is a place in a posting list from which it can be read on.
+// skip is a position in a posting list where decoding can resume.
 type skip struct {
 	chunk uint32 // of the posting before it
 	at    uint32 // in bytes
@@ -30,7 +31,7 @@ func (d *termDict) skipsOf(i int) []skip {
 	if p.left < 2*skipEvery {
 		return nil
 	}
-	if known, ok := d.learnt.skips.Load(i); ok {
+	if known, ok := d.cache.skips.Load(i); ok {
 		return known.([]skip)
 	}
 	skips := make([]skip, 0, p.left/skipEvery)
@@ -39,17 +40,17 @@ func (d *termDict) skipsOf(i int) []skip {
 			skips = append(skips, skip{uint32(p.chunk), uint32(len(list) - len(p.data))})
 		}
 	}
-	d.learnt.skips.Store(i, skips)
+	d.cache.skips.Store(i, skips)
 	return skips
 }
 
-// frequencyIn tells how often a chunk has the term of a list.
+// frequencyIn returns how often the term of a list occurs in a chunk.
 func frequencyIn(list []byte, skips []skip, chunk uint32) uint32 {
 	data, at, now := readPostings(list).data, 0, int64(-1)
 	if n := sort.Search(len(skips), func(i int) bool { return skips[i].chunk >= chunk }); n > 0 {
 		data, now = list[skips[n-1].at:], int64(skips[n-1].chunk)
 	}
-	for at < len(data) { // as postingReader does, by hand
+	for at < len(data) { // postingReader, inlined
 		gap, frequency := uint64(data[at]), uint64(1)
 		if at++; gap >= 0x80 {
 			v, size := binary.Uvarint(data[at-1:])

@@ -11,29 +11,29 @@ import (
 	"unsafe"
 )
 
-// A snapshot is, little-endian:
+// The snapshot format is little-endian:
 //
 //	magic (8) · version (uint32) · length of the payload (uint64) · payload · CRC-32C of all before (uint32)
 //
-// The payload is the revision and then each segment with its dead. It is a plain
-// stream of bytes: whoever stores it encrypts it.
+// The payload is the revision, followed by each segment with its dead documents. The stream is not
+// encrypted: the caller that stores it encrypts it.
 const (
 	snapshotMagic   = "GRNINDEX"
-	snapshotVersion = 3 // 2 is the same without the flags but hasPages
-	datedVersion    = 1 // as 2, with terms by the rules of the first release
+	snapshotVersion = 3 // version 2 is the same, with hasPages as its only flag
+	legacyVersion   = 1 // like 2, with terms analysed by the rules of the first release
 	snapshotHeader  = len(snapshotMagic) + 4 + 8
 )
 
-// Flags of a segment, and of a set of vectors above its dimensions.
+// Flags of a segment, and flags of a vector set, which share a word with its dimensions.
 const (
 	hasPages = 1
-	hasNames = 2 // the words of names follow the terms
+	hasNames = 2 // the name index follows the terms
 
 	lacksLow = 1 << 31
-	hasCodes = 1 << 30 // they follow the planes
+	hasCodes = 1 << 30 // the codes follow the planes
 )
 
-// castagnoli is computed by the processor on the machines we run on.
+// newChecksum returns a CRC-32C writer. The CPUs that we run on compute it in hardware.
 func newChecksum() *crcWriter { return &crcWriter{table: crc32.MakeTable(crc32.Castagnoli)} }
 
 type crcWriter struct {
@@ -46,23 +46,23 @@ func (c *crcWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Snapshot is a view that is ready to be written. What is said of its documents stands still,
-// so its size is known beforehand.
+// Snapshot is a view that is ready to be written. Its descriptions are frozen, so its size is
+// known in advance.
 type Snapshot struct {
 	view    View
 	payload int64
 }
 
-// Snapshot reads every document of v: call it outside the mailbox.
+// Snapshot freezes v for writing. It reads every document: call it outside the mailbox.
 func (v *View) Snapshot() *Snapshot {
-	s := &Snapshot{view: View{segs: slices.Clone(v.segs), revision: v.revision, dated: v.dated}}
+	s := &Snapshot{view: View{segs: slices.Clone(v.segs), revision: v.revision, legacyTerms: v.legacyTerms}}
 	for i := range v.segs {
 		still := *v.segs[i].seg
-		still.said = make(descriptions, len(still.docs))
-		for d := range still.said {
-			still.said[d].Store(v.segs[i].seg.said[d].Load())
+		still.descs = make(descriptions, len(still.docs))
+		for d := range still.descs {
+			still.descs[d].Store(v.segs[i].seg.descs[d].Load())
 		}
-		still.names = newNameWords(still.nameKeys())
+		still.names = newNameIndex(still.nameKeys())
 		s.view.segs[i].seg = &still
 	}
 	size := &encoder{dry: true}
@@ -84,8 +84,8 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	e := &encoder{w: io.MultiWriter(buffered, sum)}
 	e.raw([]byte(snapshotMagic))
-	if v.dated {
-		e.u32(datedVersion)
+	if v.legacyTerms {
+		e.u32(legacyVersion)
 	} else {
 		e.u32(snapshotVersion)
 	}
@@ -99,13 +99,13 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return e.n, e.err
 }
 
-// encoder writes values and remembers the first error; dry, it only counts.
+// encoder writes values and remembers the first error. If dry is set, it only counts bytes.
 type encoder struct {
 	w       io.Writer
 	n       int64
 	err     error
 	dry     bool
-	dated   bool // as the first release reads it
+	legacy  bool // write the format of the first release
 	scratch [4096]byte
 }
 
@@ -133,7 +133,7 @@ func (e *encoder) blob(p []byte) {
 	e.raw(p)
 }
 
-func (e *encoder) words(x []uint32) {
+func (e *encoder) u32s(x []uint32) {
 	for len(x) > 0 {
 		n := min(len(x), len(e.scratch)/4)
 		for i, w := range x[:n] {
@@ -145,7 +145,7 @@ func (e *encoder) words(x []uint32) {
 }
 
 func (e *encoder) view(v *View) {
-	e.dated = v.dated
+	e.legacy = v.legacyTerms
 	e.u64(v.revision)
 	e.u32(uint32(len(v.segs)))
 	for i := range v.segs {
@@ -158,16 +158,16 @@ func (e *encoder) segment(v *segView) {
 	e.u32(uint32(len(s.docs)))
 	e.u32(uint32(len(s.lengths)))
 	for i := range s.docs {
-		e.doc(&s.docs[i], s.said[i].Load())
+		e.doc(&s.docs[i], s.descs[i].Load())
 		if v.deadDocs.has(uint32(i)) {
 			e.u8(1)
 		} else {
 			e.u8(0)
 		}
 	}
-	e.words(s.docStart[1:])
-	e.u8(uint8(flagIf(s.pages != nil, hasPages) | flagIf(!e.dated, hasNames)))
-	e.words(s.pages)
+	e.u32s(s.docStart[1:])
+	e.u8(uint8(flagIf(s.pages != nil, hasPages) | flagIf(!e.legacy, hasNames)))
+	e.u32s(s.pages)
 	for _, n := range s.lengths {
 		e.raw(binary.LittleEndian.AppendUint16(e.scratch[:0], n))
 	}
@@ -177,12 +177,12 @@ func (e *encoder) segment(v *segView) {
 	}
 	e.u32(uint32(s.terms.len()))
 	if n := s.terms.len(); n > 0 {
-		e.words(s.terms.offsets[1:])
-		e.words(s.terms.starts[1:])
+		e.u32s(s.terms.offsets[1:])
+		e.u32s(s.terms.starts[1:])
 	}
 	e.blob(s.terms.blob)
 	e.blob(s.terms.postings)
-	if !e.dated {
+	if !e.legacy {
 		e.names(s.names.all())
 	}
 	e.u32(uint32(len(s.vectors)))
@@ -205,18 +205,18 @@ func (e *encoder) names(keys []uint64) {
 	}
 }
 
-// doc leaves the types of metadata out: whoever loads a snapshot describes its documents.
-func (e *encoder) doc(d *docMeta, said *described) {
+// doc writes a document without the types of its metadata. The caller of Load restores them with Describe.
+func (e *encoder) doc(d *docMeta, desc *storedDescription) {
 	e.text(d.id)
-	e.u64(uint64(said.version))
+	e.u64(uint64(desc.version))
 	e.text(d.attempt)
-	e.text(said.name)
+	e.text(desc.name)
 	e.text(d.title)
 	e.text(d.mediaType)
 	e.text(d.language)
 	e.u64(uint64(d.created))
-	e.u32(uint32(len(said.metadata)))
-	for _, p := range said.metadata {
+	e.u32(uint32(len(desc.metadata)))
+	for _, p := range desc.metadata {
 		e.text(p.key)
 		e.text(p.value)
 	}
@@ -224,10 +224,10 @@ func (e *encoder) doc(d *docMeta, said *described) {
 
 func (e *encoder) vectors(v *vectorSet) {
 	e.u8(uint8(v.space))
-	low, coded := v.low != nil || e.dated, v.codeBytes() > 0 && !e.dated
+	low, coded := v.low != nil || e.legacy, v.codeBytes() > 0 && !e.legacy
 	e.u32(uint32(v.dims) | flagIf(!low, lacksLow) | flagIf(coded, hasCodes))
 	e.u32(uint32(len(v.chunks)))
-	e.words(v.chunks)
+	e.u32s(v.chunks)
 	for _, f := range v.scales {
 		e.u32(math.Float32bits(f))
 	}

@@ -10,18 +10,18 @@ import (
 	"granary.dev/granary/internal/pipeline/chunk"
 )
 
-// SnippetWidth is how wide a snippet is at most, in Latin letters: three lines or so.
+// SnippetWidth is the maximum width of a snippet in Latin letters, about three lines.
 const SnippetWidth = 300
 
-// Show returns what [Highlighter.Highlight] does, and the part of text to show for it:
-// the sentences that have the most of what the query asks for, with as many around them
-// as there is room for. A sentence that is too long is cut at line ends or between words.
-// Without a match it is the beginning of text. language is that of text.
+// Show returns the ranges of [Highlighter.Highlight] and the snippet of text to display. The
+// snippet consists of the sentences that best match the query, and as many surrounding sentences
+// as fit. An overlong sentence is cut at line ends or between words. Without a match, the snippet
+// is the beginning of text. language is the language of text.
 func (h *Highlighter) Show(text, language string) (marks []Range, part Range) {
-	s := snippet{text: text, matches: h.matches(text, language), parts: slices.Grow(h.parts[:0], 16), narrow: ascii(text)}
-	s.cut()
+	s := snippet{text: text, matches: h.matches(text, language), parts: slices.Grow(h.parts[:0], 16), narrow: isASCII(text)}
+	s.split()
 	h.parts = s.parts
-	return merge(s.matches), s.choose()
+	return mergeRanges(s.matches), s.choose()
 }
 
 func (s *snippet) choose() Range {
@@ -30,9 +30,9 @@ func (s *snippet) choose() Range {
 		return Range{}
 	}
 	if first == last && !s.fits(first, first) {
-		return s.within(s.parts[first])
+		return s.bestWindow(s.parts[first])
 	}
-	for more := true; more; { // what follows tells more than what was before
+	for more := true; more; { // prefer the text after the match to the text before it
 		more = false
 		if last+1 < len(s.parts) && s.fits(first, last+1) {
 			last, more = last+1, true
@@ -57,7 +57,7 @@ func (s *snippet) width(start, end int) int {
 	return width(s.text[start:end])
 }
 
-func (s *snippet) cut() {
+func (s *snippet) split() {
 	chunk.Sentences(s.text, func(start, end int) {
 		if s.width(start, end) <= SnippetWidth {
 			s.parts = append(s.parts, Range{start, end})
@@ -76,8 +76,8 @@ func (s *snippet) fits(first, last int) bool {
 	return s.width(s.parts[first].Start, s.parts[last].End) <= SnippetWidth
 }
 
-// best returns the first and the last of the consecutive parts that have the most of the
-// query and fit: the fewest of them, and the first of equals.
+// best returns the range of consecutive parts that fits and matches the query best. Ties go to the
+// shortest range, then to the earliest.
 func (s *snippet) best() (first, last int) {
 	first, last = 0, min(0, len(s.parts)-1)
 	most, next := 0.0, 0
@@ -101,9 +101,9 @@ func (s *snippet) best() (first, last int) {
 	return first, last
 }
 
-// within returns the part with the most matches of a line that is too long, between
-// white space where there is some.
-func (s *snippet) within(line Range) Range {
+// bestWindow returns the range of an overlong line that has the most matches, cut at white space
+// if possible.
+func (s *snippet) bestWindow(line Range) Range {
 	size := len(s.text[line.Start:line.End]) * SnippetWidth / width(s.text[line.Start:line.End])
 	matches := s.matches
 	for len(matches) > 0 && matches[0].Start < line.Start {
@@ -125,7 +125,7 @@ func (s *snippet) within(line Range) Range {
 	start := max(line.Start, min(from-size/4, line.End-size))
 	end := min(line.End, start+size)
 	if start > line.Start {
-		start = s.edge(start, max(from, start))
+		start = s.wordStart(start, max(from, start))
 	}
 	if end < line.End {
 		if space := strings.LastIndexFunc(s.text[start:end], unicode.IsSpace); space > size/2 {
@@ -138,8 +138,8 @@ func (s *snippet) within(line Range) Range {
 	return Range{start, end}
 }
 
-// edge returns where the first word in [at, limit) begins, else the first letter.
-func (s *snippet) edge(at, limit int) int {
+// wordStart returns where the first word in [at, limit) begins, or else the first letter.
+func (s *snippet) wordStart(at, limit int) int {
 	if space := strings.IndexFunc(s.text[at:limit], unicode.IsSpace); space >= 0 {
 		return limit - len(strings.TrimLeftFunc(s.text[at+space:limit], unicode.IsSpace))
 	}
@@ -149,7 +149,7 @@ func (s *snippet) edge(at, limit int) int {
 	return at
 }
 
-// startsLetter tells whether text may be cut before its first byte.
+// startsLetter reports whether text may be cut before its first byte.
 func startsLetter(text string) bool {
 	r, _ := utf8.DecodeRuneInString(text)
 	return text == "" || runeStart(text[0]) && !unicode.Is(unicode.M, r)
@@ -157,7 +157,7 @@ func startsLetter(text string) bool {
 
 func runeStart(c byte) bool { return c&0xC0 != 0x80 }
 
-// width is how wide text is, in Latin letters.
+// width returns the display width of text, in Latin letters.
 func width(text string) int {
 	n := 0
 	for _, r := range text {
@@ -169,8 +169,8 @@ func width(text string) int {
 	return n
 }
 
-// Mark returns a part of text as HTML in which <mark> stands around each of the marks,
-// which are in order. All else is text, whatever it looks like.
+// Mark returns a part of text as HTML, with <mark> around each of marks, which must be sorted. All
+// of the text is escaped.
 func Mark(text string, part Range, marks []Range) string {
 	var b strings.Builder
 	b.Grow(part.End - part.Start + min(len(marks), 8)*len("<mark></mark>"))

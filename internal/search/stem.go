@@ -22,8 +22,8 @@ import (
 	"granary.dev/granary/internal/search/english"
 )
 
-// stemFunc returns the Snowball stemmer of an ISO 639-1 language, nil when there
-// is none: then words are indexed as they stand.
+// stemFunc returns the Snowball stemmer of an ISO 639-1 language. It returns nil if there is none,
+// and words are then indexed unstemmed.
 func stemFunc(language string) func(*snowballstem.Env) bool {
 	switch language {
 	case "ar":
@@ -65,7 +65,7 @@ func stemFunc(language string) func(*snowballstem.Env) bool {
 // stemmer stems words of one language. It is not safe for concurrent use.
 type stemmer struct {
 	language string
-	bits     uint32 // of the languages of a query that it stands for
+	bits     uint32 // a bit for each query language that this stemmer serves
 	fn       func(*snowballstem.Env) bool
 	env      snowballstem.Env
 }
@@ -92,8 +92,8 @@ func (s *stemmer) stem(word string) string {
 	return word
 }
 
-// isStopWord tells the English words that say nothing about what is asked. They
-// are indexed, and dropped from a query that has other words.
+// isStopWord reports whether word is an English stop word. Stop words are indexed, but dropped
+// from a query that has other words.
 func isStopWord(word string) bool {
 	switch word {
 	case "a", "about", "after", "all", "also", "am", "an", "and", "any", "are", "as", "at",

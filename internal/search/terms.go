@@ -12,33 +12,33 @@ import (
 
 // The limits of a query's text.
 const (
-	MaxQueryBytes = 8 << 10 // longer texts are cut
+	MaxQueryBytes = 8 << 10 // longer texts are truncated
 	maxQueryWords = 1024    // distinct words that are looked up; the rest is ignored
-	maxQueryTerms = 64      // of them, the rarest, that are searched
+	maxQueryTerms = 64      // only this many of the rarest words are searched
 )
 
 // queryTerm is one word of a query with its forms in each language of the index.
 type queryTerm struct {
-	word  string // lower case
-	forms []form // distinct
-	stem  bool   // a plain word
-	again int    // how often the query repeats it
-	begin bool   // a single character of a dense script: the terms that begin with it count, too
-	code  bool   // letters and digits, or several numbers: who types that wants just that
-	part  bool   // of the compound before it
-	whole bool   // several parts of a compound: asks for nothing when the index lacks it
-	joint bool   // the same, of letters only: a word that its parts say once more
+	word    string // lower case
+	forms   []form // distinct
+	stem    bool   // a plain word, to be stemmed
+	repeats int    // how often the query repeats it
+	prefix  bool   // a single character of a dense script, which also matches terms that begin with it
+	code    bool   // letters and digits, or several numbers: the user wants an exact match
+	part    bool   // a part of the preceding compound
+	whole   bool   // several parts of a compound; ignored if the index lacks it
+	joint   bool   // like whole, but only letters, so it duplicates its parts
 }
 
-// partShare is what a part of a compound counts next to the same word by itself.
+// partShare is the weight of a part of a compound, relative to the same word by itself.
 const partShare = 0.5
 
 // queryReader gathers the words of a query.
 type queryReader struct {
 	stemmers     []stemmer
-	all          bool           // stop words and repeated ones, too
-	names        bool           // capitals mean something
-	seen         map[string]int // how often
+	all          bool           // keep stop words and repeats
+	names        bool           // capitals are significant
+	seen         map[string]int // occurrences by word
 	words, stops []queryTerm    // stop words count only while there are no others
 	last         queryTerm
 }
@@ -48,37 +48,37 @@ type queryReader struct {
 func analyzeQuery(text string, languages []string) []queryTerm {
 	q := readQuery(text, languages, false)
 	for i := range q.words {
-		q.words[i].again = q.seen[q.words[i].word] - 1
+		q.words[i].repeats = q.seen[q.words[i].word] - 1
 	}
-	q.end()
+	q.keepFinalLetter()
 	if len(q.words) == 0 {
-		return q.formed(q.stops)
+		return q.withForms(q.stops)
 	}
-	return q.formed(q.words)
+	return q.withForms(q.words)
 }
 
 // analyzeAll returns all words of text in order.
 func analyzeAll(text string, languages []string) []queryTerm {
 	q := readQuery(text, languages, true)
-	return q.formed(q.words)
+	return q.withForms(q.words)
 }
 
 func readQuery(text string, languages []string, all bool) *queryReader {
 	text = norm.NFC.String(cutText(text, MaxQueryBytes))
 	q := &queryReader{all: all, seen: make(map[string]int), words: make([]queryTerm, 0, 10), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
 	q.stemmers = stemmersOf(languages)
-	t := tokenizer{emit: q.token}
+	t := tokenizer{emit: q.addToken}
 	t.run(text)
 	return q
 }
 
-// stemmersOf returns what makes the forms of a query's words in some languages.
+// stemmersOf returns the stemmers that produce the forms of query words in languages.
 func stemmersOf(languages []string) []stemmer {
 	out := make([]stemmer, 0, len(languages)+1)
 	plain, bits := len(languages) == 0, uint32(0)
 	for i, l := range languages {
 		fn := stemFunc(l)
-		if fn == nil || l == "ar" { // older segments have its words as they stand
+		if fn == nil || l == "ar" { // older segments have Arabic words unstemmed
 			plain, bits = true, bits|1<<i
 		}
 		if fn != nil {
@@ -91,16 +91,16 @@ func stemmersOf(languages []string) []stemmer {
 	return out
 }
 
-// mostTold is how many languages of a query its forms tell apart.
-const mostTold = 32
+// maxTrackedLanguages is how many query languages form.languages can distinguish.
+const maxTrackedLanguages = 32
 
-// inLanguage returns words as if they were analysed in one of their languages alone.
+// inLanguage returns words as if they had been analysed in only one of their languages.
 func inLanguage(words []queryTerm, language int) []queryTerm {
 	out, forms := slices.Clone(words), make([]form, 0, 2*len(words))
 	for i := range out {
 		from := len(forms)
 		for _, f := range out[i].forms {
-			if f.of == 0 || f.of>>language&1 != 0 {
+			if f.languages == 0 || f.languages>>language&1 != 0 {
 				forms = append(forms, f)
 			}
 		}
@@ -109,7 +109,7 @@ func inLanguage(words []queryTerm, language int) []queryTerm {
 	return out
 }
 
-func (q *queryReader) token(t token) {
+func (q *queryReader) addToken(t token) {
 	if t.tail && !q.all || t.name && !q.names || len(q.words) >= maxQueryWords {
 		return
 	}
@@ -117,7 +117,7 @@ func (q *queryReader) token(t token) {
 	switch {
 	case t.dense:
 		_, first := utf8.DecodeRuneInString(w.word)
-		if w.begin = q.all || first == len(w.word); w.begin {
+		if w.prefix = q.all || first == len(w.word); w.prefix {
 			w.word = w.word[:first] // each character begins a term
 		}
 		w.forms = []form{{term: w.word, share: 1}}
@@ -142,8 +142,8 @@ func (q *queryReader) token(t token) {
 	}
 }
 
-// formed gives words their forms. It comes last, so that no word is stemmed in vain.
-func (q *queryReader) formed(words []queryTerm) []queryTerm {
+// withForms computes the forms of words. It runs last, so that discarded words are not stemmed.
+func (q *queryReader) withForms(words []queryTerm) []queryTerm {
 	for i := range words {
 		w := &words[i]
 		if w.forms == nil {
@@ -164,8 +164,8 @@ func isCode(word []byte, whole bool) bool {
 	return digits && (whole || bytes.ContainsFunc(word, unicode.IsLetter))
 }
 
-// end takes a single letter that ends a query for a name: no article stands there.
-func (q *queryReader) end() {
+// keepFinalLetter treats a single letter at the end of a query as a name, since it cannot be an article.
+func (q *queryReader) keepFinalLetter() {
 	if w := q.last.word; len(w) == 1 && isStopWord(w) && len(q.words) > 0 {
 		q.words = append(q.words, queryTerm{word: strings.ToUpper(w), forms: []form{{term: string(markName) + w, share: 1}}, whole: true})
 	}

@@ -13,11 +13,11 @@ type token struct {
 	text       []byte
 	start, end int  // byte range in the analysed text
 	stem       bool // a plain word, to be stemmed
-	counted    bool // counts towards the text's length; wholes beside their parts do not
-	dense      bool // of a script without spaces, or a sign: nothing to stem or fold
+	counted    bool // counts towards the text's length; joined parts of a compound do not
+	dense      bool // in a script without spaces, or a symbol: not stemmed or folded
 	tail       bool // the last character of a dense run, which begins no bigram
-	part       bool // of a compound, which has been emitted whole
-	name       bool // stands for a word in capitals that is a stop word otherwise
+	part       bool // a part of a compound that was also emitted whole
+	name       bool // an upper-case word that would otherwise be a stop word
 }
 
 const (
@@ -25,14 +25,14 @@ const (
 	maxParts      = 16 // of one compound
 )
 
-// tokenizer cuts text into tokens: words; compounds whole and in parts (see
-// compound.go); bigrams for scripts without spaces; emoji one by one. The rules do
-// not depend on the language. It keeps its buffers between calls.
+// tokenizer splits text into tokens: words, compounds and their parts (see compound.go), bigrams
+// for scripts without spaces, and single emoji. The rules do not depend on the language. It reuses
+// its buffers between calls.
 type tokenizer struct {
-	buf   []byte
-	parts []part
-	emit  func(token)
-	only  *sieve // words that would not pass need not be emitted; nil: all are
+	buf    []byte
+	parts  []part
+	emit   func(token)
+	filter *prefixFilter // words that it rejects may be skipped; nil: emit all
 }
 
 type runeClass uint8
@@ -41,9 +41,9 @@ const (
 	classBreak runeClass = iota
 	classWord            // letters, marks
 	classDigit
-	classDense // scripts without spaces between words, flags
-	classSign  // emoji
-	classSkip  // invisible: soft hyphens, joiners, selectors of a look
+	classDense  // scripts without spaces between words, flags
+	classSymbol // emoji
+	classSkip   // invisible: soft hyphens, joiners, variation selectors
 )
 
 var asciiClass = func() (t [utf8.RuneSelf]runeClass) {
@@ -68,7 +68,7 @@ func classOf(r rune) runeClass {
 	switch {
 	case r < utf8.RuneSelf:
 		return asciiClass[r]
-	case invisible(r):
+	case isInvisible(r):
 		return classSkip
 	case r >= 0x0E00 && unicode.IsOneOf(denseScripts, r):
 		return classDense
@@ -80,14 +80,14 @@ func classOf(r rune) runeClass {
 		return classDense // two of these are a flag
 	case r >= 0x2600 && r <= 0x27BF || r >= 0x2B00 && r <= 0x2BFF || r >= 0x1F000 && r <= 0x1FAFF:
 		if unicode.Is(unicode.So, r) {
-			return classSign
+			return classSymbol
 		}
 	}
 	return classBreak
 }
 
-// invisible tells the characters that are not seen inside a word.
-func invisible(r rune) bool {
+// isInvisible reports whether r is invisible inside a word.
+func isInvisible(r rune) bool {
 	switch {
 	case r == 0xAD, r >= 0x200B && r <= 0x200D, r == 0x2060, r == 0xFEFF, r >= 0xFE00 && r <= 0xFE0F, r == 0x20E3:
 		return true
@@ -99,11 +99,11 @@ func invisible(r rune) bool {
 func (t *tokenizer) run(text string) {
 	for i := 0; i < len(text); {
 		if letter := text[i] | 0x20; letter-'a' < 26 {
-			if end := simpleWord(text, i); end > 0 {
-				if t.only.mayBegin(letter, text[i+1]) && t.only.mayBe(text[i:]) {
+			if end := simpleWordEnd(text, i); end > 0 {
+				if t.filter.matchesFirstTwo(letter, text[i+1]) && t.filter.matchesPrefix(text[i:]) {
 					t.emitSpan(text, i, end, token{stem: true, counted: true})
 				}
-				i = end + 1 // and what ends it
+				i = end + 1 // also skip the delimiter
 				continue
 			}
 		}
@@ -112,12 +112,12 @@ func (t *tokenizer) run(text string) {
 		case classBreak, classSkip:
 			i += size
 		case classDense:
-			i = t.dense(text, i)
-		case classSign:
+			i = t.scanDense(text, i)
+		case classSymbol:
 			t.emitSpan(text, i, i+size, token{counted: true, dense: true})
 			i += size
 		default:
-			i = t.word(text, i)
+			i = t.scanWord(text, i)
 		}
 	}
 }
@@ -129,14 +129,14 @@ func decode(text string, i int) (rune, int) {
 	return utf8.DecodeRuneInString(text[i:])
 }
 
-// dense emits the overlapping bigrams of a run of dense script and its last
+// scanDense emits the overlapping bigrams of a run of dense script and its last
 // character, and returns where the run ends. So each character begins a token.
-func (t *tokenizer) dense(text string, start int) int {
+func (t *tokenizer) scanDense(text string, start int) int {
 	before, at := -1, start
 	for at < len(text) {
 		r, size := decode(text, at)
 		class := classOf(r)
-		if class == classSkip || class == classBreak && lineInside(text, at, r) {
+		if class == classSkip || class == classBreak && isBreakInDenseRun(text, at, r) {
 			at += size
 			continue
 		}
@@ -153,8 +153,8 @@ func (t *tokenizer) dense(text string, start int) int {
 	return at
 }
 
-// lineInside tells whether the character at i ends a line inside a run of dense script.
-func lineInside(text string, i int, r rune) bool {
+// isBreakInDenseRun reports whether the character at i is a line break inside a run of dense script.
+func isBreakInDenseRun(text string, i int, r rune) bool {
 	if r != '\n' || i+1 == len(text) {
 		return false
 	}
@@ -162,7 +162,7 @@ func lineInside(text string, i int, r rune) bool {
 	return classOf(next) == classDense
 }
 
-// emitSpan normalises text[start:end] and hands it on.
+// emitSpan normalises text[start:end] and emits it.
 func (t *tokenizer) emitSpan(text string, start, end int, tok token) {
 	t.buf = normalize(t.buf[:0], text[start:end])
 	if n := len(t.buf); n > 2 && t.buf[n-1] == 's' && t.buf[n-2] == '\'' {
@@ -174,8 +174,7 @@ func (t *tokenizer) emitSpan(text string, start, end int, tok token) {
 	}
 }
 
-// normalize appends s in lower case and NFKC, with one kind of apostrophe and
-// without what is invisible.
+// normalize appends s in lower case and NFKC, with one kind of apostrophe and without invisible characters.
 func normalize(dst []byte, s string) []byte {
 	from := len(dst)
 	for i := range len(s) {
@@ -199,7 +198,7 @@ func normalizeWide(dst []byte, s string) []byte {
 		case r < utf8.RuneSelf:
 		case r == '’':
 			r = '\''
-		case invisible(r):
+		case isInvisible(r):
 			continue
 		}
 		dst = utf8.AppendRune(dst, unicode.ToLower(r))

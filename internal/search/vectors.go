@@ -17,13 +17,13 @@ import (
 //
 // Rows are padded with zeros to a multiple of lanes.
 type vectorSet struct {
-	space  pipeline.Space
-	dims   int
-	chunks []uint32 // vector → chunk; rises, a chunk's windows stand together
-	scales []float32
-	high   *plane
-	low    *plane  // nil: all zeros, as for vectors that came as int8
-	widest float32 // largest of scales, which bounds the error of the high plane
+	space    pipeline.Space
+	dims     int
+	chunks   []uint32 // vector → chunk; sorted, so a chunk's windows are adjacent
+	scales   []float32
+	high     *plane
+	low      *plane  // nil: all zeros, as for vectors that came as int8
+	maxScale float32 // largest of scales, which bounds the error of the high plane
 
 	codes *codes.Set // nil: the set is always scanned
 }
@@ -50,8 +50,8 @@ func findVectors(sets []vectorSet, space pipeline.Space, dims int) *vectorSet {
 // vectorBuilder gathers vectors in order of chunks.
 type vectorBuilder struct{ sets []vectorSet }
 
-// reserve makes room for all of these, so that planes of many megabytes are
-// neither copied while they grow nor kept larger than they are.
+// reserve preallocates for embeddings, so that planes of many megabytes are neither copied as they
+// grow nor left oversized.
 func (b *vectorBuilder) reserve(embeddings []pipeline.Embedding) {
 	type shape struct {
 		space pipeline.Space
@@ -65,7 +65,7 @@ func (b *vectorBuilder) reserve(embeddings []pipeline.Embedding) {
 	}
 	for s, n := range counts {
 		if s.dims == 0 || s.dims > MaxDims {
-			continue // add refuses it
+			continue // add rejects it
 		}
 		bytes := n * strideOf(s.dims)
 		b.sets = append(b.sets, vectorSet{space: s.space, dims: s.dims, chunks: make([]uint32, 0, n), scales: make([]float32, 0, n),
@@ -73,7 +73,7 @@ func (b *vectorBuilder) reserve(embeddings []pipeline.Embedding) {
 	}
 }
 
-// add quantises the windows of one chunk; chunks must rise.
+// add quantises the windows of one chunk. Chunks must be added in increasing order.
 func (b *vectorBuilder) add(chunk uint32, e *pipeline.Embedding) error {
 	for i, x := range e.Vectors {
 		if len(x) == 0 || len(x) > MaxDims || len(x) != len(e.Vectors[0]) {
@@ -97,11 +97,11 @@ func (b *vectorBuilder) finish(stop func() bool) []vectorSet {
 	})
 	for i := range b.sets {
 		v := &b.sets[i]
-		v.chunks, v.scales = tight(v.chunks), tight(v.scales)
-		v.high.tighten()
-		v.low.tighten()
-		v.widest = slices.Max(v.scales) // a set is never empty
-		v.code(stop)
+		v.chunks, v.scales = shrinkToFit(v.chunks), shrinkToFit(v.scales)
+		v.high.shrink()
+		v.low.shrink()
+		v.maxScale = slices.Max(v.scales) // a set is never empty
+		v.buildCodes(stop)
 	}
 	return b.sets
 }
@@ -142,8 +142,8 @@ func (v *vectorSet) push(chunk uint32, x []float32) bool {
 	return true
 }
 
-// queryVector is a query quantised for one space: as many bits as the sum of a
-// row can hold in 32 bits, up to 15.
+// queryVector is a query quantised for one space. It uses up to 15 bits per value, as many as keep
+// a row's dot product within 32 bits.
 type queryVector struct {
 	values []int16 // padded
 	scale  float32 // one unit of values
@@ -170,7 +170,7 @@ func quantizeQuery(x []float32) queryVector {
 	return q
 }
 
-// exactRows is how many rows exact takes at most. On disk they cost one read.
+// exactRows is the most rows that exact scores at a time. On disk they cost one read.
 const exactRows = 16
 
 // exact returns the cosines of q with n vectors, from both planes.
@@ -189,7 +189,7 @@ func (v *vectorSet) exact(q *queryVector, from, n int) (cosines [exactRows]float
 // row returns the first row of a chunk, and false when it has none.
 func (v *vectorSet) row(chunk uint32) (int, bool) {
 	if at := int(chunk); at < len(v.chunks) && v.chunks[at] == chunk && (at == 0 || v.chunks[at-1] < chunk) {
-		return at, true // as where each chunk has one vector
+		return at, true // fast path for one vector per chunk
 	}
 	return slices.BinarySearch(v.chunks, chunk)
 }
@@ -205,7 +205,7 @@ func (v *vectorSet) best(q *queryVector, chunk uint32) (cosine float32, window i
 	return cosine, window, true
 }
 
-// bestAt is best for the chunk of row at.
+// bestAt is like best, for the chunk that row at belongs to.
 func (v *vectorSet) bestAt(q *queryVector, at int) (cosine float32, window int) {
 	chunk := v.chunks[at]
 	for at > 0 && v.chunks[at-1] == chunk {

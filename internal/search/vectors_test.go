@@ -155,7 +155,7 @@ func nth(vectors [][]float32, q []float32, n int) float64 {
 
 func TestP4_AParallelScanFindsTheSame(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 3))
-	all := clustered(random, parallelFrom+scanTask, 32, 20)
+	all := clustered(random, minParallelVectors+scanTask, 32, 20)
 	v := vectorView(t, all, 8)
 	q := Query{Mode: ModeVector, TopN: 50, Vectors: []pipeline.QueryVector{{Vector: all[17]}}}
 	alone, err := v.Search(context.Background(), q)
@@ -170,7 +170,7 @@ func TestP4_AParallelScanFindsTheSame(t *testing.T) {
 	if together.Plan.Goroutines != 2 || alone.Plan.Goroutines != 1 || !slices.Equal(alone.Hits, together.Hits) {
 		t.Errorf("%d goroutines, same hits: %v", together.Plan.Goroutines, slices.Equal(alone.Hits, together.Hits))
 	}
-	if v.shared.scanner.take(9) != 1 {
+	if v.shared.scanner.acquire(9) != 1 {
 		t.Error("the scan did not give its allowance back")
 	}
 }

@@ -7,19 +7,19 @@ import (
 	"sync"
 )
 
-// View is one state of an index. It never changes but for descriptions, and may be used by any number
-// of goroutines, also after newer views exist and after Close.
+// View is one state of an index. It is immutable except for descriptions, and safe for concurrent
+// use. It stays valid after newer views exist and after Close.
 type View struct {
-	segs      []segView
-	chunks    int    // in all segments, dead ones included
-	total     uint64 // sum of their lengths
-	languages []string
-	revision  uint64
-	dated     bool // its terms follow the rules of a former version
-	shared    *shared
+	segs        []segView
+	chunks      int    // in all segments, dead ones included
+	total       uint64 // sum of their lengths
+	languages   []string
+	revision    uint64
+	legacyTerms bool // its terms follow the analysis rules of an earlier version
+	shared      *viewShared
 }
 
-// segView is a segment with what has died in it since it was built.
+// segView is a segment with the deletions made since it was built.
 type segView struct {
 	seg        *Segment
 	deadDocs   bitmap // nil when none
@@ -29,18 +29,18 @@ type segView struct {
 	base       uint32 // chunk c of this segment is base+c in the view
 }
 
-// shared is what the views of one index have in common.
-type shared struct {
+// viewShared is the state that all views of one index share.
+type viewShared struct {
 	scores  sync.Pool // *accumulator
 	scanner *Scanners
 }
 
-// Revision is the revision given with the batch that made this state.
+// Revision returns the revision of the batch that produced this view.
 func (v *View) Revision() uint64 { return v.revision }
 
-// Dated tells whether the words were indexed by the rules of a former version of this
-// package. They are found, but not all that people may type; see [Index.Renew].
-func (v *View) Dated() bool { return v.dated }
+// Dated reports whether the terms were indexed by the rules of an earlier version of this package.
+// Searches work, but miss some spellings until the index is rebuilt; see [Index.Renew].
+func (v *View) Dated() bool { return v.legacyTerms }
 
 // live finds the segment and the index of the live document with that id.
 func (v *View) live(id string) (at int, doc uint32, ok bool) {
@@ -60,12 +60,12 @@ func (v *View) Live(id string) (version int64, attempt string, ok bool) {
 		return 0, "", false
 	}
 	s := v.segs[at].seg
-	return s.said[doc].Load().version, s.docs[doc].attempt, true
+	return s.descs[doc].Load().version, s.docs[doc].attempt, true
 }
 
-// Extract returns a segment of one live document by itself, so that vectors can
-// be attached to it by somebody who no longer has the segment it came in. It
-// reads the whole segment the document is in: call it outside the mailbox.
+// Extract returns a segment that holds only one live document, so that a caller without the
+// original segment can attach vectors to it. It reads the whole segment that contains the
+// document: call it outside the mailbox.
 func (v *View) Extract(id string) (*Segment, bool) {
 	at, doc, ok := v.live(id)
 	if !ok {
@@ -78,11 +78,11 @@ func (v *View) Extract(id string) (*Segment, bool) {
 	source.deadChunks = newBitmap(source.seg.Chunks())
 	source.deadChunks.setRange(0, source.seg.docStart[doc])
 	source.deadChunks.setRange(source.seg.docStart[doc+1], uint32(source.seg.Chunks()))
-	merged, _ := mergeSegments([]segView{source}, &lease{}, never)
+	merged, _ := mergeSegments([]segView{source}, &reservation{}, neverStop)
 	return merged, merged != nil && v.Err() == nil
 }
 
-// Stats says how large a view is.
+// Stats describes the size of a view.
 type Stats struct {
 	Documents  int   // live
 	Chunks     int   // live
@@ -92,7 +92,7 @@ type Stats struct {
 	Bytes      int64 // memory held, in bytes
 }
 
-// Stats counts. It reads no posting and no vector.
+// Stats returns the size of the view. It reads no postings and no vectors.
 func (v *View) Stats() Stats {
 	var s Stats
 	for i := range v.segs {
@@ -139,8 +139,8 @@ func (v *View) Attempts(yield func(id, attempt string) bool) {
 	}
 }
 
-// Pending returns how many live chunks have no vector in any space: 0 when the
-// index answers by meaning everywhere.
+// Pending returns how many live chunks have no vector in any space. It is 0 when semantic search
+// covers the whole index.
 func (v *View) Pending() int {
 	n := 0
 	for i := range v.segs {
@@ -159,8 +159,8 @@ func (v *View) Pending() int {
 	return n
 }
 
-// arrange gives each segment its place in the view and sums what searches need.
-func (v *View) arrange() {
+// layOut assigns each segment its base and computes the totals that searches need.
+func (v *View) layOut() {
 	v.chunks, v.total, v.languages = 0, 0, nil
 	for i := range v.segs {
 		sv := &v.segs[i]
@@ -176,30 +176,30 @@ func (v *View) arrange() {
 	slices.Sort(v.languages)
 }
 
-// place is where a chunk stands: by document and then by ordinal, which is the same however the
-// index is cut into segments.
-type place struct {
+// chunkPosition orders chunks by document and then by ordinal. This order does not depend on how
+// the index is divided into segments.
+type chunkPosition struct {
 	document string
 	chunk    uint32
 }
 
-func (v *View) placeOf(chunk uint32) place {
+func (v *View) positionOf(chunk uint32) chunkPosition {
 	s := v.segmentOf(chunk)
-	return place{s.seg.docs[s.seg.docOf(chunk-s.base)].id, chunk}
+	return chunkPosition{s.seg.docs[s.seg.docOf(chunk-s.base)].id, chunk}
 }
 
-// firstOfDocument returns the first chunk of the document that has this one.
+// firstOfDocument returns the first chunk of the document that contains chunk.
 func (v *View) firstOfDocument(chunk uint32) uint32 {
 	s := v.segmentOf(chunk)
 	return s.base + s.seg.docStart[s.seg.docOf(chunk-s.base)]
 }
 
-func (p place) compare(o place) int {
+func (p chunkPosition) compare(o chunkPosition) int {
 	return cmp.Or(strings.Compare(p.document, o.document), cmp.Compare(p.chunk, o.chunk))
 }
 
-// order compares the places of two chunks.
-func (v *View) order(a, b uint32) int { return v.placeOf(a).compare(v.placeOf(b)) }
+// compareChunks compares the positions of two chunks.
+func (v *View) compareChunks(a, b uint32) int { return v.positionOf(a).compare(v.positionOf(b)) }
 
 // segmentOf returns the segment that holds a chunk of the view.
 func (v *View) segmentOf(chunk uint32) *segView { return &v.segs[v.segmentAt(chunk)] }

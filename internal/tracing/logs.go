@@ -7,14 +7,14 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Logs has lines that are written under a trace name it in trace_id, also when only the client
-// records it.
-func Logs(next slog.Handler) slog.Handler { return logs{next} }
+// Logs returns a handler that adds trace_id to records logged within a trace, even if only the
+// client records that trace.
+func Logs(next slog.Handler) slog.Handler { return logHandler{next} }
 
-type logs struct{ slog.Handler }
+type logHandler struct{ slog.Handler }
 
 // Handle implements slog.Handler.
-func (l logs) Handle(ctx context.Context, r slog.Record) error {
+func (l logHandler) Handle(ctx context.Context, r slog.Record) error {
 	if c := trace.SpanContextFromContext(ctx); c.HasTraceID() {
 		r.AddAttrs(slog.String("trace_id", c.TraceID().String()))
 	}
@@ -22,7 +22,9 @@ func (l logs) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // WithAttrs implements slog.Handler.
-func (l logs) WithAttrs(attrs []slog.Attr) slog.Handler { return logs{l.Handler.WithAttrs(attrs)} }
+func (l logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return logHandler{l.Handler.WithAttrs(attrs)}
+}
 
 // WithGroup implements slog.Handler.
-func (l logs) WithGroup(name string) slog.Handler { return logs{l.Handler.WithGroup(name)} }
+func (l logHandler) WithGroup(name string) slog.Handler { return logHandler{l.Handler.WithGroup(name)} }

@@ -1,17 +1,17 @@
-// Package tracing makes spans: what a call led to, on all nodes that had a part in it, and how
-// long each step took.
+// Package tracing creates the spans of distributed traces, which show the steps of a request on
+// all nodes and how long each took.
 //
-// It decides what a span can say, and so is the only package that knows OpenTelemetry's
-// interfaces. Where spans go is none of its business; see cmd/internal/otlp.
+// It controls what a span may contain, and is therefore the only package that uses the
+// OpenTelemetry API. Spans are exported by cmd/internal/otlp.
 //
-// # What always holds
+// # Invariants
 //
-// A span has names of our own code, numbers, and ids that logs have, too. It has no text of a
-// document or a question, no name, no address, no credential and no text of an error: those may
-// repeat any of them.
+// A span contains only constants from our code, numbers, and ids that also appear in logs. It
+// contains no document or query text, name, address or credential, and no error message, which may
+// quote any of them.
 //
-// What is not recorded costs next to nothing: a trace that is not begun leaves the context of
-// its call as it was, and a [Span] of it is empty.
+// An unsampled trace costs almost nothing: the context of its call is unchanged, and its [Span] is
+// the zero value.
 package tracing
 
 import (
@@ -25,104 +25,104 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// scope names who makes the spans.
+// scope is the instrumentation scope of all spans.
 const scope = "granary.dev/granary"
 
-// Header is the name of the header in which traces travel between programs (W3C Trace Context).
+// Header is the header that propagates traces between processes (W3C Trace Context).
 const Header = "Traceparent"
 
-// Tracer begins traces, and goes on with those of others. A nil *Tracer does neither.
+// Tracer starts traces and continues those of callers. A nil *Tracer does neither.
 type Tracer struct {
-	tracer trace.Tracer
-	share  float64
+	tracer      trace.Tracer
+	sampleRatio float64
 }
 
-// New makes a tracer that begins a share (0 to 1) of the traces that it could. The provider
-// decides once more, so that it should take all that begin here.
-func New(p trace.TracerProvider, share float64) *Tracer {
-	return &Tracer{tracer: p.Tracer(scope), share: share}
+// New returns a tracer that samples sampleRatio (0 to 1) of new traces. The provider's sampler
+// runs afterwards, so it should accept every trace that starts here.
+func New(p trace.TracerProvider, sampleRatio float64) *Tracer {
+	return &Tracer{tracer: p.Tracer(scope), sampleRatio: sampleRatio}
 }
 
-// begins draws whether a trace begins.
-func (t *Tracer) begins() bool { return t.share >= 1 || rand.Float64() < t.share }
+// sample decides randomly whether to start a trace.
+func (t *Tracer) sample() bool { return t.sampleRatio >= 1 || rand.Float64() < t.sampleRatio }
 
-// Serve begins the span of a request from outside of this process. Its parent is what the
-// request has in [Header]; without one a trace may begin.
+// Serve starts the span of an incoming request. parent is the request's [Header]. Without a
+// parent, a new trace may be sampled.
 func (t *Tracer) Serve(ctx context.Context, parent, name string) (context.Context, Span) {
 	if t == nil {
 		return ctx, Span{}
 	}
-	ctx = within(ctx, parent)
-	if !trace.SpanContextFromContext(ctx).IsValid() && !t.begins() {
+	ctx = withRemoteParent(ctx, parent)
+	if !trace.SpanContextFromContext(ctx).IsValid() && !t.sample() {
 		return ctx, Span{}
 	}
 	next, s := t.tracer.Start(ctx, name, trace.WithSpanKind(trace.SpanKindServer))
-	return begun(ctx, next, s)
+	return keepIfRecording(ctx, next, s)
 }
 
-// Resume begins the span of work that a call has left to be done; its parent is what [Parent]
-// said then. Without one nothing is recorded.
+// Resume starts the span of asynchronous work. parent is what [Parent] returned for the call that
+// queued the work. Without a parent, nothing is recorded.
 func (t *Tracer) Resume(ctx context.Context, parent, name string, since time.Time) (context.Context, Span) {
 	if t == nil || parent == "" {
 		return ctx, Span{}
 	}
-	ctx = within(ctx, parent)
+	ctx = withRemoteParent(ctx, parent)
 	next, s := t.tracer.Start(ctx, name, trace.WithTimestamp(since))
-	return begun(ctx, next, s)
+	return keepIfRecording(ctx, next, s)
 }
 
-// Apart may begin a trace of its own for one of many things that a call or the server itself
-// does, so that no trace has thousands of spans. It is linked to the span of ctx.
+// Apart may start a separate trace for one of many tasks of a call or of the server, so that no
+// trace has thousands of spans. The new trace links to the span of ctx.
 func (t *Tracer) Apart(ctx context.Context, name string) (context.Context, Span) {
 	if t == nil {
 		return ctx, Span{}
 	}
 	alone := trace.ContextWithSpanContext(ctx, trace.SpanContext{})
-	if !t.begins() {
+	if !t.sample() {
 		return alone, Span{}
 	}
 	next, s := t.tracer.Start(alone, name, trace.WithLinks(trace.LinkFromContext(ctx)))
-	return begun(alone, next, s)
+	return keepIfRecording(alone, next, s)
 }
 
-// Start begins a span below that of ctx, if that is recorded.
+// Start starts a child of the span of ctx, if that span is recorded.
 func Start(ctx context.Context, name string) (context.Context, Span) {
-	return below(ctx, name, trace.SpanKindInternal)
+	return startChild(ctx, name, trace.SpanKindInternal)
 }
 
-// Call is [Start] for a call of another service or node.
+// Call is like [Start], for a call to another service or node.
 func Call(ctx context.Context, name string) (context.Context, Span) {
-	return below(ctx, name, trace.SpanKindClient)
+	return startChild(ctx, name, trace.SpanKindClient)
 }
 
-func below(ctx context.Context, name string, kind trace.SpanKind) (context.Context, Span) {
+func startChild(ctx context.Context, name string, kind trace.SpanKind) (context.Context, Span) {
 	parent := trace.SpanFromContext(ctx)
 	if !parent.IsRecording() {
 		return ctx, Span{}
 	}
 	next, s := parent.TracerProvider().Tracer(scope).Start(ctx, name, trace.WithSpanKind(kind))
-	return begun(ctx, next, s)
+	return keepIfRecording(ctx, next, s)
 }
 
-// begun drops a span that is not recorded: the context from before is a shorter way to all else
-// that it has.
-func begun(before, with context.Context, s trace.Span) (context.Context, Span) {
+// keepIfRecording discards a span that is not recorded, and then returns the previous context,
+// whose chain of values is shorter.
+func keepIfRecording(before, with context.Context, s trace.Span) (context.Context, Span) {
 	if !s.IsRecording() {
 		return before, Span{}
 	}
 	return with, Span{s}
 }
 
-// within puts the span that a header names into ctx. Of that header alone: what tracestate says
-// is for others.
-func within(ctx context.Context, parent string) context.Context {
+// withRemoteParent puts the span that a traceparent header names into ctx. It ignores tracestate,
+// which is meant for other systems.
+func withRemoteParent(ctx context.Context, parent string) context.Context {
 	if parent == "" {
 		return ctx
 	}
 	return propagation.TraceContext{}.Extract(ctx, carrier(parent))
 }
 
-// carrier is a set of headers with this one only.
+// carrier is a TextMapCarrier that holds only traceparent.
 type carrier string
 
 // Get implements propagation.TextMapCarrier.
@@ -139,7 +139,7 @@ func (carrier) Set(string, string) {}
 // Keys implements propagation.TextMapCarrier.
 func (carrier) Keys() []string { return []string{"traceparent"} }
 
-// Parent is what those who are called under ctx get as [Header]; "" if nothing is recorded.
+// Parent returns the value of [Header] for outgoing calls under ctx, or "" if nothing is recorded.
 func Parent(ctx context.Context) string {
 	c := trace.SpanContextFromContext(ctx)
 	if !c.IsSampled() || !c.IsValid() {
@@ -148,7 +148,7 @@ func Parent(ctx context.Context) string {
 	return "00-" + c.TraceID().String() + "-" + c.SpanID().String() + "-01"
 }
 
-// ID is the id of a trace that is recorded; "" if none is.
+// ID returns the id of the recorded trace of ctx, or "" if there is none.
 func ID(ctx context.Context) string {
 	if c := trace.SpanContextFromContext(ctx); c.IsSampled() && c.HasTraceID() {
 		return c.TraceID().String()
@@ -156,10 +156,10 @@ func ID(ctx context.Context) string {
 	return ""
 }
 
-// Span is one step. The zero value is not recorded, and all its methods do nothing.
+// Span is one step of a trace. The zero value is not recorded, and its methods do nothing.
 type Span struct{ span trace.Span }
 
-// Of gives the span of ctx, to which others may belong that do not run under ctx.
+// Of returns the span of ctx, for work that belongs to it but does not run under ctx.
 func Of(ctx context.Context) Span {
 	if s := trace.SpanFromContext(ctx); s.IsRecording() {
 		return Span{s}
@@ -167,7 +167,7 @@ func Of(ctx context.Context) Span {
 	return Span{}
 }
 
-// In puts the span into another context.
+// In returns ctx with the span attached.
 func (s Span) In(ctx context.Context) context.Context {
 	if s.span == nil {
 		return ctx
@@ -175,32 +175,32 @@ func (s Span) In(ctx context.Context) context.Context {
 	return trace.ContextWithSpan(ctx, s.span)
 }
 
-// Recorded reports whether it is worth finding out what to say.
+// Recorded reports whether the span is recorded, so callers can skip computing attributes.
 func (s Span) Recorded() bool { return s.span != nil }
 
-// Text says something in a word of our own code, or an id that logs have, too. An empty one is
-// left out.
+// Text sets a string attribute. The value must be a constant from our code or an id that also
+// appears in logs. An empty value is omitted.
 func (s Span) Text(key, word string) {
 	if s.span != nil && word != "" {
 		s.span.SetAttributes(attribute.String(key, word))
 	}
 }
 
-// Number says how many.
+// Number sets an integer attribute.
 func (s Span) Number(key string, n int) {
 	if s.span != nil {
 		s.span.SetAttributes(attribute.Int(key, n))
 	}
 }
 
-// Seconds says how long.
+// Seconds sets a duration attribute, in seconds.
 func (s Span) Seconds(key string, d time.Duration) {
 	if s.span != nil {
 		s.span.SetAttributes(attribute.Float64(key, d.Seconds()))
 	}
 }
 
-// Step adds a span below this one for what ends now and took so long.
+// Step adds a child span for work that ends now and lasted took.
 func (s Span) Step(name string, took time.Duration) {
 	if s.span != nil {
 		_, step := s.span.TracerProvider().Tracer(scope).Start(trace.ContextWithSpan(context.Background(), s.span), name, trace.WithTimestamp(time.Now().Add(-took)))
@@ -208,15 +208,15 @@ func (s Span) Step(name string, took time.Duration) {
 	}
 }
 
-// Event marks a moment.
+// Event adds an event to the span.
 func (s Span) Event(name string) {
 	if s.span != nil {
 		s.span.AddEvent(name)
 	}
 }
 
-// End ends the span. Failure is the stable reason or the sort of what went wrong, never the
-// text of an error; "" when nothing did.
+// End ends the span. failure is a stable reason or a kind of error, never an error message. It is
+// "" on success.
 func (s Span) End(failure string) {
 	if s.span == nil {
 		return

@@ -6,17 +6,17 @@ import (
 	"granary.dev/granary/internal/search/simd"
 )
 
-// Rows are vectors as int8: vector i is Scales[i] times its row. There is at least one.
+// Rows is a non-empty sequence of int8 vectors: vector i is Scales[i] times row i.
 type Rows struct {
 	Width  int // values in a row: a multiple of [simd.Lanes], 8,192 at most
 	Scales []float32
-	// Read returns the rows from ≤ i < to, which need to last only until its next call.
+	// Read returns the rows [from, to). They need to stay valid only until the next call.
 	Read func(from, to int) []int8
 }
 
-const readRows = 256 // at a time
+const readRows = 256 // rows per Read
 
-// each visits all rows in order; false when stop said so.
+// each visits all rows in order. It returns false if stop interrupted it.
 func (r Rows) each(stop func() bool, visit func(i int, row []int8)) bool {
 	for from := 0; from < len(r.Scales); from += readRows {
 		if stop() {
@@ -31,15 +31,16 @@ func (r Rows) each(stop func() bool, visit func(i int, row []int8)) bool {
 	return true
 }
 
-// clustersFor weighs two costs of a search: it reads all centres, and whole blocks at both
-// ends of each cluster that it visits; but smaller clusters let it leave out more.
+// clustersFor returns the number of clusters for a set. It balances two costs: a search reads all
+// centres, and whole blocks at both ends of each visited cluster, but smaller clusters let it skip
+// more rows.
 func clustersFor(rows int) int {
 	return max(1, min(rows/128, int(2*math.Sqrt(float64(rows)))))
 }
 
-// Build clusters and codes rows. It reads a sample and then all of them twice, and keeps
-// none. The same rows give the same set on every processor, for which products are
-// converted to float32 before they are added. It returns nil when stop said so.
+// Build clusters and encodes rows. It reads a sample, then all rows twice, and retains none. The
+// same rows give the same set on every CPU, because products are converted to float32 before they
+// are added. It returns nil if stop interrupted it.
 func Build(rows Rows, stop func() bool) *Set {
 	form := shape{rows: len(rows.Scales), width: rows.Width, clusters: clustersFor(len(rows.Scales))}
 	c := train(rows, form.clusters, stop)
@@ -68,17 +69,17 @@ type writer struct {
 	rotation *rotation
 	centres  []float32 // rotated
 	written  []int     // rows, by cluster
-	squares  []float32 // of their distances from the centre, summed
+	squares  []float32 // sum of squared distances from the centre, by cluster
 }
 
-// newWriter lays out the clusters, to which all rows have been added.
+// newWriter lays out the clusters. All rows must have been added to c.
 func newWriter(form shape, c *centres) *writer {
-	w := &writer{set: form.empty(), rotation: newRotation(form.width), centres: make([]float32, 0, len(c.values)),
+	w := &writer{set: form.newSet(), rotation: newRotation(form.width), centres: make([]float32, 0, len(c.values)),
 		written: make([]int, form.clusters), squares: make([]float32, form.clusters)}
 	for i, count := range c.counts {
 		w.set.starts.put(i+1, w.set.starts.at(i)+uint32(count))
 	}
-	c.move()
+	c.recompute()
 	copy(w.set.centres, c.values)
 	for i, scale := range c.scales {
 		w.set.scales.putFloat(i, scale)
@@ -93,8 +94,8 @@ func newWriter(form shape, c *centres) *writer {
 //
 // and the bias is all of this that does not depend on q. A bit is set where r is negative.
 func (w *writer) write(row, cluster int, x []float32) {
-	place := int(w.set.starts.at(cluster)) + w.written[cluster]
-	block, lane := w.set.blocks[place/simd.BlockRows*simd.BlockBytes(len(x)):], place%simd.BlockRows
+	slot := int(w.set.starts.at(cluster)) + w.written[cluster]
+	block, lane := w.set.blocks[slot/simd.BlockRows*simd.BlockBytes(len(x)):], slot%simd.BlockRows
 	centre := w.centres[cluster*len(x):]
 	var rr, rc, sr, sc float32
 	for at := 0; at < len(x); at += 8 {
@@ -116,7 +117,7 @@ func (w *writer) write(row, cluster int, x []float32) {
 	floats := words(block[len(x)/8*simd.BlockRows:])
 	floats.putFloat(lane, rc-float32(gain*sc))
 	floats.putFloat(simd.BlockRows+lane, gain)
-	w.set.rows.put(place, uint32(row))
+	w.set.rows.put(slot, uint32(row))
 	w.written[cluster]++
 	w.squares[cluster] += rr
 }

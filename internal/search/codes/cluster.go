@@ -8,25 +8,26 @@ import (
 )
 
 const (
-	trainingRounds = 5
-	trainingRows   = 24  // for each cluster and round
-	groupedFrom    = 192 // centres that are too many to compare each row with all
-	groupsTried    = 4
+	trainingRounds    = 5
+	trainingRows      = 24  // per cluster and round
+	minGroupedCentres = 192 // with this many centres, comparing each row with all is too slow
+	groupsTried       = 4
 )
 
-// centres are the means of clusters as rows of int8. A row belongs to the one with the
-// highest cosine, which gives clusters of more equal sizes than the distance does.
+// centres are the cluster means as rows of int8. A row belongs to the centre with the highest
+// cosine, which gives more evenly sized clusters than Euclidean distance does.
 type centres struct {
 	width   int
 	values  []int8
 	scales  []float32
-	inverse []float32 // 1 / the length of a row of values
+	inverse []float32 // 1 / the norm of each row of values
 
-	// Many centres are clustered in turn, and a row meets only those of its nearest groups.
+	// groups clusters the centres themselves if there are many. A row is then compared only with
+	// the centres of its nearest groups.
 	groups  *centres
 	members [][]int
 
-	sums   []float32 // of the rows that were added since the last move
+	sums   []float32 // of the rows added since the last recompute
 	counts []int
 	query  []int16
 	dots   []int32
@@ -39,11 +40,11 @@ func newCentres(n, width int) *centres {
 
 func (c *centres) rows(from, to int) []int8 { return c.values[from*c.width : to*c.width] }
 
-// train is k-means with a fresh sample in each round. It returns nil when stop said so.
+// train runs k-means with a fresh sample in each round. It returns nil if stop interrupted it.
 func train(rows Rows, n int, stop func() bool) *centres {
 	c, total := newCentres(n, rows.Width), len(rows.Scales)
 	random := rand.New(rand.NewPCG(uint64(total), uint64(n)))
-	// draw takes a row of the i-th of so many equal stretches: topics come one after another.
+	// draw samples a row from the i-th of equal ranges, because rows are grouped by topic.
 	draw := func(i, stretches int) ([]int8, float32) {
 		at := int((int64(i)*int64(total) + random.Int64N(int64(total))) / int64(stretches))
 		return rows.Read(at, at+1), rows.Scales[at]
@@ -56,7 +57,7 @@ func train(rows Rows, n int, stop func() bool) *centres {
 				c.add(i, row, scale)
 			}
 		}
-		c.move()
+		c.recompute()
 		c.group()
 		if round == trainingRounds {
 			return c
@@ -79,8 +80,8 @@ func (c *centres) add(centre int, row []int8, scale float32) {
 	c.counts[centre]++
 }
 
-// move puts each centre at the mean of the rows that were added to it.
-func (c *centres) move() {
+// recompute moves each centre to the mean of the rows that were added to it.
+func (c *centres) recompute() {
 	clear(c.values)
 	for i, count := range c.counts {
 		sum, row := c.sums[i*c.width:][:c.width], c.rows(i, i+1)
@@ -103,10 +104,10 @@ func (c *centres) move() {
 	clear(c.counts)
 }
 
-// group clusters the centres, if they are many.
+// group clusters the centres, if there are many.
 func (c *centres) group() {
 	n := len(c.scales)
-	if n < groupedFrom {
+	if n < minGroupedCentres {
 		return
 	}
 	c.members = make([][]int, int(math.Sqrt(float64(groupsTried*n))))

@@ -1,15 +1,14 @@
-// Package codes finds the vectors that are probably nearest to a query without reading them.
+// Package codes implements approximate nearest neighbour search over 1-bit codes.
 //
-// Vectors are grouped in clusters. Of each one, its difference from the centre of its
-// cluster is rotated, and only the signs are kept, with two numbers that turn a sum over the
-// signs into an estimate of a dot product (the method is known as RaBitQ). A search reads
-// the codes of the clusters that lie nearest.
+// Vectors are grouped in clusters. Each vector's residual from its cluster centre is rotated, and
+// only the signs are kept, with two factors that turn a sum over the signs into an estimate of a
+// dot product (RaBitQ). A search reads the codes of the nearest clusters.
 //
-// Authority: which rows are worth a look. Their scores are for the caller to compute.
+// The package only selects candidate rows. The caller computes their exact scores.
 //
 // Invariants:
 //
-//   - A [Set] never changes, and any number of goroutines may search it.
-//   - All sets of one width share one rotation, so a query is prepared once for them all.
-//   - [Open] of any bytes gives an error, or a set that names no row that is not there.
+//   - A [Set] is immutable and safe for concurrent searches.
+//   - All sets of one width share one rotation, so a query is prepared once for all.
+//   - For any input, [Open] returns an error or a set that refers only to existing rows.
 package codes

@@ -18,19 +18,19 @@ func (e entry) score() float32 {
 
 func (e entry) number() int { return int(uint32(e)) }
 
-// heap has its lowest entry first, once it is arranged.
+// heap is a min-heap, once heapify has been called.
 type heap []entry
 
-func (h heap) arrange() {
+func (h heap) heapify() {
 	for i := len(h)/2 - 1; i >= 0; i-- {
 		h.replace(i, h[i])
 	}
 }
 
-// replace puts e in the stead of entry i, or as far below as it belongs.
+// replace overwrites entry i with e and sifts it down.
 func (h heap) replace(i int, e entry) {
 	for child := 2*i + 1; child < len(h); child = 2*i + 1 {
-		right := 0 // in this form the compiler needs no branch, which would be mispredicted
+		right := 0 // this form compiles without a branch, which would be mispredicted
 		if h[min(child+1, len(h)-1)] < h[child] {
 			right = 1
 		}

@@ -6,19 +6,20 @@ import (
 	"granary.dev/granary/internal/search/simd"
 )
 
-// Query is a vector that is prepared for the sets of its width.
+// Query is a vector prepared for searching the sets of its width.
 type Query struct {
 	values []int16
 	scale  float32
 	length float32
-	tables []byte // for each four rotated values, their sum under each of the 16 choices of signs
+	tables []byte // for each four rotated values, their sum under each of the 16 sign combinations
 	terms  simd.Terms
 }
 
-// tableRange is what eight tables may add up to before each is rounded up by a half.
+// tableRange is the largest sum of eight table entries before rounding, which adds up to a half to each.
 const tableRange = 255 - 8/2
 
-// NewQuery prepares scale × values, which are as many as a row has and fit for [simd.Dot].
+// NewQuery prepares the vector scale × values. values has the width of a row, and is scaled as
+// [simd.Dot] requires.
 func NewQuery(values []int16, scale float32) *Query {
 	q := &Query{values: values, scale: scale, tables: make([]byte, 4*len(values))}
 	x := rotate(newRotation(len(values)), values, scale)

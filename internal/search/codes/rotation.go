@@ -8,9 +8,11 @@ import (
 	"granary.dev/granary/internal/search/simd"
 )
 
-// rotation spreads each value of a vector over all dimensions, so that every sign says
-// about as much as any other. It is a network of butterflies with random signs, which unlike
-// a Hadamard transform needs no power of two. Stored codes depend on every detail of it.
+// rotation spreads each value of a vector over all dimensions, so that all signs carry about the
+// same information. It is a butterfly network with random signs. Unlike a Hadamard transform, it
+// does not need a power of two.
+//
+// Stored codes depend on every detail of the rotation.
 type rotation struct {
 	factors  []float32 // ±√½; each stage begins stageShift further on
 	stages   int
@@ -20,7 +22,7 @@ type rotation struct {
 const stageShift = 8
 
 func newRotation(width int) *rotation {
-	// After log₂(width) stages each value has reached all others. The rest evens them out.
+	// After log₂(width) stages each value has reached all others. The extra stages even them out.
 	r := &rotation{stages: bits.Len(uint(width)) + 4, in: make([]float32, width), next: make([]float32, width)}
 	r.factors = make([]float32, width+r.stages*stageShift)
 	signs := rand.NewPCG(1, uint64(width))
@@ -30,7 +32,7 @@ func newRotation(width int) *rotation {
 	return r
 }
 
-// rotate returns scale × values, rotated. The result lasts until r is used again.
+// rotate returns scale × values, rotated. The result is valid until r is used again.
 func rotate[T int8 | int16](r *rotation, values []T, scale float32) []float32 {
 	in, next := r.in[:len(values)], r.next
 	for i, v := range values {

@@ -9,24 +9,24 @@ import (
 	"granary.dev/granary/internal/search/simd"
 )
 
-// ErrCorrupt says that bytes are not the codes of so many rows of that width.
+// ErrCorrupt reports bytes that are not valid codes for the given row count and width.
 var ErrCorrupt = errors.New("codes: corrupt")
 
-// Set has the codes of some rows, ordered by cluster: a code's number in that order is its
-// place. A set is searched in the form in which it is stored: the parts below, one after
-// another, and then the number of clusters.
+// Set holds the codes of some rows, ordered by cluster. A code's index in that order is its slot.
+// A set is searched in its stored form: the parts below, one after another, and then the number of
+// clusters.
 type Set struct {
 	blocks  []byte // see [simd.BlockBytes]; a block may have codes of several clusters
 	centres []int8 // a row for each cluster
 	scales  words  // of the centres
 	radii   words  // root of the mean square distance of a cluster's rows from its centre
-	starts  words  // cluster c has the places from starts[c] up to starts[c+1]
-	rows    words  // place → row
+	starts  words  // cluster c has the slots [starts[c], starts[c+1])
+	rows    words  // slot → row
 
-	data []byte // all of it
+	data []byte // the whole stored form
 }
 
-// words are little-endian values of 32 bits.
+// words is a sequence of little-endian 32-bit values.
 type words []byte
 
 func (w words) len() int { return len(w) / 4 }
@@ -39,7 +39,7 @@ func (w words) put(i int, v uint32) { binary.LittleEndian.PutUint32(w[4*i:], v) 
 
 func (w words) putFloat(i int, f float32) { w.put(i, math.Float32bits(f)) }
 
-// shape decides where the parts of a set lie.
+// shape determines the layout of a set.
 type shape struct{ rows, width, clusters int }
 
 func (s shape) blockBytes() int {
@@ -48,8 +48,8 @@ func (s shape) blockBytes() int {
 
 func (s shape) bytes() int { return s.blockBytes() + s.clusters*s.width + 4*(3*s.clusters+s.rows+2) }
 
-// over divides data, which has the size that bytes tells.
-func (s shape) over(data []byte) *Set {
+// split returns the set stored in data, whose length must be s.bytes().
+func (s shape) split(data []byte) *Set {
 	set := &Set{data: data}
 	take := func(n int) (part []byte) {
 		part, data = data[:n:n], data[n:]
@@ -63,13 +63,13 @@ func (s shape) over(data []byte) *Set {
 	return set
 }
 
-func (s shape) empty() *Set {
+func (s shape) newSet() *Set {
 	data := make(words, s.bytes())
 	data.put(data.len()-1, uint32(s.clusters))
-	return s.over(data)
+	return s.split(data)
 }
 
-// Bytes returns the stored form, which is the set's own memory; nil for a nil set.
+// Bytes returns the stored form without copying it, or nil for a nil set.
 func (s *Set) Bytes() []byte {
 	if s == nil {
 		return nil
@@ -77,7 +77,8 @@ func (s *Set) Bytes() []byte {
 	return s.data
 }
 
-// Open takes over what [Set.Bytes] gave for so many rows of that width. Its error is [ErrCorrupt].
+// Open takes ownership of data from [Set.Bytes], for the given row count and width. The only error
+// is [ErrCorrupt].
 func Open(data []byte, rows, width int) (*Set, error) {
 	if len(data) < 4 {
 		return nil, ErrCorrupt
@@ -86,15 +87,15 @@ func Open(data []byte, rows, width int) (*Set, error) {
 	if form.clusters < 1 || form.clusters > rows || form.bytes() != len(data) {
 		return nil, ErrCorrupt
 	}
-	s := form.over(data)
-	sound := s.starts.at(0) == 0 && s.starts.at(form.clusters) == uint32(rows)
+	s := form.split(data)
+	valid := s.starts.at(0) == 0 && s.starts.at(form.clusters) == uint32(rows)
 	for c := range form.clusters {
-		sound = sound && s.starts.at(c) <= s.starts.at(c+1)
+		valid = valid && s.starts.at(c) <= s.starts.at(c+1)
 	}
-	for place := range rows {
-		sound = sound && s.rows.at(place) < uint32(rows)
+	for slot := range rows {
+		valid = valid && s.rows.at(slot) < uint32(rows)
 	}
-	if !sound {
+	if !valid {
 		return nil, ErrCorrupt
 	}
 	return s, nil

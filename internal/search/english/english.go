@@ -1,15 +1,15 @@
-// Package english stems plain English words by Porter's second algorithm, in the edition that
-// the index has always used. It gives what the Snowball library gives, several times as fast:
-// each question, highlight and document pays for it.
+// Package english stems ASCII English words with the Porter2 algorithm, in the revision that the
+// index has always used. It gives the same stems as the Snowball library and is several times as
+// fast, which matters for every query, highlight and document.
 package english
 
 import "strings"
 
-const longest = 64 // letters
+const maxLetters = 64 // of a word that Stem accepts
 
-// Stem returns the stem of a word of small letters of ASCII, and false for any other word.
+// Stem returns the stem of a word of ASCII lower-case letters, and false for any other word.
 func Stem(text string) (string, bool) {
-	if len(text) > longest {
+	if len(text) > maxLetters {
 		return "", false
 	}
 	var w word
@@ -18,7 +18,7 @@ func Stem(text string) (string, bool) {
 		if c-'a' >= 26 {
 			return "", false
 		}
-		if c == 'y' && (i == 0 || w.vowel(i-1)) {
+		if c == 'y' && (i == 0 || w.isVowel(i-1)) {
 			c = 'Y' // a consonant
 		}
 		w.letters[i] = c
@@ -28,13 +28,13 @@ func Stem(text string) (string, bool) {
 	}
 	w.n = len(text)
 	w.markRegions(text)
-	if w.plural(); !w.final() {
-		w.participle()
-		w.finalY()
-		w.derived()
-		w.finalLetter()
+	if w.stripPlural(); !w.isInvariant() {
+		w.stripParticiple()
+		w.replaceFinalY()
+		w.stripSuffixes()
+		w.stripFinalLetter()
 	}
-	return w.spell(text), true
+	return w.result(text), true
 }
 
 func irregular(text string) (string, bool) {
@@ -53,20 +53,20 @@ func irregular(text string) (string, bool) {
 	return text, len(text) < 3
 }
 
-// word is letters[:n], which never grow beyond what they were.
+// word is the word being stemmed, letters[:n]. It never grows beyond its original length.
 type word struct {
-	letters [longest]byte
+	letters [maxLetters]byte
 	n       int
-	r1, r2  int // where the regions begin in which endings may go
+	r1, r2  int // starts of Porter2's regions R1 and R2, in which suffixes may be removed
 }
 
 const vowels = 1 | 1<<('e'-'a') | 1<<('i'-'a') | 1<<('o'-'a') | 1<<('u'-'a') | 1<<('y'-'a')
 
-func (w *word) vowel(i int) bool { return uint32(vowels)>>(w.letters[i]-'a')&1 != 0 }
+func (w *word) isVowel(i int) bool { return uint32(vowels)>>(w.letters[i]-'a')&1 != 0 }
 
 func (w *word) vowelBefore(end int) bool {
 	for i := range end {
-		if w.vowel(i) {
+		if w.isVowel(i) {
 			return true
 		}
 	}
@@ -77,17 +77,17 @@ func (w *word) ends(with string) bool {
 	return w.n >= len(with) && w.letters[w.n-1] == with[len(with)-1] && string(w.letters[w.n-len(with):w.n]) == with
 }
 
-// follows tells whether one of some letters stands before a place.
+// follows reports whether the letter before position at is one of letters.
 func (w *word) follows(at int, letters string) bool {
 	return at > 0 && strings.IndexByte(letters, w.letters[at-1]) >= 0
 }
 
 func (w *word) replace(from int, with string) { w.n = from + copy(w.letters[from:], with) }
 
-// afterSyllable is the place behind the first consonant that follows a vowel.
+// afterSyllable returns the position after the first consonant that follows a vowel.
 func (w *word) afterSyllable(from int) int {
 	for i := from + 1; i < w.n; i++ {
-		if w.vowel(i-1) && !w.vowel(i) {
+		if w.isVowel(i-1) && !w.isVowel(i) {
 			return i + 1
 		}
 	}
@@ -104,15 +104,15 @@ func (w *word) markRegions(text string) {
 	w.r2 = w.afterSyllable(w.r1)
 }
 
-// short tells whether a short syllable ends at a place.
-func (w *word) short(end int) bool {
-	if end < 2 || w.vowel(end-1) || !w.vowel(end-2) {
+// endsShortSyllable reports whether a short syllable ends at end.
+func (w *word) endsShortSyllable(end int) bool {
+	if end < 2 || w.isVowel(end-1) || !w.isVowel(end-2) {
 		return false
 	}
-	return end == 2 || !w.vowel(end-3) && !w.follows(end, "wxY")
+	return end == 2 || !w.isVowel(end-3) && !w.follows(end, "wxY")
 }
 
-func (w *word) plural() {
+func (w *word) stripPlural() {
 	switch {
 	case w.ends("sses"):
 		w.n -= 2
@@ -125,8 +125,8 @@ func (w *word) plural() {
 	}
 }
 
-// final tells the words that only look like participles.
-func (w *word) final() bool {
+// isInvariant reports whether the word only looks like a participle.
+func (w *word) isInvariant() bool {
 	switch string(w.letters[:w.n]) {
 	case "canning", "earring", "exceed", "herring", "inning", "outing", "proceed", "succeed":
 		return true
@@ -134,7 +134,7 @@ func (w *word) final() bool {
 	return false
 }
 
-func (w *word) participle() {
+func (w *word) stripParticiple() {
 	for _, ending := range [...]string{"eedly", "ingly", "edly", "eed", "ing", "ed"} {
 		if !w.ends(ending) {
 			continue
@@ -146,36 +146,36 @@ func (w *word) participle() {
 			}
 		case w.vowelBefore(at):
 			w.n = at
-			w.mend()
+			w.repairStem()
 		}
 		return
 	}
 }
 
-// mend undoes what an ending did to the word: hoping, hopping.
-func (w *word) mend() {
+// repairStem restores the stem after a suffix was removed: hoping, hopping.
+func (w *word) repairStem() {
 	switch {
 	case w.n > 1 && w.letters[w.n-1] == w.letters[w.n-2] && w.follows(w.n, "bdfgmnprt"):
 		w.n--
-	case w.ends("at"), w.ends("bl"), w.ends("iz"), w.n == w.r1 && w.short(w.n):
+	case w.ends("at"), w.ends("bl"), w.ends("iz"), w.n == w.r1 && w.endsShortSyllable(w.n):
 		w.replace(w.n, "e")
 	}
 }
 
-func (w *word) finalY() {
-	if w.n > 2 && w.follows(w.n, "yY") && !w.vowel(w.n-2) {
+func (w *word) replaceFinalY() {
+	if w.n > 2 && w.follows(w.n, "yY") && !w.isVowel(w.n-2) {
 		w.letters[w.n-1] = 'i'
 	}
 }
 
-// rule replaces an ending, if it lies in its region and one of some letters is before it.
+// rule replaces a suffix that lies in the rule's region and follows one of the letters in after.
 type rule struct {
 	ending, by string
 	after      string // "": any
-	second     bool   // the region
+	inR2       bool   // the region is R2 instead of R1
 }
 
-// rules are three steps. Of each, the first rule whose ending the word has is the only one tried.
+// rules has three steps. Each step tries only the first rule whose suffix matches.
 var rules = [...][]rule{
 	{
 		{ending: "ational", by: "ate"}, {ending: "fulness", by: "ful"}, {ending: "iveness", by: "ive"}, {ending: "ization", by: "ize"},
@@ -186,20 +186,20 @@ var rules = [...][]rule{
 		{ending: "izer", by: "ize"}, {ending: "bli", by: "ble"}, {ending: "ogi", by: "og", after: "l"}, {ending: "li", after: "cdeghkmnrt"},
 	},
 	{
-		{ending: "ational", by: "ate"}, {ending: "tional", by: "tion"}, {ending: "alize", by: "al"}, {ending: "ative", second: true},
+		{ending: "ational", by: "ate"}, {ending: "tional", by: "tion"}, {ending: "alize", by: "al"}, {ending: "ative", inR2: true},
 		{ending: "icate", by: "ic"}, {ending: "iciti", by: "ic"}, {ending: "ical", by: "ic"}, {ending: "ness"}, {ending: "ful"},
 	},
-	append(dropped("ement able ance ence ible ment ant ate ent ism iti ive ize ous al er ic"), rule{ending: "ion", after: "st", second: true}),
+	append(deletionRules("ement able ance ence ible ment ant ate ent ism iti ive ize ous al er ic"), rule{ending: "ion", after: "st", inR2: true}),
 }
 
-func dropped(endings string) (out []rule) {
+func deletionRules(endings string) (out []rule) {
 	for ending := range strings.FieldsSeq(endings) {
-		out = append(out, rule{ending: ending, second: true})
+		out = append(out, rule{ending: ending, inR2: true})
 	}
 	return out
 }
 
-// byLetter has the rules of each step by the last letter of their endings.
+// byLetter indexes the rules of each step by the last letter of their suffix.
 var byLetter = func() (steps [len(rules)][26][]rule) {
 	for i, step := range rules {
 		for _, r := range step {
@@ -210,7 +210,7 @@ var byLetter = func() (steps [len(rules)][26][]rule) {
 	return steps
 }()
 
-func (w *word) derived() {
+func (w *word) stripSuffixes() {
 	for n := range byLetter {
 		step := byLetter[n][w.letters[w.n-1]&0x1f-1]
 		for i := range step {
@@ -218,7 +218,7 @@ func (w *word) derived() {
 			if !w.ends(r.ending) {
 				continue
 			}
-			if at := w.n - len(r.ending); at >= w.r1 && (!r.second || at >= w.r2) && (r.after == "" || w.follows(at, r.after)) {
+			if at := w.n - len(r.ending); at >= w.r1 && (!r.inR2 || at >= w.r2) && (r.after == "" || w.follows(at, r.after)) {
 				w.replace(at, r.by)
 			}
 			break
@@ -226,15 +226,15 @@ func (w *word) derived() {
 	}
 }
 
-func (w *word) finalLetter() {
+func (w *word) stripFinalLetter() {
 	at := w.n - 1
-	if w.ends("e") && (at >= w.r2 || at >= w.r1 && !w.short(at)) || w.ends("ll") && at >= w.r2 {
+	if w.ends("e") && (at >= w.r2 || at >= w.r1 && !w.endsShortSyllable(at)) || w.ends("ll") && at >= w.r2 {
 		w.n--
 	}
 }
 
-// spell gives the stem, without a copy where it is the beginning of the text.
-func (w *word) spell(text string) string {
+// result returns the stem. It does not allocate if the stem is a prefix of text.
+func (w *word) result(text string) string {
 	stem := w.letters[:w.n]
 	for i := range stem {
 		stem[i] |= 0x20

@@ -4,5 +4,5 @@ package simd
 
 const instructions = "neon"
 
-// accelerated is true: Go runs on no arm64 without NEON.
+// accelerated returns true: Go requires NEON on arm64.
 func accelerated() bool { return true }

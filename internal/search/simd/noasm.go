@@ -6,7 +6,7 @@ const instructions = "go"
 
 func accelerated() bool { return false }
 
-// These are only there for the compiler: nothing calls them unless accelerated.
+// These stubs only satisfy the compiler. They are not called, because accelerated is false.
 
 func dotAsm(_ *int16, _ *int8, _ *int32, _, _ int) {}
 

@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// The conversions of products to float32 in this file forbid the compiler to fuse them.
+// The float32 conversions in this file keep the compiler from using fused multiply-add.
 
 func dotGo(q []int16, rows []int8, out []int32) {
 	stride := len(q)

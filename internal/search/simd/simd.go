@@ -1,12 +1,12 @@
-// Package simd has the inner loops of the search by vectors: for AVX2, for NEON, and in
-// plain Go for other processors and the build tag noasm.
+// Package simd implements the inner loops of vector search: for AVX2, for NEON, and in portable Go
+// for other CPUs and the build tag noasm.
 //
-// Authority: none. Invariant: all three give the same bits, so the nodes of a cluster may
-// have different processors. That is why no multiplication is fused with an addition.
+// All three give bit-identical results, so the nodes of a cluster may have different CPUs. For
+// that reason none uses fused multiply-add.
 package simd
 
 const (
-	// Lanes is what the length of every row is a positive multiple of.
+	// Lanes is the row alignment: every row length is a positive multiple of it.
 	Lanes = 32
 	// BlockRows is how many codes [Estimate] reads at a time.
 	BlockRows = 32
@@ -20,10 +20,10 @@ func Name() string {
 	return "go"
 }
 
-// fits tells whether the assembly, which checks nothing, can take rows of this length.
+// fits reports whether the assembly, which checks nothing, supports rows of this length.
 func fits(width int) bool { return accelerated() && width > 0 && width%Lanes == 0 }
 
-// Dot computes out[i] = Σ q[j] × rows[i·len(q)+j]. The caller scales q so that it fits.
+// Dot computes out[i] = Σ q[j] × rows[i·len(q)+j]. The caller scales q so that the sum cannot overflow.
 func Dot(q []int16, rows []int8, out []int32) {
 	if !fits(len(q)) || len(out) == 0 {
 		dotGo(q, rows, out)
@@ -44,12 +44,12 @@ func Butterfly(dst, src, factors []float32) {
 	butterflyAsm(&dst[0], &src[0], &factors[0], len(src)/2)
 }
 
-// Terms are what [Estimate] needs of a query beside its tables. The assembly knows their order.
+// Terms are the query parameters that [Estimate] needs besides the tables. The assembly depends on
+// the field order.
 type Terms struct{ Unit, Offset, Floor float32 }
 
-// BlockBytes is the size of a block of codes of width bits. Byte 32k+i has the bits 8k to
-// 8k+7 of row i. After them stand the bias of each row and then the gain of each row, as
-// little-endian float32.
+// BlockBytes returns the size of a block of codes of width bits. Byte 32k+i holds bits 8k to 8k+7
+// of row i. The bias of each row follows, and then the gain of each row, as little-endian float32.
 func BlockBytes(width int) int { return BlockRows * (width/8 + 8) }
 
 // Estimate computes out[i] = bias[i] + gain[i] × (sum[i] × Unit − Offset) for the rows of a
@@ -65,7 +65,7 @@ func Estimate(block, tables []byte, t *Terms, out *[BlockRows]float32) uint32 {
 	return estimateAsm(&block[0], &tables[0], width/Lanes, t, out)
 }
 
-// Prefetch has the processor begin to load values that will soon be read.
+// Prefetch makes the CPU start loading values that will be read soon.
 func Prefetch(values []int8) {
 	if accelerated() && len(values) > 0 {
 		prefetchAsm(&values[0], len(values))

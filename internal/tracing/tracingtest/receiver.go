@@ -1,5 +1,5 @@
-// Package tracingtest receives spans in tests, over gRPC and HTTP and by the published protos,
-// and shows the trees that they make.
+// Package tracingtest receives OTLP spans in tests, over gRPC and HTTP with the published protos,
+// and prints them as trees.
 package tracingtest
 
 import (
@@ -19,9 +19,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Receiver takes spans until the end of the test.
+// Receiver collects spans until the test ends.
 type Receiver struct {
-	GRPC, HTTP string // addresses, as settings have them
+	GRPC, HTTP string // endpoints, in the form that settings use
 
 	collector.UnimplementedTraceServiceServer
 
@@ -32,7 +32,7 @@ type Receiver struct {
 	hold    chan struct{}
 }
 
-// Start starts a receiver on this machine.
+// Start starts a receiver on the loopback interface.
 func Start(t testing.TB) *Receiver {
 	t.Helper()
 	r := &Receiver{}
@@ -55,14 +55,14 @@ func Start(t testing.TB) *Receiver {
 	return r
 }
 
-// Hold has requests wait until [Receiver.Release], or until their senders give up.
+// Hold blocks requests until [Receiver.Release], or until their senders give up.
 func (r *Receiver) Hold() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.hold = make(chan struct{})
 }
 
-// Release answers what waits.
+// Release unblocks the held requests.
 func (r *Receiver) Release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,7 +87,7 @@ func (r *Receiver) wait(ctx context.Context) error {
 	}
 }
 
-// Export implements the service of the protocol.
+// Export implements the OTLP trace service.
 func (r *Receiver) Export(ctx context.Context, q *collector.ExportTraceServiceRequest) (*collector.ExportTraceServiceResponse, error) {
 	if err := r.wait(ctx); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (r *Receiver) Export(ctx context.Context, q *collector.ExportTraceServiceRe
 	for name, values := range md {
 		h[http.CanonicalHeaderKey(name)] = values
 	}
-	r.take(q, h)
+	r.record(q, h)
 	return &collector.ExportTraceServiceResponse{}, nil
 }
 
@@ -109,11 +109,11 @@ func (r *Receiver) serveHTTP(w http.ResponseWriter, q *http.Request) {
 		return
 	}
 	if r.wait(q.Context()) == nil {
-		r.take(in, q.Header)
+		r.record(in, q.Header)
 	}
 }
 
-func (r *Receiver) take(q *collector.ExportTraceServiceRequest, h http.Header) {
+func (r *Receiver) record(q *collector.ExportTraceServiceRequest, h http.Header) {
 	raw, _ := proto.Marshal(q)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,28 +128,28 @@ func (r *Receiver) take(q *collector.ExportTraceServiceRequest, h http.Header) {
 	}
 }
 
-// Raw is all that came, as it came.
+// Raw returns all received requests in their wire format.
 func (r *Receiver) Raw() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.raw)
 }
 
-// Headers are those of each request.
+// Headers returns the headers of each request.
 func (r *Receiver) Headers() []http.Header {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.headers)
 }
 
-// Spans are all that came so far.
+// Spans returns the spans received so far.
 func (r *Receiver) Spans() []Span {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.spans)
 }
 
-// Await waits until there is a span for which ok, and returns the first.
+// Await waits for a span that satisfies ok, and returns the first.
 func (r *Receiver) Await(t testing.TB, what string, ok func(Span) bool) Span {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) { // spans come in batches

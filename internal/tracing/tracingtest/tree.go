@@ -14,7 +14,7 @@ import (
 	trace "go.opentelemetry.io/proto/otlp/trace/v1"
 )
 
-// Span is what a receiver knows of one.
+// Span is a received span.
 type Span struct {
 	Trace, ID, Parent string // in hexadecimal; Parent is "" at the root
 	Name, Node        string
@@ -23,7 +23,7 @@ type Span struct {
 	Failure           string
 	Attributes        map[string]string
 	Events            []string
-	Links             []string // traces
+	Links             []string // ids of linked traces
 }
 
 func spanOf(by *resource.Resource, s *trace.Span) Span {
@@ -58,12 +58,12 @@ func attributes(all []*common.KeyValue) map[string]string {
 	return out
 }
 
-// Of gives the spans of one trace.
+// Of returns the spans of one trace.
 func Of(all []Span, trace string) []Span {
 	return slices.DeleteFunc(slices.Clone(all), func(s Span) bool { return s.Trace != trace })
 }
 
-// Tree shows spans below their parents, in the order of their beginnings.
+// Tree renders spans below their parents, ordered by start time.
 func Tree(all []Span) string {
 	below, known := map[string][]Span{}, map[string]bool{}
 	for _, s := range all {
@@ -72,7 +72,7 @@ func Tree(all []Span) string {
 	for _, s := range all {
 		parent := s.Parent
 		if !known[parent] {
-			parent = "" // somebody else's
+			parent = "" // the parent was not received
 		}
 		below[parent] = append(below[parent], s)
 	}
@@ -89,7 +89,7 @@ func Tree(all []Span) string {
 			if parent == "" {
 				branch, next = "", ""
 			}
-			fmt.Fprintf(&out, "%s%s%s  %s  %s  %s\n", lead, branch, s.Name, s.Node, s.End.Sub(s.Start).Round(10*time.Microsecond), s.said())
+			fmt.Fprintf(&out, "%s%s%s  %s  %s  %s\n", lead, branch, s.Name, s.Node, s.End.Sub(s.Start).Round(10*time.Microsecond), s.details())
 			show(s.ID, lead+next)
 		}
 	}
@@ -97,8 +97,8 @@ func Tree(all []Span) string {
 	return out.String()
 }
 
-// said is all that a span says beside its name.
-func (s Span) said() string {
+// details formats the attributes and events of a span.
+func (s Span) details() string {
 	var words []string
 	for _, key := range slices.Sorted(maps.Keys(s.Attributes)) {
 		words = append(words, key+"="+s.Attributes[key])

@@ -8,32 +8,33 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// Outside finds chunks by vectors that the index does not have itself.
+// Outside searches vectors that are kept in an external vector store.
 type Outside func(ctx context.Context, ask Ask) (Answer, error)
 
-// Place names a chunk of an attempt.
+// Place identifies a chunk of an index attempt.
 type Place struct {
 	DocumentID string
 	Attempt    string
 	Ordinal    int
 }
 
-// Ask is what a search wants from outside.
+// Ask is a request to the external vector store.
 type Ask struct {
 	Vectors []pipeline.QueryVector
-	Limit   int // of the nearest chunks, in each space
-	// Attempts are the only ones to look at or, with Except, the only ones not to. None: all.
+	Limit   int // nearest chunks to return per space
+	// Attempts restricts the search to these attempts or, with Except, excludes them. Empty means
+	// no restriction.
 	Attempts []string
 	Except   bool
-	Score    []Place // chunks whose cosine is wanted however far they are
+	Score    []Place // chunks whose cosine is needed regardless of their rank
 }
 
-// Answer is what there is outside. It may know chunks that the index does not have, or not
-// any more: they are not found.
+// Answer is the response of the external vector store. It may include chunks that the index does
+// not have, which the search ignores.
 type Answer struct {
-	Near []Near // the nearest of each space
-	More bool   // the limit left some out
-	// Scored are the chunks that were to be scored, without those that have no vector.
+	Near []Near // the nearest chunks of each space
+	More bool   // the limit truncated the result
+	// Scored holds the chunks that were to be scored, except those without a vector.
 	Scored []Near
 }
 
@@ -44,26 +45,26 @@ type Near struct {
 	Cosine float32
 }
 
-// OutsideError says that [Query.Outside] failed. The same search by words alone may work.
+// OutsideError reports that the external vector search failed. A keyword search may still work.
 type OutsideError struct{ Err error }
 
 // Error implements error.
 func (e *OutsideError) Error() string { return "external vector search: " + e.Err.Error() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *OutsideError) Unwrap() error { return e.Err }
 
 const (
-	// namedAtMost is how many attempts an [Ask] names. A filter that lets more through, and
-	// leaves more out, is applied to what comes back.
-	namedAtMost = 5000
-	// askAgain is how many times as many chunks are asked for when too few of those that
-	// came may be shown.
-	askAgain = 4
+	// maxListedAttempts is how many attempts an external request may list. A filter that both
+	// matches and excludes more is applied to the response instead.
+	maxListedAttempts = 5000
+	// overfetchFactor multiplies the limit of the next request when too few of the returned chunks
+	// are allowed.
+	overfetchFactor = 4
 )
 
-// outside asks for the chunks that are nearest and allowed, and for the cosines of words.
-func (r *run) outside(ctx context.Context, allowed []bitmap, words []scored, narrowed bool) ([]nearest, error) {
+// searchExternal requests the nearest allowed chunks, and the cosines of the keyword candidates.
+func (r *searchRun) searchExternal(ctx context.Context, allowed []bitmap, words []scoredChunk, narrowed bool) ([]neighbor, error) {
 	ask := Ask{Vectors: r.query.Vectors, Limit: r.query.Candidates}
 	if narrowed {
 		var some bool
@@ -72,8 +73,8 @@ func (r *run) outside(ctx context.Context, allowed []bitmap, words []scored, nar
 		}
 	}
 	for _, w := range words {
-		if _, known := r.known[w.chunk]; !known {
-			ask.Score = append(ask.Score, r.place(w.chunk))
+		if _, known := r.external[w.chunk]; !known {
+			ask.Score = append(ask.Score, r.chunkRef(w.chunk))
 		}
 	}
 	if ask.Limit == 0 && len(ask.Score) == 0 {
@@ -90,37 +91,37 @@ func (r *run) outside(ctx context.Context, allowed []bitmap, words []scored, nar
 		}
 		plan.Asked++
 		plan.Vectors += len(answer.Near) + len(answer.Scored)
-		r.take(answer.Scored, nil)
-		near := r.take(answer.Near, allowed)
+		r.acceptExternal(answer.Scored, nil)
+		near := r.acceptExternal(answer.Near, allowed)
 		if len(near) >= r.query.Candidates || !answer.More || ask.Limit >= MaxCandidates {
 			return near[:min(len(near), r.query.Candidates)], nil
 		}
-		ask.Limit, ask.Score = min(ask.Limit*askAgain, MaxCandidates), nil
+		ask.Limit, ask.Score = min(ask.Limit*overfetchFactor, MaxCandidates), nil
 	}
 }
 
-// take notes the cosines of chunks that are in the index, and returns those that are allowed,
-// the nearest first. What an attempt has that is not the committed one stays out (INV8).
-func (r *run) take(list []Near, allowed []bitmap) []nearest {
-	out := make([]nearest, 0, len(list))
+// acceptExternal records the cosines of the chunks that are in the index, and returns the allowed
+// ones, nearest first. It ignores chunks of any attempt but the committed one (INV8).
+func (r *searchRun) acceptExternal(list []Near, allowed []bitmap) []neighbor {
+	out := make([]neighbor, 0, len(list))
 	for _, n := range list {
 		at, chunk, ok := r.view.find(n.Place)
 		if !ok {
 			continue
 		}
-		near := nearest{chunk: chunk, cosine: n.Cosine, space: n.Space}
-		r.known[chunk] = near
+		near := neighbor{chunk: chunk, cosine: n.Cosine, space: n.Space}
+		r.external[chunk] = near
 		if allowed != nil && (allowed[at] == nil || allowed[at].has(chunk-r.view.segs[at].base)) {
 			out = append(out, near)
 		}
 	}
-	slices.SortFunc(out, func(a, b nearest) int {
-		return cmp.Or(cmp.Compare(b.cosine, a.cosine), r.view.order(a.chunk, b.chunk))
+	slices.SortFunc(out, func(a, b neighbor) int {
+		return cmp.Or(cmp.Compare(b.cosine, a.cosine), r.view.compareChunks(a.chunk, b.chunk))
 	})
 	return out
 }
 
-// find gives the live chunk of a place, and its segment.
+// find returns the live chunk that p identifies, and its segment.
 func (v *View) find(p Place) (at int, chunk uint32, ok bool) {
 	at, doc, ok := v.live(p.DocumentID)
 	if !ok {
@@ -134,16 +135,16 @@ func (v *View) find(p Place) (at int, chunk uint32, ok bool) {
 	return at, s.base + from + uint32(p.Ordinal), true
 }
 
-// place names a chunk of the view.
-func (r *run) place(chunk uint32) Place {
+// chunkRef returns the reference to a chunk of the view.
+func (r *searchRun) chunkRef(chunk uint32) Place {
 	c := candidate{chunk: chunk}
 	r.locate(&c)
 	return Place{DocumentID: c.doc.id, Attempt: c.doc.attempt, Ordinal: c.ordinal}
 }
 
-// attempts names those of the documents that have an allowed chunk or, if these are too many,
-// of the live ones that have none; nothing when both are too many. some is false when no
-// chunk is allowed.
+// attempts lists the attempts of the documents that have an allowed chunk. If these are too many,
+// it lists those of the live documents that have none, and sets except. If both lists are too
+// long, it lists nothing. some is false if no chunk is allowed.
 func (v *View) attempts(allowed []bitmap) (names []string, except, some bool) {
 	var with, without []string
 	for i := range v.segs {
@@ -161,15 +162,15 @@ func (v *View) attempts(allowed []bitmap) (names []string, except, some bool) {
 			if ok && next < to {
 				list, some = &with, true
 			}
-			if len(*list) <= namedAtMost {
+			if len(*list) <= maxListedAttempts {
 				*list = append(*list, s.seg.docs[d].attempt)
 			}
 		}
 	}
 	switch {
-	case len(with) <= namedAtMost && len(without) > 0:
+	case len(with) <= maxListedAttempts && len(without) > 0:
 		return with, false, some
-	case len(without) <= namedAtMost:
+	case len(without) <= maxListedAttempts:
 		return without, true, some
 	}
 	return nil, false, some

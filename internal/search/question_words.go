@@ -1,8 +1,8 @@
 package search
 
-// isQuestionWord tells the words that make a sentence a question in other languages than English.
-// Texts seldom have them, so they would count as the rarest words of a question. Those that
-// are a common word or a name elsewhere are left out.
+// isQuestionWord reports whether word is an interrogative in a language other than English.
+// Documents seldom contain these, so they would count as the rarest words of a query.
+// Interrogatives that are common words or names in other languages are omitted.
 func isQuestionWord(word string) bool {
 	switch word {
 	case "wer", "wem", "wessen", "wann", "warum", "wieso", "weshalb", "wie", "wieviel", "woher", "wohin", "wofür", "womit",

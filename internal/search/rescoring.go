@@ -6,16 +6,16 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// HasSecond tells whether a live document has a vector of the second model.
+// HasSecond reports whether a live document has a vector of the rescoring model.
 func (v *View) HasSecond(id string) bool {
-	set, _, from, to := v.second(id)
+	set, _, from, to := v.rescoringRows(id)
 	return set != nil && from < to
 }
 
-// SecondOf returns what [SegmentDoc] has as Second for an attempt of a live document; nil
-// when the second model has not read it.
+// SecondOf returns the rescoring vectors of an attempt of a live document, in the form of
+// [SegmentDoc]. It returns nil if the rescoring model has not embedded the attempt.
 func (v *View) SecondOf(id, attempt string) [][]float32 {
-	set, chunks, from, to := v.second(id)
+	set, chunks, from, to := v.rescoringRows(id)
 	if _, live, _ := v.Live(id); set == nil || from == to || live != attempt {
 		return nil
 	}
@@ -29,11 +29,11 @@ func (v *View) SecondOf(id, attempt string) [][]float32 {
 	return out
 }
 
-// chunkRange are the chunks [from, to) of a segment.
+// chunkRange is the range of chunks [from, to) in a segment.
 type chunkRange struct{ from, to uint32 }
 
-// second finds the rows [from, to) of a live document in the set of the second model.
-func (v *View) second(id string) (set *vectorSet, chunks chunkRange, from, to int) {
+// rescoringRows finds the rows [from, to) of a live document in the rescoring model's set.
+func (v *View) rescoringRows(id string) (set *vectorSet, chunks chunkRange, from, to int) {
 	at, doc, ok := v.live(id)
 	if !ok {
 		return nil, chunks, 0, 0
@@ -50,7 +50,7 @@ func (v *View) second(id string) (set *vectorSet, chunks chunkRange, from, to in
 	return nil, chunks, 0, 0
 }
 
-// vector gives back what was quantised.
+// vector returns row i, dequantised.
 func (v *vectorSet) vector(i int) []float32 {
 	out, high, low := make([]float32, v.dims), v.high.rows(i, i+1, nil), make([]int8, v.dims)
 	if v.low != nil {
@@ -62,8 +62,8 @@ func (v *vectorSet) vector(i int) []float32 {
 	return out
 }
 
-// Second tells whether any chunk has a vector of the second model: else a question need not
-// be embedded by it.
+// Second reports whether any chunk has a vector of the rescoring model. If none has, queries need
+// not be embedded with that model.
 func (v *View) Second() bool {
 	for i := range v.segs {
 		for j := range v.segs[i].seg.vectors {
@@ -75,14 +75,14 @@ func (v *View) Second() bool {
 	return false
 }
 
-// secondShare is the weight of the second model, which is the better one, beside the first.
-const secondShare = 0.65
+// rescoringWeight is the weight of the rescoring model, the more accurate of the two.
+const rescoringWeight = 0.65
 
-// secondOpinion takes a mean of both models' cosines for the best candidates. The second
-// model costs too much for all chunks, and reads English only: a candidate without its
-// vector gets what the second one differs by from the first one for the others, so that
-// neither kind goes before the other for what it is.
-func (r *run) secondOpinion() {
+// applyRescoringModel replaces the candidates' cosines with a weighted mean of both models'
+// cosines. The rescoring model is too expensive for all chunks, and supports only English. A
+// candidate without a rescoring vector is adjusted by the mean difference between the models, so
+// that having such a vector is neither an advantage nor a disadvantage.
+func (r *searchRun) applyRescoringModel() {
 	if len(r.query.Second) == 0 {
 		return
 	}
@@ -113,13 +113,13 @@ func (r *run) secondOpinion() {
 			d = mean
 		}
 		if r.found[i].embedded {
-			r.found[i].near.cosine += d * secondShare
+			r.found[i].near.cosine += d * rescoringWeight
 		}
 	}
 	r.result.Plan.Second = n
 	if r.query.KeywordWeight == nil && r.query.Fusion == FusionConvex {
-		// Vectors say more than they do by themselves, so words do not outweigh them.
-		w := min(r.weigh(), 1-0.5*float64(n)/float64(len(r.found)))
+		// Rescored cosines are more reliable, so keywords must not outweigh them.
+		w := min(r.keywordWeight(), 1-0.5*float64(n)/float64(len(r.found)))
 		r.query.KeywordWeight = &w
 	}
 }

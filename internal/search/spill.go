@@ -16,28 +16,28 @@ import (
 	"time"
 )
 
-// ErrUnreadable says that vectors which an index has moved to disk cannot be read. The index
-// is of no more use, and has to be loaded again.
+// ErrUnreadable reports that vectors spilled to disk cannot be read. The index is unusable and
+// must be loaded again.
 var ErrUnreadable = errors.New("search: vectors on disk cannot be read")
 
-// scratch makes the files for rows that have no room in memory.
-type scratch struct {
+// spillStore creates the files for rows that do not fit in memory.
+type spillStore struct {
 	dir     string
 	log     *slog.Logger
 	buffers sync.Pool    // *rowBuffer
-	failed  atomic.Int64 // when the disk last took nothing, in Unix nanoseconds
+	failed  atomic.Int64 // time of the last disk failure, in Unix nanoseconds
 
 	mu     sync.Mutex
 	open   map[*os.File]int64 // with their sizes
 	closed bool
 }
 
-// rowFile has rows that are sealed one by one, so that each can be read alone. The file has no
-// name and its key is in memory only (INV15): both end with the last view that has the
-// rows, or with the process. It is read and not mapped, since a bad sector in a mapped
-// file kills the process.
+// rowFile holds rows that are encrypted individually, so that each can be read alone. The file is
+// unlinked and its key exists only in memory (INV15). Both disappear with the last view that uses
+// the rows, or with the process. The file is read rather than mapped, because a bad sector in a
+// mapped file kills the process.
 type rowFile struct {
-	of     *scratch
+	store  *spillStore
 	file   *os.File
 	aead   cipher.AEAD
 	stride int
@@ -45,44 +45,45 @@ type rowFile struct {
 	failed atomic.Pointer[error]
 }
 
-// rowBuffer is what reading or writing a block of rows needs.
+// rowBuffer holds the buffers for reading or writing a block of rows.
 type rowBuffer struct {
 	sealed, plain []byte
 	number        [12]byte
 }
 
-// nonce is the number of the row: each is written once under a key, and opens in no other place.
+// nonce returns the row number as a nonce. Each row is written once per key, and cannot be
+// decrypted at another position.
 func (b *rowBuffer) nonce(row int) []byte {
 	binary.LittleEndian.PutUint64(b.number[:], uint64(row))
 	return b.number[:]
 }
 
-func (s *scratch) buffer() *rowBuffer {
+func (s *spillStore) buffer() *rowBuffer {
 	if b, ok := s.buffers.Get().(*rowBuffer); ok {
 		return b
 	}
 	return &rowBuffer{}
 }
 
-func (s *scratch) create(stride int) (*rowFile, error) {
+func (s *spillStore) create(stride int) (*rowFile, error) {
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // never fails
 	block, err := aes.NewCipher(key[:])
 	if err != nil {
-		return nil, s.refused(err)
+		return nil, s.recordFailure(err)
 	}
-	f := &rowFile{of: s, stride: stride}
+	f := &rowFile{store: s, stride: stride}
 	if f.aead, err = cipher.NewGCM(block); err != nil {
-		return nil, s.refused(err)
+		return nil, s.recordFailure(err)
 	}
-	if f.file, err = s.nameless(); err != nil {
-		return nil, s.refused(err)
+	if f.file, err = s.createUnlinked(); err != nil {
+		return nil, s.recordFailure(err)
 	}
 	runtime.AddCleanup(f, s.close, f.file) // views outlive their index, and nobody closes them
 	return f, nil
 }
 
-func (s *scratch) nameless() (*os.File, error) {
+func (s *spillStore) createUnlinked() (*os.File, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -99,24 +100,27 @@ func (s *scratch) nameless() (*os.File, error) {
 	return file, nil
 }
 
-// refused notes that the disk has taken nothing.
-func (s *scratch) refused(err error) error {
+// recordFailure records and logs a disk failure, and returns err.
+func (s *spillStore) recordFailure(err error) error {
 	s.failed.Store(time.Now().UnixNano())
 	s.log.Warn("failed to move vectors to disk; they stay in memory", "error", err)
 	return err
 }
 
-// resting tells that the disk has failed of late. One that is nearly full is not filled over and over.
-func (s *scratch) resting() bool { return time.Since(time.Unix(0, s.failed.Load())) < time.Minute }
+// failedRecently reports whether the disk failed within the last minute. This backoff avoids
+// filling a nearly full disk over and over.
+func (s *spillStore) failedRecently() bool {
+	return time.Since(time.Unix(0, s.failed.Load())) < time.Minute
+}
 
-func (s *scratch) close(file *os.File) {
+func (s *spillStore) close(file *os.File) {
 	s.mu.Lock()
 	delete(s.open, file)
 	s.mu.Unlock()
-	_ = file.Close() // nothing in it is needed any more
+	_ = file.Close() // the content is no longer needed
 }
 
-func (s *scratch) closeAll() {
+func (s *spillStore) closeAll() {
 	s.mu.Lock()
 	open := s.open
 	s.open, s.closed = nil, true
@@ -126,7 +130,7 @@ func (s *scratch) closeAll() {
 	}
 }
 
-func (s *scratch) bytes() (n int64) {
+func (s *spillStore) bytes() (n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, size := range s.open {
@@ -139,8 +143,8 @@ func (f *rowFile) offset(row int) int64 { return int64(row) * int64(f.stride+f.a
 
 // append adds all of the rows or none. It must not be called again after an error.
 func (f *rowFile) append(rows []int8) error {
-	b := f.of.buffer()
-	defer f.of.buffers.Put(b)
+	b := f.store.buffer()
+	defer f.store.buffers.Put(b)
 	count := f.count
 	for block := range slices.Chunk(asBytes(rows), planeBlock*f.stride) {
 		b.sealed = b.sealed[:0]
@@ -149,21 +153,22 @@ func (f *rowFile) append(rows []int8) error {
 			count++
 		}
 		if _, err := f.file.Write(b.sealed); err != nil {
-			return f.of.refused(err)
+			return f.store.recordFailure(err)
 		}
 	}
 	f.count = count
-	f.of.mu.Lock()
-	defer f.of.mu.Unlock()
-	if !f.of.closed {
-		f.of.open[f.file] = f.offset(count)
+	f.store.mu.Lock()
+	defer f.store.mu.Unlock()
+	if !f.store.closed {
+		f.store.open[f.file] = f.offset(count)
 	}
 	return nil
 }
 
-// read calls take with the rows [from, to), some at a time, and the number of the first of them.
+// read calls take with the rows [from, to), one block at a time, and with the number of each
+// block's first row.
 func (f *rowFile) read(from, to int, take func(at int, rows []int8)) {
-	b := f.of.buffer()
+	b := f.store.buffer()
 	for ; from < to; from += planeBlock {
 		if err := f.open(b, from, min(planeBlock, to-from)); err != nil {
 			failed := fmt.Errorf("%w: %w", ErrUnreadable, err)
@@ -172,10 +177,10 @@ func (f *rowFile) read(from, to int, take func(at int, rows []int8)) {
 		}
 		take(from, asInt8(b.plain))
 	}
-	f.of.buffers.Put(b)
+	f.store.buffers.Put(b)
 }
 
-// open reads n rows into b.plain.
+// open reads and decrypts n rows into b.plain.
 func (f *rowFile) open(b *rowBuffer, from, n int) error {
 	each := int(f.offset(1))
 	b.sealed = slices.Grow(b.sealed[:0], n*each)[:n*each]

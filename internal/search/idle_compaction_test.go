@@ -69,8 +69,8 @@ func TestN2_TidyingKeepsToTheBudgetOfMerges(t *testing.T) {
 	addOneByOne(t, x, rand.New(rand.NewPCG(2, 1)), 127)
 	segs := x.View().segs
 	budget := x.View().bytes() / 2
-	picked := &View{segs: pickTidy(segs, budget)}
-	if len(picked.segs) < 2 || picked.bytes() > budget || len(pickTidy(segs, math.MaxInt64)) != len(segs) {
+	picked := &View{segs: pickIdleMerge(segs, budget)}
+	if len(picked.segs) < 2 || picked.bytes() > budget || len(pickIdleMerge(segs, math.MaxInt64)) != len(segs) {
 		t.Errorf("%d of %d segments with %d bytes, in a budget of %d", len(picked.segs), len(segs), picked.bytes(), budget)
 	}
 	if err := x.Tidy(t.Context()); err != nil || len(x.View().segs) != 1 {

@@ -1,0 +1,205 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+const (
+	coldAfter       = 30 * time.Second      // an index idle this long is evicted before any vectors are spilled
+	evictionGrace   = time.Second           // an index used this recently is not evicted
+	evictionTimeout = 2 * time.Second       // how long after a request the index's memory counts as about to be freed
+	evictionRetry   = 10 * time.Second      // between eviction requests to an index that declines
+	reclaimPause    = 20 * time.Millisecond // between two rounds of reclaim
+	warnAfter       = 30                    // seconds above the limit
+	// minGarbageToFree is how many bytes of garbage justify a forced collection.
+	minGarbageToFree = 32 << 20
+)
+
+// Run enforces the limit and triggers the compaction of idle indexes until ctx ends. It then
+// closes the spill files. shrink, if not nil, is called when heavy work has ended, so that other
+// components can release memory too.
+func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
+	defer m.disk.closeAll()
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	var changes, above int64
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.wake:
+			m.reclaim(ctx)
+			time.Sleep(reclaimPause) // while above the limit, every index change wakes this loop
+		case <-tick.C:
+			m.reclaim(ctx)
+			for _, r := range m.residents() {
+				r.tick()
+			}
+			if above++; m.excess() <= 0 {
+				above = 0
+			}
+			if above == warnAfter {
+				m.disk.log.Warn("the active indexes exceed memory.indexes", "bytes", m.held.Load(), "limit", m.limit)
+			}
+			if changes == m.changes.Load() {
+				m.freeOSMemory(ctx, shrink)
+			}
+			changes = m.changes.Load()
+		}
+	}
+}
+
+// freeOSMemory returns the garbage of merges and closed indexes to the OS, including their spill
+// files. An idle process would otherwise keep it for minutes.
+func (m *Memory) freeOSMemory(ctx context.Context, shrink func(context.Context)) {
+	if m.garbage.Load() < max(minGarbageToFree, m.held.Load()/4) {
+		return
+	}
+	m.garbage.Store(0)
+	if shrink != nil {
+		shrink(ctx)
+	}
+	runtime.GC() // objects in a sync.Pool survive one collection
+	debug.FreeOSMemory()
+}
+
+// Passed records bytes that were allocated temporarily, such as those of a snapshot.
+func (m *Memory) Passed(bytes int64) {
+	if m != nil {
+		m.garbage.Add(bytes)
+	}
+}
+
+func (m *Memory) excess() int64 { return m.held.Load() - m.limit }
+
+// resident is an open index with its idle time.
+type resident struct {
+	*Index
+	idle time.Duration
+}
+
+func (m *Memory) residents() []resident {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	out, now := make([]resident, 0, len(m.indexes)), time.Now().UnixNano()
+	for a := range m.indexes {
+		if x := a.index.Value(); x != nil {
+			out = append(out, resident{x, time.Duration(now - a.lastUsed.Load())})
+			continue
+		}
+		delete(m.indexes, a)
+		m.add(-a.held.Swap(0))
+	}
+	return out
+}
+
+// fits reports whether bytes more stay within the limit once cold indexes are evicted.
+func (m *Memory) fits(bytes int64) bool {
+	if m.excess()+bytes <= 0 {
+		return true
+	}
+	for _, r := range m.residents() {
+		if r.idle >= coldAfter && r.options.GiveWay != nil && r.sinceEvictRequest() >= evictionRetry {
+			bytes -= r.usage.held.Load()
+		}
+	}
+	return m.excess()+bytes <= 0
+}
+
+func (r resident) sinceEvictRequest() time.Duration {
+	return time.Since(time.Unix(0, r.usage.evictRequested.Load()))
+}
+
+// reclaim frees memory, least harmful step first: it evicts cold indexes, spills vectors, and then
+// evicts other indexes. The most recently used index stays, however large it is.
+func (m *Memory) reclaim(ctx context.Context) {
+	if m.excess() <= 0 {
+		return
+	}
+	all := m.residents()
+	slices.SortFunc(all, func(a, b resident) int { return cmp.Compare(b.idle, a.idle) })
+	others := all[:max(0, len(all)-1)]
+	if m.hasReservations(all) {
+		others = all // make room for an index that is loading
+	}
+	pending := m.requestEvictions(others, coldAfter)
+	for _, scanned := range []bool{false, true} {
+		for _, r := range all {
+			if m.excess() <= pending {
+				return
+			}
+			if r.sinceEvictRequest() >= evictionTimeout {
+				m.spill(ctx, r.Index, scanned, pending)
+			}
+		}
+	}
+	m.requestEvictions(all[:max(0, len(all)-1)], evictionGrace)
+}
+
+// hasReservations reports whether more memory is held than these indexes account for.
+func (m *Memory) hasReservations(all []resident) bool {
+	held := m.held.Load()
+	for _, r := range all {
+		held -= r.usage.held.Load()
+	}
+	return held > 0
+}
+
+// requestEvictions asks as many indexes as needed to close, among those idle for at least idle. It
+// returns the bytes that are about to be freed.
+func (m *Memory) requestEvictions(oldestFirst []resident, idle time.Duration) (pending int64) {
+	for _, r := range oldestFirst {
+		if r.idle < idle || m.excess() <= pending {
+			break
+		}
+		if r.options.GiveWay != nil && r.sinceEvictRequest() >= evictionRetry {
+			r.usage.evictRequested.Store(time.Now().UnixNano())
+			r.options.GiveWay(r.Index)
+		}
+		if r.sinceEvictRequest() < evictionTimeout {
+			pending += r.usage.held.Load()
+		}
+	}
+	return pending
+}
+
+// spill moves planes of an index to files, the largest first, until the excess over the limit is
+// at most spare bytes.
+func (m *Memory) spill(ctx context.Context, x *Index, scanned bool, spare int64) {
+	planes, bytes := x.View().planes(scanned)
+	if scanned && bytes <= m.pinnedScanBytes {
+		return
+	}
+	slices.SortFunc(planes, func(a, b *plane) int { return len(b.resident()) - len(a.resident()) })
+	for _, p := range planes {
+		if m.excess() <= spare || int64(len(p.resident())) < m.minSpillBytes || ctx.Err() != nil || m.disk.failedRecently() || p.spillTo(&m.disk) != nil {
+			return
+		}
+		x.mu.Lock()
+		x.updateUsage()
+		x.mu.Unlock()
+	}
+}
+
+// planes lists either the planes that searches scan or those used only for scoring. It also
+// returns their total size, in memory or on disk.
+func (v *View) planes(scanned bool) (out []*plane, bytes int64) {
+	for i := range v.segs {
+		for j := range v.segs[i].seg.vectors {
+			set := &v.segs[i].seg.vectors[j]
+			for _, p := range []*plane{set.high, set.low} {
+				if p != nil && scanned == (p == set.high && set.space != pipeline.SpaceSecond) {
+					out, bytes = append(out, p), bytes+int64(len(set.chunks)*p.stride)
+				}
+			}
+		}
+	}
+	return out, bytes
+}
