@@ -65,7 +65,7 @@ relevance: build ## Ask the questions of public sets in the folder SETS, print h
 	$(GO) run ./cmd/internal/relevance -granary ./bin/granary $(RELEVANCEFLAGS) "$(SETS)"
 
 .PHONY: bench
-bench: ## Run the benchmarks, each beside its peer or limit in the same run
+bench: ## Run the benchmarks, each compared with a peer or a goal (BENCH_ONLY, BENCH_LARGE)
 	@deploy/bench.sh
 
 .PHONY: fuzz
@@ -85,22 +85,27 @@ test-upgrade: ## Upgrade a cluster of the last release (FROM) under load, and go
 	@deploy/upgrade.sh
 
 .PHONY: report
-report: ## Tell of vulnerabilities, licences, dependencies, duplication and speed; fail if somebody has to act
-	@$(GO) run ./cmd/internal/upkeep
+report: ## Check vulnerabilities, licences, dependencies, duplication and allocations
+	@deploy/report.sh
 
 .PHONY: report-refresh
-report-refresh: ## Bring up to date what make report knows of vulnerabilities and releases (network)
-	$(GO) run ./cmd/internal/upkeep refresh
+report-refresh: ## Pin the newest vulnerability database for make report
+	$(GO) list -m -f '{{.Version}}' golang.org/x/vulndb@latest >tools/report/vulndb.new && mv tools/report/vulndb.new tools/report/vulndb.version
+
+.PHONY: report-baseline
+report-baseline: ## Accept today's allocations and speed as the baseline of make report
+	@deploy/report.sh baseline
 
 .PHONY: vulnerabilities
-vulnerabilities: ## Look for known vulnerabilities that are really called; takes minutes
-	@deploy/vulnerabilities.sh
+vulnerabilities: ## Find known vulnerabilities that the code really calls; takes minutes
+	@deploy/report.sh calls
 
 .PHONY: vet
 vet: ## go vet
 	$(GO) vet ./...
 	cd cmd/granary-kms && $(GO) vet ./...
 	cd cmd/granary-autoscaler && $(GO) vet ./...
+	cd tools/peers && $(GO) vet ./...
 
 .PHONY: lint
 lint: ## golangci-lint, the import direction included; the linters of the other clients and the console
@@ -144,7 +149,7 @@ checkgenerate: ## Prove that the committed generated code is fresh
 	@deploy/checkgenerate.sh
 
 .PHONY: breaking
-breaking: ## Compare the protos with those of the last release
+breaking: ## Compare the protos with those of every release
 	@deploy/breaking.sh
 
 .PHONY: weights

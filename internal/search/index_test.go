@@ -19,10 +19,8 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// The workers are those of a library that the benchmarks compare with; it starts
-// them when it is imported.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/blevesearch/bleve_index_api.AnalysisWorker"))
+	goleak.VerifyTestMain(m)
 }
 
 // doc makes a document whose chunks hold the given texts.

@@ -5,19 +5,20 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/searchtest"
 )
 
 // BenchmarkN3_Past: a revision since which one document in a hundred has changed.
 func BenchmarkN3_Past(b *testing.B) {
 	const chunks, dims = 10_000, 384
-	present, c := corpusIndex(b, chunks, dims, 1).View(), newCorpus(dims)
+	present, c := searchtest.Index(b, chunks, dims, 1).View(), searchtest.NewCorpus(dims)
 	var then []search.SegmentDoc
 	var changed []string
 	for id := range present.Attempts {
 		d := search.SegmentDoc{ID: id, Version: 1}
 		for range 10 {
-			d.Chunks = append(d.Chunks, pipeline.Chunk{Text: c.text(80)})
-			d.Embeddings = append(d.Embeddings, pipeline.Embedding{Vectors: [][]float32{c.vector()}})
+			d.Chunks = append(d.Chunks, pipeline.Chunk{Text: c.Text(80)})
+			d.Embeddings = append(d.Embeddings, pipeline.Embedding{Vectors: [][]float32{c.Vector()}})
 		}
 		if then = append(then, d); len(then) <= chunks/10/100 {
 			changed = append(changed, id)
@@ -30,14 +31,14 @@ func BenchmarkN3_Past(b *testing.B) {
 		return x.View()
 	}
 	overlay := func() *search.View { return present.Overlay(changed, viewOf(then[:len(changed)])) }
-	q := search.Query{Text: c.question(), Vectors: []pipeline.QueryVector{{Vector: c.vector()}}}
+	q := search.Query{Text: c.Question(), Vectors: []pipeline.QueryVector{{Vector: c.Vector()}}}
 	b.Run("first", func(b *testing.B) {
-		base := timed(b, "granary", 0, func(int) { find(b, overlay(), q) })
-		timed(b, "second-index", base, func(int) { find(b, viewOf(then), q) })
+		base := searchtest.Timed(b, "granary", 0, func(int) { find(b, overlay(), q) })
+		searchtest.Timed(b, "second-index", base, func(int) { find(b, viewOf(then), q) })
 	})
 	b.Run("next", func(b *testing.B) {
 		past := overlay()
-		base := timed(b, "granary", 0, func(int) { find(b, past, q) })
-		timed(b, "present", base, func(int) { find(b, present, q) })
+		base := searchtest.Timed(b, "granary", 0, func(int) { find(b, past, q) })
+		searchtest.Timed(b, "present", base, func(int) { find(b, present, q) })
 	})
 }

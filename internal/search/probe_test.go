@@ -10,19 +10,20 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/searchtest"
 )
 
 // topical is an index that is just too large to compare all vectors: two windows a chunk,
 // topics one after another, and dimensions that are no multiple of anything.
 func topical(t *testing.T) (x *search.Index, questions [][]float32) {
 	const chunks, dims = 23_000, 101
-	c := newCorpus(dims)
+	c := searchtest.NewCorpus(dims)
 	x = grownIndex(t, chunks, func(i int) [][]float32 {
-		topic := c.centres[i*len(c.centres)/chunks:][:1]
-		return [][]float32{unit(c.random, topic, dims), unit(c.random, topic, dims)}
+		topic := c.Centres[i*len(c.Centres)/chunks:][:1]
+		return [][]float32{searchtest.Unit(c.Random, topic, dims), searchtest.Unit(c.Random, topic, dims)}
 	})
 	for range 40 {
-		questions = append(questions, c.vector())
+		questions = append(questions, c.Vector())
 	}
 	return x, questions
 }
@@ -131,9 +132,9 @@ func TestN2_CodesFindAmongVectorsWithoutAnyOrder(t *testing.T) {
 	random, origin := rand.New(rand.NewPCG(8, 8)), [][]float32{make([]float32, 64)}
 	var questions [][]float32
 	for range 40 {
-		questions = append(questions, unit(random, origin, 64))
+		questions = append(questions, searchtest.Unit(random, origin, 64))
 	}
-	x := grownIndex(t, 40_000, func(int) [][]float32 { return [][]float32{unit(random, origin, 64)} })
+	x := grownIndex(t, 40_000, func(int) [][]float32 { return [][]float32{searchtest.Unit(random, origin, 64)} })
 	if p := find(t, x.View(), nearestTo(t, questions[0], "")).Plan; !p.Exact || p.Codes > 0 {
 		t.Errorf("not exact at the limit: %+v", p)
 	}

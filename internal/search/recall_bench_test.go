@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/searchtest"
 )
 
 // realVectors is what the built-in model makes of real texts.
@@ -131,14 +132,14 @@ type answers struct {
 }
 
 func answersTo(tb testing.TB, v *search.View, questions [][]float32, filter string) (a answers) {
-	start := cpuTime()
+	start := searchtest.CPUTime()
 	var took []float64
 	for _, q := range questions {
 		r := find(tb, v, nearestTo(tb, q, filter))
 		a.results, took = append(a.results, r), append(took, float64(r.Plan.VectorTime))
 	}
 	slices.Sort(took)
-	a.cpu, a.vector = float64(cpuTime()-start)/float64(len(questions)), took[len(took)/2]
+	a.cpu, a.vector = float64(searchtest.CPUTime()-start)/float64(len(questions)), took[len(took)/2]
 	return a
 }
 
@@ -167,7 +168,7 @@ func BenchmarkRecall(b *testing.B) {
 	b.Run("passages", func(b *testing.B) {
 		besideTheScan(b, grownIndex(b, len(texts.Passages), func(i int) [][]float32 { return texts.Passages[i] }).View(), texts.Questions)
 	})
-	for _, n := range sizes()[2:] {
+	for _, n := range searchtest.Sizes()[2:] {
 		b.Run(fmt.Sprint(n), func(b *testing.B) { besideTheScan(b, grownIndex(b, n, texts.extended()).View(), texts.Questions) })
 	}
 }

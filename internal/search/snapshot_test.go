@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/searchtest"
 )
 
 // sample is a small index with all that a snapshot holds, dead documents included.
@@ -142,7 +143,7 @@ func TestP5_ATenThousandChunkSnapshotLoadsQuickly(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds 10k chunks")
 	}
-	data := snapshot(t, corpusIndex(t, 10_000, 512, 2))
+	data := snapshot(t, searchtest.Index(t, 10_000, 512, 2))
 	start := time.Now()
 	x, err := search.Load(bytes.NewReader(data), search.Options{})
 	took := time.Since(start)

@@ -15,9 +15,12 @@ import (
 	"time"
 )
 
+// serviceModel stands for an external embedding service, which this program plays.
+const serviceModel = "service"
+
 // engineFlags are those of bench engine.
 type engineFlags struct {
-	granary, sizes, data, settings, rates string
+	granary, sizes, data, settings, model string
 	perDoc, sentences, questions          int
 	peerUpTo, recallTo                    int
 	memory                                int64
@@ -27,10 +30,9 @@ type engineFlags struct {
 // engineBench is what all sizes share.
 type engineBench struct {
 	engineFlags
-	corpus  *corpus
-	given   *givenVectors
-	service string       // the settings by which a server asks for given vectors
-	asked   atomic.Int64 // questions so far: none is asked twice
+	corpus *corpus
+	given  *givenVectors
+	asked  atomic.Int64 // questions so far: none is asked twice
 }
 
 // engine measures one large knowledge base through the API of the real program (P9).
@@ -47,24 +49,22 @@ func engine(ctx context.Context, args []string) (err error) {
 	}
 	service := httptest.NewServer(b.given)
 	defer service.Close()
-	b.corpus = newCorpus(b.perDoc, b.sentences)
-	b.service = fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}", service.URL, dims)
+	b.corpus = newCorpus(b.perDoc, b.sentences, b.model != serviceModel)
+	embedding, ok := map[string]string{
+		serviceModel: fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}", service.URL, dims),
+		"builtin":    "embedding: {provider: builtin}",
+		"first":      "embedding: {second_model: none}",
+	}[b.model]
+	if !ok {
+		return fmt.Errorf("-model: %q is not service, builtin or first", b.model)
+	}
 	comma := func(r rune) bool { return r == ',' }
 	for size := range strings.FieldsFuncSeq(b.sizes, comma) {
 		chunks, err := strconv.Atoi(size)
 		if err != nil || chunks < 100 {
 			return fmt.Errorf("-chunks: %q is no number from 100 on", size)
 		}
-		if err := b.on("given", b.service, chunks).measure(ctx); err != nil {
-			return err
-		}
-	}
-	models := map[string]string{"given": b.service, "first": "embedding: {second_model: none}", "builtin": "embedding: {provider: builtin}"}
-	for model := range strings.FieldsFuncSeq(b.rates, comma) {
-		if models[model] == "" {
-			return fmt.Errorf("-rates: no model %q", model)
-		}
-		if err := b.on(model, models[model], rateChunks).measureRates(ctx); err != nil {
+		if err := b.on(embedding, chunks).measure(ctx); err != nil {
 			return err
 		}
 	}
@@ -74,10 +74,10 @@ func engine(ctx context.Context, args []string) (err error) {
 func (f *engineFlags) parse(args []string) error {
 	fs := flag.NewFlagSet("engine", flag.ContinueOnError)
 	fs.StringVar(&f.granary, "granary", "bin/granary", "the program")
-	fs.StringVar(&f.sizes, "chunks", "1000,10000", "sizes of the knowledge base; empty: none")
+	fs.StringVar(&f.sizes, "chunks", "1000,10000", "sizes of the knowledge base")
 	fs.IntVar(&f.perDoc, "per-document", 5, "chunks of a document; with 1000 the ingest is quickest")
 	fs.IntVar(&f.sentences, "sentences", 8, "of 14 words, in a chunk; fewer make the ingest quicker")
-	fs.StringVar(&f.rates, "rates", "", "models for the rates at 539 chunks, of: given,first,builtin (first: without the second model)")
+	fs.StringVar(&f.model, "model", serviceModel, "service (a simulated embedding service), builtin (both built-in models) or first (no rescoring model)")
 	fs.IntVar(&f.questions, "questions", 1000, "for each figure; a quarter of them one at a time")
 	fs.StringVar(&f.data, "data", "", "a folder that is kept: what is in it is not ingested again")
 	fs.Int64Var(&f.memory, "memory", 0, "MB: sets GOMEMLIMIT as a container of that size would, and fails if more was ever resident")
@@ -98,20 +98,18 @@ func (f *engineFlags) parse(args []string) error {
 type engineRun struct {
 	*engineBench
 	server *engineServer
-	model  string
 	chunks int
-	plain  bool // questions have real words only
 }
 
-func (b *engineBench) on(model, settings string, chunks int) engineRun {
+func (b *engineBench) on(settings string, chunks int) engineRun {
 	s := &engineServer{granary: b.granary, settings: settings + "\n" + b.settings + "\n", memory: b.memory * 1e6}
-	s.dir = filepath.Join(b.data, fmt.Sprintf("%s-%d-%d-%d", model, chunks, b.perDoc, b.sentences))
-	return engineRun{engineBench: b, server: s, model: model, chunks: chunks}
+	s.dir = filepath.Join(b.data, fmt.Sprintf("%s-%d-%d-%d", b.model, chunks, b.perDoc, b.sentences))
+	return engineRun{engineBench: b, server: s, chunks: chunks}
 }
 
 func (r engineRun) row(what, figure, peer, ratio string) {
 	row(fmt.Sprintf("P9: %d chunks, %s", r.chunks, what), figure, peer, ratio,
-		fmt.Sprintf("vectors: %s, %d chunks of %d words a document; %s", r.model, r.perDoc, r.sentences*sentenceWords, machine()))
+		fmt.Sprintf("model: %s, %d chunks of %d words a document; %s", r.model, r.perDoc, r.sentences*sentenceWords, machine()))
 }
 
 func (r engineRun) kept() bool {
@@ -173,7 +171,8 @@ func (r engineRun) ingest(ctx context.Context) (memory resident, err error) {
 		return memory, err
 	}
 	cpu := s.stop()
-	r.row("ingest", fmt.Sprintf("%.1f s; %.1f s CPU from start to stop, %s a chunk", used.wall.Seconds(), cpu.Seconds(), ms(cpu/time.Duration(r.chunks))),
+	r.row("ingest", fmt.Sprintf("%.0f chunks/s until READY, %.1f s; %.1f s CPU from start to stop, %s a chunk",
+		float64(r.chunks)/used.wall.Seconds(), used.wall.Seconds(), cpu.Seconds(), ms(cpu/time.Duration(r.chunks))),
 		fmt.Sprintf("client and embedding service %.1f s CPU", used.cpu.Seconds()), "–")
 	size, err := s.onDisk()
 	int8s := int64(r.chunks) * dims

@@ -26,12 +26,13 @@ type corpus struct {
 	general   []string // by rank
 	real      int      // of them, the first
 	syllables []string
-	perDoc    int // passages
-	sentences int // of a passage; up to 8 are one chunk, by the default settings
+	realOnly  bool // no made-up words, which a real model would split into several tokens each
+	perDoc    int  // passages
+	sentences int  // of a passage; up to 8 are one chunk, by the default settings
 }
 
-func newCorpus(perDoc, sentences int) *corpus {
-	c := &corpus{general: strings.Fields(words), perDoc: perDoc, sentences: sentences}
+func newCorpus(perDoc, sentences int, realOnly bool) *corpus {
+	c := &corpus{general: strings.Fields(words), perDoc: perDoc, sentences: sentences, realOnly: realOnly}
 	c.real = len(c.general)
 	for _, w := range c.general {
 		if len(w) >= syllable && !slices.Contains(c.syllables, w[:syllable]) {
@@ -70,9 +71,12 @@ func (c *corpus) passage(n int) string {
 	b := make([]byte, 0, 1024)
 	for i := range c.sentences * sentenceWords {
 		start := len(b)
-		if r.IntN(5) == 0 {
+		switch {
+		case c.realOnly:
+			b = append(b, c.general[zipf(r, c.real)]...)
+		case r.IntN(5) == 0:
 			b = append(b, c.topicWord(r, topics[r.IntN(len(topics))])...)
-		} else {
+		default:
 			b = append(b, c.general[zipf(r, len(c.general))]...)
 		}
 		switch i % sentenceWords {
@@ -100,6 +104,9 @@ func (c *corpus) document(doc, chunks int) string {
 // question has nine words: two of some passage's topic, one that is frequent and no stop word,
 // and three as they come. Two numbers next to never give the same question.
 func (c *corpus) question(n, chunks int) string {
+	if c.realOnly {
+		return c.realQuestion(n)
+	}
 	const firstFrequent, frequent = 65, 30 // ranks
 	r := rand.New(rand.NewPCG(uint64(n), 4))
 	topic := c.topicOf(r.IntN(chunks))
@@ -110,8 +117,8 @@ func (c *corpus) question(n, chunks int) string {
 	return strings.Join(out, " ")
 }
 
-// plainQuestion has nine real words. A model cuts made-up ones into several tokens each.
-func (c *corpus) plainQuestion(n int) string {
+// realQuestion has nine real words.
+func (c *corpus) realQuestion(n int) string {
 	r := rand.New(rand.NewPCG(uint64(n), 5))
 	out := []string{"how does the"}
 	for range 6 {

@@ -15,10 +15,10 @@ import (
 // light makes calls as load generators do: requests are written before the clock starts, and one
 // goroutine sends and reads on each connection. Go's own client takes more of the cores that it
 // shares with the server.
-func (s *engineServer) light(ctx context.Context, as wireFormat, method string, n int, next func() proto.Message) (loaded, error) {
+func (s *engineServer) light(ctx context.Context, method string, n int, next func() proto.Message) (loaded, error) {
 	requests := make(chan []byte, n)
 	for range n {
-		r, err := s.request(ctx, as, method, next())
+		r, err := s.request(ctx, method, next())
 		if err != nil {
 			return loaded{}, err
 		}

@@ -39,7 +39,7 @@ func (r engineRun) nearest(t *truth, cpu func() (time.Duration, error), find fun
 
 // besidePeer searches by vectors alone, which is what the peer does.
 func (r engineRun) besidePeer(ctx context.Context) error {
-	if r.chunks > max(r.recallTo, r.peerUpTo) {
+	if r.model != serviceModel || r.chunks > max(r.recallTo, r.peerUpTo) {
 		return nil
 	}
 	t := newTruth(r.given, r.corpus, r.chunks)
@@ -67,7 +67,7 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 			peer, ratio = how+": "+theirs.String(), times(ours.cpu, theirs.cpu)+" its CPU"
 		}
 	}
-	r.row("new questions by vectors, one connection", ours.String(), peer, ratio)
+	r.row("semantic search, one connection", ours.String(), peer, ratio)
 	return nil
 }
 

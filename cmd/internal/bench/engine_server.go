@@ -16,7 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/auth"
@@ -25,10 +24,11 @@ import (
 
 // engineServer is the real program over a folder that outlives it, with one knowledge base.
 type engineServer struct {
-	flooded
-	granary, settings, token string
-	memory                   int64 // bytes that it should keep within; 0: any
-	peak                     int64 // resident bytes, of all its lives that have ended
+	granary, dir, settings string
+	address, token         string
+	cmd                    *exec.Cmd
+	memory                 int64 // bytes that it should keep within; 0: any
+	peak                   int64 // resident bytes, of all its lives that have ended
 }
 
 func (s *engineServer) start(ctx context.Context) (err error) {
@@ -52,12 +52,27 @@ func (s *engineServer) start(ctx context.Context) (err error) {
 	if err := s.ready(ctx); err != nil {
 		return err
 	}
-	if s.authority, err = auth.Open(filepath.Join(s.dir, "dev-key")); err != nil {
+	authority, err := auth.Open(filepath.Join(s.dir, "dev-key"))
+	if err != nil {
 		return err
 	}
-	token, err := s.authority.Issue(auth.Grant{Tenant: "engine", Subject: "bench", Roles: []string{"admin"}})
+	token, err := authority.Issue(auth.Grant{Tenant: "engine", Subject: "bench", Roles: []string{"admin"}})
 	s.token = "Bearer " + token.Reveal()
 	return err
+}
+
+// ready waits until the server reports that it is ready.
+func (s *engineServer) ready(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	for {
+		if ok, err := isReady(ctx, s.address); ok || err != nil {
+			return err
+		}
+		if err := pause(ctx, pollEvery); err != nil {
+			return err
+		}
+	}
 }
 
 // stop ends the server in good order, and gives the CPU time of its life, with that of its parsers.
@@ -128,22 +143,14 @@ func (s *engineServer) calm(ctx context.Context) error {
 	}
 }
 
-// wireFormat is how a client speaks.
-type wireFormat struct {
-	contentType, encoding string
-	marshal               func(proto.Message) ([]byte, error)
-}
-
-var (
-	asProtobuf = wireFormat{"application/proto", "identity", proto.Marshal}
-	asJSON     = wireFormat{"application/json", "gzip", protojson.Marshal}
-)
+// manyConnections keeps a connection open for each concurrent upload.
+var manyConnections = &http.Transport{MaxIdleConnsPerHost: engineConnections}
 
 // errLater is an answer that asks for another try.
 var errLater = errors.New("not now")
 
-func (s *engineServer) request(ctx context.Context, as wireFormat, method string, req proto.Message) (*http.Request, error) {
-	body, err := as.marshal(req)
+func (s *engineServer) request(ctx context.Context, method string, req proto.Message) (*http.Request, error) {
+	body, err := proto.Marshal(req)
 	if err != nil {
 		return nil, err
 	}
@@ -151,13 +158,13 @@ func (s *engineServer) request(ctx context.Context, as wireFormat, method string
 	if err != nil {
 		return nil, err
 	}
-	r.Header = http.Header{"Content-Type": {as.contentType}, "Accept-Encoding": {as.encoding}, "Authorization": {s.token}}
+	r.Header = http.Header{"Content-Type": {"application/proto"}, "Accept-Encoding": {"identity"}, "Authorization": {s.token}}
 	return r, nil
 }
 
 // post makes a call, and writes the answer as it comes.
-func (s *engineServer) post(ctx context.Context, as wireFormat, method string, req proto.Message, to io.Writer) error {
-	r, err := s.request(ctx, as, method, req)
+func (s *engineServer) post(ctx context.Context, method string, req proto.Message, to io.Writer) error {
+	r, err := s.request(ctx, method, req)
 	if err != nil {
 		return err
 	}
@@ -182,7 +189,7 @@ func (s *engineServer) post(ctx context.Context, as wireFormat, method string, r
 func (s *engineServer) call(ctx context.Context, method string, req, res proto.Message) error {
 	for start := time.Now(); ; {
 		var answer bytes.Buffer
-		err := s.post(ctx, asProtobuf, method, req, &answer)
+		err := s.post(ctx, method, req, &answer)
 		if err == nil {
 			return proto.Unmarshal(answer.Bytes(), res)
 		}

@@ -155,16 +155,21 @@ func (f *fleet) start(ctx context.Context, m *member) error {
 			return false, fmt.Errorf("%s ended instead of being ready, see %s", m.name, m.log.Name())
 		default:
 		}
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.api+"/ready", nil)
-		if err != nil {
-			return false, err
-		}
-		res, err := http.DefaultClient.Do(r)
-		if err != nil {
-			return false, nil //nolint:nilerr // not yet
-		}
-		return res.StatusCode == http.StatusOK, res.Body.Close()
+		return isReady(ctx, m.api)
 	})
+}
+
+// isReady asks the readiness probe of the server at an address.
+func isReady(ctx context.Context, address string) (bool, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/ready", nil)
+	if err != nil {
+		return false, err
+	}
+	res, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return false, nil //nolint:nilerr // not yet
+	}
+	return res.StatusCode == http.StatusOK, res.Body.Close()
 }
 
 // settle waits until exactly the running members are live and nothing moves.

@@ -1,30 +1,20 @@
-// Command bench measures what needs a whole node: ingestion (P3 of the
-// performance goals) and idle tenants (P5). It builds the store, the grains and
-// the cluster in process, as a node does, with two parts replaced: an embedder
-// of fixed cost, and a journal that tells of each committed event. It also plays
-// the placement of knowledge bases on clusters of many nodes (P6), and runs the
-// real program in several processes: how much more they do (P6), and how long a
-// killed one is missed (P7). P8 is the quota check of a call. Three benchmarks go by
-// the number of their goal too: p3 is ingest, p5 idle and p8 quota.
+// Command bench measures whole nodes. Each mode measures one of the performance goals
+// that CONTRIBUTING.md lists, and "bench MODE -h" prints its flags.
 //
-//	go run ./cmd/internal/bench ingest -docs 2000 -kbs 1,10,100,1000
-//	go run ./cmd/internal/bench idle -tenants 10000
-//	go run ./cmd/internal/bench placement -nodes 3,10,100,1000
-//	go run ./cmd/internal/bench scale -granary bin/granary -sizes 1,2,3,4,8
-//	go run ./cmd/internal/bench failover -granary bin/granary -sizes 3,5 -kills 10
-//	go run ./cmd/internal/bench flood -granary bin/granary -docs 10000
-//	go run ./cmd/internal/bench console -granary bin/granary -docs 100000
-//	go run ./cmd/internal/bench hot -granary bin/granary
-//	go run ./cmd/internal/bench engine -granary bin/granary -chunks 10000,100000 -rates given,builtin
-//	go run ./cmd/internal/bench quota -tenants 100000
-//	go run ./cmd/internal/bench large -docs 1000
-//	go run ./cmd/internal/bench vectors -qdrant /usr/local/bin/qdrant
-//	go test -run xxx -bench . ./cluster/bench | go run ./cmd/internal/bench report
+//	ingest     P3  throughput, fairness and latency of ingestion, with a fixed-cost embedder
+//	idle       P5  memory and activation time of idle tenants
+//	placement  P6  balance of knowledge bases on simulated clusters
+//	scale      P6  throughput of 1 to 8 server processes
+//	failover   P7  time to the first acknowledged write after a node is killed
+//	quota      P8  cost of the rate limit check
+//	engine     P9  ingest, memory, disk and searches of one knowledge base, through the API
 //
-// Every figure stands beside its limit or peer of the same run. On standard
-// output are rows of one Markdown table: workload, figure, peer or limit, ratio,
-// setting; what explains them goes to standard error. CPU times include parse
-// workers. Nothing here is a timed test: the exit code tells of errors only.
+// The modes scale, failover and engine run the server binary. The modes ingest and idle
+// build a node without its gateway in this process (rig.go).
+//
+// Standard output gets rows of a Markdown table: workload, figure, peer or limit, ratio,
+// setting. Notes go to standard error. CPU times include parse workers. The exit code
+// reports errors only, never a missed goal.
 package main
 
 import (
@@ -57,48 +47,14 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) > 0 {
-		switch args[0] {
-		case "ingest", "p3":
-			return measureIngest(ctx, args[1:])
-		case "idle", "p5":
-			return idle(ctx, args[1:])
-		case "placement":
-			return placement(ctx, args[1:])
-		case "scale":
-			return scale(ctx, args[1:])
-		case "failover":
-			return failover(ctx, args[1:])
-		case "flood":
-			return flood(ctx, args[1:])
-		case "console":
-			return console(ctx, args[1:])
-		case "hot":
-			return hot(ctx, args[1:])
-		case "engine", "p9":
-			return engine(ctx, args[1:])
-		case "levels":
-			return levels(ctx, args[1:])
-		case "quota", "p8":
-			return quota(ctx, args[1:])
-		case "large":
-			return large(ctx, args[1:])
-		case "vectors":
-			return vectors(ctx, args[1:])
-		case "report":
-			return report(os.Stdin)
-		case "header":
-			header()
-			return nil
-		}
+	modes := map[string]func(context.Context, []string) error{
+		"ingest": measureIngest, "idle": idle, "placement": placement, "scale": scale,
+		"failover": failover, "quota": quota, "engine": engine,
 	}
-	return errors.New("usage: bench ingest|idle|quota|placement|scale|failover|flood|console|hot|engine|levels|large|vectors|report|header [flags]")
-}
-
-// header begins the table.
-func header() {
-	fmt.Println("| workload | figure | peer or limit | ratio | setting |")
-	fmt.Println("|---|---|---|---|---|")
+	if len(args) == 0 || modes[args[0]] == nil {
+		return errors.New("usage: bench ingest|idle|placement|scale|failover|quota|engine [flags]")
+	}
+	return modes[args[0]](ctx, args[1:])
 }
 
 // row is one line of the table.

@@ -1,7 +1,7 @@
 // Command licences lists what the released programs are made of, and under which licences. It
-// fails if it does not know one.
+// fails if it does not know one, and with -check also if one demands more than a notice.
 //
-//	go run -C tools/release ./licences [-json | -texts]
+//	go run -C tools/release ./licences [-json | -texts | -check]
 package main
 
 import (
@@ -11,8 +11,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"text/tabwriter"
@@ -35,6 +37,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	root := flags.String("root", "../..", "the repository")
 	asJSON := flags.Bool("json", false, "print JSON")
 	texts := flags.Bool("texts", false, "print the texts of the licences")
+	check := flags.Bool("check", false, "count the licences, and fail on restrictive ones")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -47,10 +50,33 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		e := json.NewEncoder(out)
 		e.SetIndent("", "  ")
 		return errors.Join(err, e.Encode(all))
+	case *check:
+		return errors.Join(err, summarize(out, all))
 	case *texts:
 		return errors.Join(err, components.WriteTexts(out, all))
 	}
 	return errors.Join(err, table(out, all))
+}
+
+// summarize counts the components by licence, and returns an error for each restrictive one.
+func summarize(out io.Writer, all []components.Component) error {
+	restrictive := []string{"GPL", "SSPL", "BUSL", "-NC"}
+	count := make(map[string]int)
+	var errs []error
+	for _, c := range all {
+		for _, l := range c.Licences {
+			count[l]++
+			if slices.ContainsFunc(restrictive, func(s string) bool { return strings.Contains(l, s) }) {
+				errs = append(errs, fmt.Errorf("%s is under %s, which demands more than a notice: remove it", c.Name, l))
+			}
+		}
+	}
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(count)) {
+		parts = append(parts, fmt.Sprintf("%s %d", name, count[name]))
+	}
+	_, err := fmt.Fprintln(out, strings.Join(parts, ", "))
+	return errors.Join(append(errs, err)...)
 }
 
 func table(out io.Writer, all []components.Component) error {

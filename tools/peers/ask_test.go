@@ -1,12 +1,4 @@
-// Package bench measures Node.Ask: beside protoactor's own cluster.Request on one
-// node, and from node to node beside grpc-go, in one run. It is a package of its own because protoactor's cluster
-// leaves goroutines behind, which the tests of package cluster do not allow.
-//
-//	go test -run xxx -bench . -benchtime 5x ./cluster/bench
-//
-// Each iteration is one round: both sides after each other, a fifth of a second
-// each. Reported are medians over the rounds.
-package bench
+package peers
 
 import (
 	"context"
@@ -15,7 +7,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -28,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/internal/search/searchtest"
 )
 
 const roundTime = 200 * time.Millisecond
@@ -38,6 +30,8 @@ type call interface {
 	Reply(proto.Message, error)
 }
 
+// BenchmarkAskLocal_P1 calls an active grain on the same node, compared with protoactor's
+// cluster.Request. An iteration runs each side for roundTime; the results are medians.
 func BenchmarkAskLocal_P1(b *testing.B) {
 	payload := wrapperspb.Bytes(make([]byte, 64))
 	ask := granary(b)
@@ -77,7 +71,7 @@ func BenchmarkAskLocal_P1(b *testing.B) {
 func measure(b *testing.B, c int, one func() error) (rate, cpu float64) {
 	var calls atomic.Int64
 	var wg sync.WaitGroup
-	start, cpu0 := time.Now(), cpuTime(b)
+	start, cpu0 := time.Now(), searchtest.CPUTime()
 	for range c {
 		wg.Go(func() {
 			own := int64(0)
@@ -96,15 +90,7 @@ func measure(b *testing.B, c int, one func() error) (rate, cpu float64) {
 	wg.Wait()
 	took := time.Since(start)
 	n := float64(calls.Load())
-	return n / took.Seconds(), float64(cpuTime(b)-cpu0) / n
-}
-
-func cpuTime(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	return n / took.Seconds(), float64(searchtest.CPUTime()-cpu0) / n
 }
 
 func median(v []float64) float64 {

@@ -1,0 +1,103 @@
+#!/usr/bin/env bash
+# Runs the maintenance checks (I4), and fails only for what somebody has to fix now. It needs no
+# network but the Go module proxy. Arguments name single checks; see the functions below.
+set -uo pipefail
+cd "$(dirname "$0")/.." || exit
+root=$PWD
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+programs=(. cmd/granary-kms cmd/granary-autoscaler)
+
+tool() { go tool -modfile="$root/tools/report/go.mod" "$@"; }
+
+# scan FOLDER LEVEL runs govulncheck over the pinned database, which comes as a Go module.
+# Its exit code is 3 if it finds something.
+scan() {
+	local database
+	database=$(cd "$work" && go mod download -json "golang.org/x/vulndb@$(cat "$root/tools/report/vulndb.version")" |
+		sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
+	[ -n "$database" ] || { echo "the vulnerability database cannot be downloaded" >&2; return 1; }
+	(cd "$1" && tool govulncheck -db "file://$database/data/osv" -scan "$2" ./...)
+}
+
+# vulnerabilities fails if an imported package has a vulnerability that a newer version of its
+# module fixes. Those without a fix and those of the installed Go are listed only.
+vulnerabilities() {
+	local dir status failed=0
+	for dir in "${programs[@]}"; do
+		scan "$dir" package >"$work/found"
+		status=$?
+		[ $status -eq 0 ] || [ $status -eq 3 ] || return 1
+		awk -v dir="$dir" '
+			/^Vulnerability #/ { id = $3; n++ }
+			/Fixed in: / && $3 ~ /@v/ { print id ": run in " dir ": go get " $3; fixable++; next }
+			/Fixed in: / && $3 ~ /@go/ { sub(/.*@/, "", $3); print id ": build releases with " $3 " or later"; next }
+			/Fixed in: / { print id ": no fix yet" }
+			END { print dir ": " n + 0 " in imported packages"; exit fixable > 0 }' "$work/found" || failed=1
+	done
+	return $failed
+}
+
+# calls fails for every vulnerability that the code really calls. It takes minutes.
+calls() {
+	local dir failed=0
+	for dir in "${programs[@]}"; do
+		echo "-- $dir"
+		scan "$dir" symbol | sed -E '/^ +#([2-9]|[0-9]{2,}):/d' || failed=1
+	done
+	return $failed
+}
+
+licences() { go run -C tools/release ./licences -check; }
+
+# dependencies lists the direct dependencies that have a newer release. It never fails.
+dependencies() {
+	local dir
+	for dir in "${programs[@]}"; do
+		go list -C "$dir" -m -f '{{if not (or .Indirect .Main)}}{{.Path}}{{end}}' all |
+			xargs go list -C "$dir" -m -u -f '{{if or .Update .Deprecated .Retracted}}{{.}}{{end}}' ||
+			echo "$dir: newer releases are unknown"
+	done | sort -u
+}
+
+# duplication allows none, so there is no baseline to keep up with moved files.
+duplication() {
+	go tool -modfile=tools/lint/go.mod golangci-lint run --allow-parallel-runners --config=tools/report/dupl.yml ./...
+}
+
+hotpaths() {
+	go test ./cmd/internal/bench/hotpaths -vet=off -run '^$' -bench . -benchtime 7x -count 6 -cpu 1 >"$work/out" ||
+		{ cat "$work/out" >&2; return 1; }
+	grep '^Benchmark' "$work/out"
+}
+
+baseline() { hotpaths >"$work/now" && cp "$work/now" tools/report/baseline.txt; }
+
+# speed fails if a hot path allocates a fifth more than in the baseline. Times are shown only,
+# since a busy machine changes them.
+speed() {
+	hotpaths >"$work/now" && tool benchstat baseline=tools/report/baseline.txt now="$work/now" || return 1
+	awk '
+		{ for (i = 2; i <= NF; i++) if ($i == "allocs/op") n = $(i - 1) + 0 }
+		NR == FNR { if (n > was[$1]) was[$1] = n; next }
+		!($1 in now) || n < now[$1] { now[$1] = n }
+		END {
+			for (name in now) if (now[name] > 1.2 * was[name]) {
+				print name " makes " now[name] " allocations instead of " was[name] + 0 ": find out why, or accept them with make report-baseline"
+				failed = 1
+			}
+			exit failed
+		}' tools/report/baseline.txt "$work/now"
+}
+
+[ $# -gt 0 ] || set -- vulnerabilities licences dependencies duplication speed
+failures=
+for check in "$@"; do
+	case $check in
+	vulnerabilities | calls | licences | dependencies | duplication | speed | baseline) ;;
+	*) echo "report: there is no check $check" >&2; exit 2 ;;
+	esac
+	echo "== $check"
+	"$check" || failures+=" $check"
+done
+[ -z "$failures" ] || { echo "report: failed:$failures" >&2; exit 1; }
