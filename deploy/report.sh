@@ -31,9 +31,12 @@ vulnerabilities() {
 		awk -v dir="$dir" '
 			/^Vulnerability #/ { id = $3; n++ }
 			/Fixed in: / && $3 ~ /@v/ { print id ": run in " dir ": go get " $3; fixable++; next }
-			/Fixed in: / && $3 ~ /@go/ { sub(/.*@/, "", $3); print id ": build releases with " $3 " or later"; next }
+			/Fixed in: / && $3 ~ /@go/ { ofGo++; sub(/.*@go/, "", $3); split($3, v, "."); if (v[2] * 1000 + v[3] > most) { most = v[2] * 1000 + v[3]; newest = $3 }; next }
 			/Fixed in: / { print id ": no fix yet" }
-			END { print dir ": " n + 0 " in imported packages"; exit fixable > 0 }' "$work/found" || failed=1
+			END {
+				print dir ": " n + 0 " in imported packages" (ofGo ? ", " ofGo " of them in the installed Go: build releases with " newest " or later" : "")
+				exit fixable > 0
+			}' "$work/found" || failed=1
 	done
 	return $failed
 }
@@ -78,7 +81,8 @@ baseline() { hotpaths >"$work/now" && cp "$work/now" tools/report/baseline.txt; 
 speed() {
 	hotpaths >"$work/now" && tool benchstat baseline=tools/report/baseline.txt now="$work/now" || return 1
 	awk '
-		{ for (i = 2; i <= NF; i++) if ($i == "allocs/op") n = $(i - 1) + 0 }
+		$4 != "mallocs/op" { print "no allocations in: " $0; failed = 1 }
+		{ n = $3 + 0 }
 		NR == FNR { if (n > was[$1]) was[$1] = n; next }
 		!($1 in now) || n < now[$1] { now[$1] = n }
 		END {

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Upgrades a cluster of the last release to this tree under load, one node after the other, and
-# goes back. The release is the last tag, else the first one; FROM names another commit. Its
+# goes back. The release is the last tag, else 85d7d99; FROM names another commit. Its
 # program is built out of git's history, once.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-from=${FROM:-$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null || echo 4e08b37)}
+from=${FROM:-$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null || echo 85d7d99)}
 if ! commit=$(git rev-parse --verify --quiet "$from^{commit}"); then
 	echo "upgrade: the history has no $from; get all of it with: git fetch --unshallow" >&2
 	exit 1
@@ -22,4 +22,6 @@ fi
 if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
 	export GRANARY_TEST_REQUIRE_POSTGRES=1
 fi
-go test ./deploy/e2e -count=1 -vet=off -v -timeout 30m -run '^TestClusterIsUpgraded' -upgrade.from="$program" "$@"
+# The first release had no constant for its format.
+format=$(git grep -hE 'FormatNewest += [0-9]+' "$commit" -- '*/kb/format.go' | awk '{print $3}' || true)
+go test ./deploy/e2e -count=1 -vet=off -v -timeout 30m -run '^TestClusterIsUpgraded' -upgrade.from="$program" -upgrade.format="${format:-1}" "$@"

@@ -13,12 +13,12 @@ import (
 	"granary.dev/granary/cmd/internal/cli"
 )
 
-// Each command of the first release is there, and takes each of its flags with the same
+// Each command of each release is there, and takes each of its flags with the same
 // kind of value. Others may stand beside them.
-func TestFirstReleasesCommandsAreAccepted_I5(t *testing.T) {
+func TestReleasedCommandsAreAccepted_I5(t *testing.T) {
 	there := map[string][]string{}
 	listCommands(there, "granary", command(cli.Env{}))
-	for line := range strings.Lines(string(read(t, "commands.txt"))) {
+	for line := range strings.Lines(string(read(t, "commands.txt")) + string(read(t, second+"commands.txt"))) {
 		name, flags, _ := strings.Cut(strings.TrimSpace(line), " -")
 		got, ok := there[name]
 		if !ok {

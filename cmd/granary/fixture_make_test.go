@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// With -make BINARY the tests of the first release's data first make that data anew.
-var makeWith = flag.String("make", "", "make the fixtures anew with this `binary` of the first release")
+// With -make BINARY the tests of a release's data first make that data anew.
+var makeWith = flag.String("make", "", "make the fixtures of the test that runs anew, with this `binary` of their release")
 
 func source(name string) string { return filepath.Join(fixtures, "sources", name) }
 
@@ -56,16 +56,21 @@ func makeDatabase(t *testing.T, old program, slow, config string) {
 		t.Fatalf("master-key new: %d", code)
 	}
 	list := fill(t, slow, master, nil, func() *server { return serveDatabase(t, old, url, dir, config) })
+	dumpDatabase(t, "", url, dir)
+	answers(t, old, "database", openDatabase, list)
+}
+
+// dumpDatabase keeps a database and the keys in dir, as the fixtures that have the prefix release.
+func dumpDatabase(t *testing.T, release, url, dir string) {
 	for _, key := range []string{"master-key", "signing-key"} {
 		data, err := os.ReadFile(filepath.Join(dir, key))
 		check(t, err)
-		write(t, key, data)
+		write(t, release+key, data)
 	}
 	// Without what only psql understands, and settings that not all versions of PostgreSQL know.
 	dump, err := exec.CommandContext(t.Context(), "pg_dump", "--inserts", "--rows-per-insert=50", "--no-owner", "--no-privileges", url).Output()
 	check(t, err)
-	write(t, "database.sql.zst", regexp.MustCompile(`(?m)^(\\|SET transaction_timeout).*\n`).ReplaceAll(dump, nil))
-	answers(t, old, "database", openDatabase, list)
+	write(t, release+"database.sql.zst", regexp.MustCompile(`(?m)^(\\|SET transaction_timeout).*\n`).ReplaceAll(dump, nil))
 }
 
 // makeArchives exports a knowledge base and a tenant.

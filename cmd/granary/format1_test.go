@@ -29,9 +29,12 @@ func TestMain(m *testing.M) { nodetest.Main(m, pg.Close) }
 type opened func(t testing.TB, p program) *server
 
 // openFolder copies the data folder of a server that was killed.
-func openFolder(t testing.TB, p program) *server {
+func openFolder(t testing.TB, p program) *server { return openFolderOf(t, p, "") }
+
+// openFolderOf does so for the release whose fixtures have this prefix.
+func openFolderOf(t testing.TB, p program, release string) *server {
 	dir := t.TempDir()
-	unpack(t, "folder.tar.zst", dir)
+	unpack(t, release+"folder.tar.zst", dir)
 	db, err := sql.Open("sqlite", filepath.Join(dir, "granary.db"))
 	check(t, err)
 	_, err = db.ExecContext(t.Context(), `UPDATE idempotency SET expires = ?`, time.Now().Add(time.Hour).UnixMicro())
@@ -40,7 +43,10 @@ func openFolder(t testing.TB, p program) *server {
 }
 
 // openDatabase restores the dump of a database, whose servers were given their keys in files.
-func openDatabase(t testing.TB, p program) *server {
+func openDatabase(t testing.TB, p program) *server { return openDatabaseOf(t, p, "") }
+
+// openDatabaseOf does so for the release whose fixtures have this prefix.
+func openDatabaseOf(t testing.TB, p program, release string) *server {
 	url := pg.EmptyDatabase(t)
 	conn, err := pgx.Connect(t.Context(), url)
 	check(t, err)
@@ -48,15 +54,17 @@ func openDatabase(t testing.TB, p program) *server {
 		_, err := conn.Exec(t.Context(), `DO $$ BEGIN CREATE ROLE `+role+`; EXCEPTION WHEN duplicate_object THEN NULL; END $$`)
 		check(t, err)
 	}
-	_, err = conn.PgConn().Exec(t.Context(), string(read(t, "database.sql.zst"))).ReadAll()
+	_, err = conn.PgConn().Exec(t.Context(), string(read(t, release+"database.sql.zst"))).ReadAll()
 	check(t, err)
-	// With a note of a later schema there is no way back that today's nodes would have to keep.
-	_, err = conn.Exec(t.Context(), `UPDATE public.idempotency SET expires = now() + interval '1 hour';
-		INSERT INTO public.schema_sums (version, name, sum) VALUES (1000, 'later', '')`)
+	if release == "" {
+		// With a note of a later schema there is no way back that today's nodes would have to keep.
+		_, err = conn.Exec(t.Context(), `UPDATE public.idempotency SET expires = now() + interval '1 hour';
+			INSERT INTO public.schema_sums (version, name, sum) VALUES (1000, 'later', '')`)
+	}
 	check(t, err, conn.Close(t.Context()))
 	dir := t.TempDir()
 	for _, key := range []string{"master-key", "signing-key"} {
-		data, err := os.ReadFile(filepath.Join(fixtures, key))
+		data, err := os.ReadFile(filepath.Join(fixtures, release+key))
 		check(t, err, os.WriteFile(filepath.Join(dir, key), data, 0o600))
 	}
 	return serveDatabase(t, p, url, dir, "")

@@ -14,10 +14,14 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-var upgradeFrom = flag.String("upgrade.from", "", "the program of the release before, which make test-upgrade builds")
+var (
+	upgradeFrom   = flag.String("upgrade.from", "", "the program of the release before, which make test-upgrade builds")
+	upgradeFormat = flag.Int("upgrade.format", kb.FormatSecond, "the newest format that it knows")
+)
 
 // H3: the nodes of a cluster are replaced one after the other by those of the next release, and
 // back, while clients work through all of them. No request fails, nothing acknowledged is lost,
@@ -62,7 +66,7 @@ func TestClusterIsUpgradedAndGoesBack_H3(t *testing.T) {
 }
 
 // finishUpgrade ends the way back: what is new works from then on, and the release before says
-// that it cannot start.
+// that it cannot start. If both write the same format, nothing waits and nobody is locked out.
 func (c *cluster) finishUpgrade(t *testing.T, w *witnesses) {
 	rename := func() try {
 		ctx, cancel := context.WithTimeout(t.Context(), settleTime)
@@ -71,8 +75,11 @@ func (c *cluster) finishUpgrade(t *testing.T, w *witnesses) {
 			&granaryv1.UpdateDocumentRequest{Document: &granaryv1.Document{Name: "knowledgeBases/w-old/documents/d0", DisplayName: "new"},
 				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}}, &granaryv1.UpdateDocumentResponse{})
 	}
-	if try := rename(); try.answer.reason != "UPGRADE_UNFINISHED" {
+	switch try := rename(); { // new in format 2
+	case *upgradeFormat < kb.FormatSecond && try.answer.reason != "UPGRADE_UNFINISHED":
 		t.Errorf("what the release before does not know: %v %s", try.err, try.answer)
+	case *upgradeFormat >= kb.FormatSecond && try.verdict() != verdictOK:
+		t.Errorf("what the release before knows: %v %s", try.err, try.answer)
 	}
 	m := c.members[0]
 	out, err := exec.Command(binary, "cluster", "upgrade", "--finish", "--server", "http://"+m.api, "--token-file", filepath.Join(m.data, "dev-operator-token")).CombinedOutput()
@@ -89,6 +96,14 @@ func (c *cluster) finishUpgrade(t *testing.T, w *witnesses) {
 	w.ask(t)
 	if _, err := m.stop(); err != nil {
 		t.Fatal(err)
+	}
+	if *upgradeFormat == kb.FormatNewest {
+		m.program = *upgradeFrom
+		if err := c.heal(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.ask(t)
+		return
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), settleTime)
 	defer cancel()

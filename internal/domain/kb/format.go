@@ -12,22 +12,33 @@ import (
 // lose a field as soon as it makes a snapshot.
 //
 // The state must follow from events alone, so what is held back here is in no snapshot either.
+//
+// Formats 1 and 2 are released, and frozen. The first new event or field starts format 3:
+//   - Raise FormatNewest.
+//   - Add a PostgreSQL migration that gives new databases format 3, and make its number
+//     formatFloor in storage/postgres. It locks the second release out when the upgrade is finished.
+//   - Compare with FormatSecond wherever a feature of format 2 is switched on by FormatNewest.
 const (
-	FormatFirst  = 1 // of the first release
-	FormatNewest = 2 // of this one
+	FormatFirst  = 1 // of release 4e08b37
+	FormatSecond = 2 // of release 85d7d99
+	FormatNewest = 2 // the one that this code writes
 )
 
-// formatFirst has a line for each kind of event of the first release, with its fields. It
-// never changes.
-//
-//go:embed formats/1.txt
-var formatFirst string
+// The released formats have a line for each kind of event, with its fields. They never change.
+var (
+	//go:embed formats/1.txt
+	formatFirst string
+	//go:embed formats/2.txt
+	formatSecond string
 
-// fieldsFirst are those of formatFirst: a kind alone, and "kind field" for each field.
-var fieldsFirst = fieldsOf(formatFirst)
+	fieldsFirst, fieldsSecond = fieldsOf(formatFirst), fieldsOf(formatSecond)
+)
 
-func fieldsOf(format string) map[string]bool {
-	out := make(map[string]bool)
+// fieldSet has each kind of event of a format, and "kind field" for each of its fields.
+type fieldSet map[string]bool
+
+func fieldsOf(format string) fieldSet {
+	out := make(fieldSet)
 	for line := range strings.Lines(format) {
 		kind, fields, _ := strings.Cut(line, ":")
 		out[kind] = true
@@ -45,8 +56,18 @@ func Fit(format int, events []Event) error {
 	if format >= FormatNewest {
 		return nil
 	}
+	if format >= FormatSecond {
+		return fieldsSecond.check(events)
+	}
 	for _, e := range events {
 		simplify(e)
+	}
+	return fieldsFirst.check(events)
+}
+
+// check refuses events of a kind, or with a field, that the set lacks.
+func (s fieldSet) check(events []Event) error {
+	for _, e := range events {
 		kind, data, err := EncodeEvent(e)
 		if err != nil {
 			return err
@@ -55,7 +76,7 @@ func Fit(format int, events []Event) error {
 		if err := json.Unmarshal(data, &fields); err != nil {
 			return err
 		}
-		if !fieldsFirst[kind] || !fit(kind+" ", fields) {
+		if !s[kind] || !s.fit(kind+" ", fields) {
 			return UpgradeUnfinished()
 		}
 	}
@@ -68,23 +89,23 @@ func UpgradeUnfinished() *Error {
 		"this feature is disabled while the upgrade can still be rolled back to the previous release; retry after the upgrade is finished (see granary cluster upgrade)")
 }
 
-// fit reports whether the first format has all fields of a value.
-func fit(at string, fields map[string]any) bool {
+// fit reports whether the set has all fields of a value.
+func (s fieldSet) fit(at string, fields map[string]any) bool {
 	for name, v := range fields {
-		if !fieldsFirst[at+name] && !fitAll(at+name+".", v) {
+		if !s[at+name] && !s.fitAll(at+name+".", v) {
 			return false
 		}
 	}
 	return true
 }
 
-func fitAll(at string, v any) bool {
+func (s fieldSet) fitAll(at string, v any) bool {
 	switch v := v.(type) {
 	case map[string]any:
-		return fit(at, v)
+		return s.fit(at, v)
 	case []any:
 		for _, x := range v {
-			if !fitAll(at, x) {
+			if !s.fitAll(at, x) {
 				return false
 			}
 		}

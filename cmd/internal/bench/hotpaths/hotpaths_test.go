@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/searchtest"
 )
 
 func BenchmarkChunk_I4(b *testing.B) {
@@ -67,7 +68,7 @@ func BenchmarkReplay_I4(b *testing.B) {
 }
 
 // measure reports two figures that can be compared between machines: the allocations of a
-// step, and its fastest time divided by the fastest time for sorting 100,000 numbers.
+// step, and its least CPU time divided by that of sorting 100,000 numbers.
 func measure(b *testing.B, step func() error) {
 	run := func() {
 		if err := step(); err != nil {
@@ -78,18 +79,18 @@ func measure(b *testing.B, step func() error) {
 	numbers, random := make([]uint32, 100_000), rand.New(rand.NewPCG(1, 2))
 	best, bestSort := time.Duration(math.MaxInt64), time.Duration(math.MaxInt64)
 	for b.Loop() {
-		start := time.Now()
+		start := searchtest.CPUTime()
 		for i := range numbers {
 			numbers[i] = random.Uint32()
 		}
 		slices.Sort(numbers)
-		sorted := time.Now()
+		sorted := searchtest.CPUTime()
 		run()
-		best, bestSort = min(best, time.Since(sorted)), min(bestSort, sorted.Sub(start))
+		best, bestSort = min(best, searchtest.CPUTime()-sorted), min(bestSort, sorted-start)
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(best)/float64(bestSort), "sorts/op")
-	b.ReportMetric(allocations, "allocs/op")
+	b.ReportMetric(allocations, "mallocs/op") // package testing would hide "allocs/op"
 }
 
 func proseChunks(b *testing.B) []pipeline.Chunk {
