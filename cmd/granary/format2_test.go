@@ -54,6 +54,7 @@ func (s *server) finds(kb, query, want string) {
 const firstLeave = "6"
 
 func makeSecondFixtures(t *testing.T, old program) {
+	mayChange := []string{"message", "doubtful", "snippetHtml"}
 	site, config := serveWiki(t)
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "site.yaml")
 	check(t, os.WriteFile(file, []byte(config), 0o600))
@@ -62,7 +63,7 @@ func makeSecondFixtures(t *testing.T, old program) {
 	})
 	check(t, os.RemoveAll(filepath.Join(dir, "reserve"))) // empty space, which a server makes anew
 	write(t, second+"folder.tar.zst", pack(t, dir))
-	keep(openSecondFolder(t, old), second+"folder", list, "message")
+	keep(openSecondFolder(t, old), second+"folder", list, mayChange...)
 
 	keys, url := t.TempDir(), pg.EmptyDatabase(t)
 	if code := old(t.Context(), nil, nil, io.Discard, io.Discard, "master-key", "new", filepath.Join(keys, "master-key")); code != 0 {
@@ -70,7 +71,7 @@ func makeSecondFixtures(t *testing.T, old program) {
 	}
 	list = fillSecond(site, nil, func() *server { return serveDatabase(t, old, url, keys, config) })
 	dumpDatabase(t, second, url, keys)
-	keep(openSecondDatabase(t, old), second+"database", list, "message")
+	keep(openSecondDatabase(t, old), second+"database", list, mayChange...)
 }
 
 // fillSecond uses what format 2 added, and returns questions about it with their answers. The

@@ -1,4 +1,4 @@
-# Finds lines that were written twice, for make report.
+# Finds duplicated code, for make report.
 version: "2"
 run:
   tests: false

@@ -101,7 +101,7 @@ func (r resident) String() string {
 	return fmt.Sprintf("%s (%s without mapped files)", megabytes(r.all), megabytes(r.own))
 }
 
-func megabytes(n int64) string { return fmt.Sprintf("%.0f MB", float64(n)/1e6) }
+func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
 func (s *engineServer) resident() (resident, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
