@@ -79,7 +79,7 @@ test("errors say what went wrong", async () => {
   const { port } = gone.address();
   await new Promise((resolve) => gone.close(resolve));
   await assert.rejects(new Granary({ server: `http://127.0.0.1:${port}` }).kb("js-errors").search("x"), Unavailable);
-  assert.throws(() => filesOf("docs"), /need Node.js/); // in browsers
+  assert.throws(() => filesOf("docs"), /only in Node.js/); // in browsers
 });
 
 test("one broken document does not stop the others", async () => {
