@@ -208,7 +208,7 @@ func TestWrongCallsAreExplained(t *testing.T) {
 	good := []string{"--server", "https://granary", "--token-file", "t"}
 	for args, want := range map[string]string{
 		"": "--server", "--server ftp://x": "--server", "--server https://u:p@x": "without credentials", "--server https://x": "granary token issue",
-		"--api pod/x": "deployment/NAME", "--api deployment/x,5-3": "bounds", "--api deployment/x,0-3": "bounds", "--processing statefulset/X": "statefulset/NAME",
+		"--api pod/x": "deployment/NAME", "--api deployment/x,5-3": "MIN must be at least 1", "--api deployment/x,0-3": "MIN must be at least 1", "--processing statefulset/X": "statefulset/NAME",
 		"--dry-run=perhaps": "dry-run", "--nope": "nope", "serve": `"serve"`,
 	} {
 		all := strings.Fields(args)
