@@ -12,13 +12,14 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func (q *Query) step(name string, took time.Duration, detail string) {
+// recordStep records the duration of a step for explain, the statistics and the trace.
+func (q *Query) recordStep(name string, took time.Duration, detail string) {
 	q.steps = append(q.steps, &granaryv1.ExplainStep{Name: name, Took: durationpb.New(took), Detail: detail})
-	q.span.Step(name, took) // without the detail, which may have words of the question
+	q.span.Step(name, took) // the detail may contain query text, so it stays out of traces
 }
 
-// ended ends the span of a search.
-func (q *Query) ended(r *granaryv1.SearchResponse, err error) {
+// endSpan ends the trace span of the search.
+func (q *Query) endSpan(r *granaryv1.SearchResponse, err error) {
 	q.span.Text("kb.id", q.kbID)
 	q.span.Number("hits", len(r.GetHits()))
 	q.span.Text("fallback", r.GetFallbackUsed())
@@ -29,10 +30,11 @@ func (q *Query) ended(r *granaryv1.SearchResponse, err error) {
 	q.span.End(failure)
 }
 
+// explain builds the Explain message. It expands the step "search" into the phases of the index.
 func (q *Query) explain(res search.Result) *granaryv1.Explain {
 	p := res.Plan
 	st := q.view().Stats()
-	out := &granaryv1.Explain{Plan: planText(q.eff, p), Way: wayOf(p), Reason: cmp.Or(q.message, p.Reason, p.Why), Chunks: int64(p.Chunks),
+	out := &granaryv1.Explain{Plan: planText(q.config, p), Way: vectorMethod(p), Reason: cmp.Or(q.message, p.Reason, p.Why), Chunks: int64(p.Chunks),
 		Documents: int64(st.Documents), EligibleChunks: int64(p.Allowed), Candidates: int64(res.Candidates), Node: q.searcher.Node, Language: q.language}
 	for _, s := range q.steps {
 		if s.GetName() != "search" {
@@ -59,7 +61,7 @@ func (q *Query) explain(res search.Result) *granaryv1.Explain {
 	return out
 }
 
-// vectorsText says how much the search by vectors has read.
+// vectorsText describes how many vectors the semantic search read.
 func vectorsText(p search.Plan) string {
 	text := fmt.Sprintf("%d scanned, %d rescored, %s", p.Vectors, p.Rescored, p.Kernel)
 	if p.Codes > 0 {
@@ -68,8 +70,8 @@ func vectorsText(p search.Plan) string {
 	return text
 }
 
-// wayOf names how the vectors were searched, if they were.
-func wayOf(p search.Plan) string {
+// vectorMethod returns Explain.way: how vectors were searched, or "words" for a keyword search.
+func vectorMethod(p search.Plan) string {
 	switch {
 	case p.Mode == search.ModeKeyword:
 		return "words"
@@ -83,7 +85,7 @@ func wayOf(p search.Plan) string {
 	return "exact"
 }
 
-// planText says in a line how the answer was made.
+// planText summarizes the query plan in one line.
 func planText(e kb.Effective, p search.Plan) string {
 	scan := "exact int8 scan"
 	switch {

@@ -15,31 +15,31 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// maxSearches is how often a search looks at a newer view because documents it
-// found were replaced by their next version meanwhile.
-const maxSearches = 5
+// maxAttempts bounds how often a search runs on a newer view because documents that it found were replaced
+// by new versions meanwhile.
+const maxAttempts = 5
 
-// hits reads the texts of what was found. A document that went away or moved
-// on between the view and now is left out (INV8); moved says that one of them is
-// there in a newer version, which a newer view has.
-func (q *Query) hits(ctx context.Context, found []search.Hit) (out []*granaryv1.Hit, moved bool, err error) {
+// loadHits reads the texts of the hits and builds their messages. It omits documents that were deleted or
+// replaced since the view was taken (INV8). replacedAny reports that one of them has a new version, which
+// a newer view contains.
+func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granaryv1.Hit, replacedAny bool, err error) {
 	start := time.Now()
 	refs := make([]journal.ChunkRef, 0, len(found))
 	for _, h := range found {
-		d, replaced := q.live(h)
-		moved = moved || replaced
+		d, replaced := q.liveDocument(h)
+		replacedAny = replacedAny || replaced
 		if d != nil {
 			refs = append(refs, journal.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal})
 		}
 	}
 	if len(refs) == 0 {
-		return nil, moved, nil
+		return nil, replacedAny, nil
 	}
-	refs = append(refs, q.neighbours(refs)...)
-	rows, err := q.shownTexts(ctx, refs)
-	textless := err != nil && q.request.GetAllowStale() && ctx.Err() == nil
+	refs = append(refs, q.neighborRefs(refs)...)
+	rows, err := q.loadTexts(ctx, refs)
+	withoutTexts := err != nil && q.request.GetAllowStale() && ctx.Err() == nil
 	switch {
-	case textless:
+	case withoutTexts:
 		q.partial = true
 		q.message = "the store does not answer; the hits have no text"
 	case err != nil:
@@ -47,28 +47,28 @@ func (q *Query) hits(ctx context.Context, found []search.Hit) (out []*granaryv1.
 	}
 	out = make([]*granaryv1.Hit, 0, len(found))
 	for _, h := range found {
-		d, replaced := q.live(h)
-		moved = moved || replaced
+		d, replaced := q.liveDocument(h)
+		replacedAny = replacedAny || replaced
 		if d == nil {
 			continue
 		}
 		row, ok := rows[journal.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}]
-		if !ok && textless {
-			row = &shownText{Chunk: journal.Chunk{Ordinal: h.Ordinal}}
+		if !ok && withoutTexts {
+			row = &cachedChunk{Chunk: journal.Chunk{Ordinal: h.Ordinal}}
 		} else if !ok {
-			return nil, false, grain.ChangedError() // never an answer that silently lacks it
+			return nil, false, grain.ChangedError() // a response never silently omits a live hit
 		}
-		hit := q.hit(h, d, row)
-		hit.Before, hit.After = q.around(h, d, rows)
+		hit := q.buildHit(h, d, row)
+		hit.Before, hit.After = q.neighborsOf(h, d, rows)
 		out = append(out, hit)
 	}
-	q.step("texts", time.Since(start), strconv.Itoa(len(out))+" chunks")
-	return out, moved, nil
+	q.recordStep("texts", time.Since(start), strconv.Itoa(len(out))+" chunks")
+	return out, replacedAny, nil
 }
 
-// live gives the document of a hit if its attempt is still the committed one;
-// replaced says that another one is.
-func (q *Query) live(h search.Hit) (d *kb.Document, replaced bool) {
+// liveDocument returns the document of a hit if the hit belongs to a committed attempt. replaced reports
+// that the document is searchable, but with another attempt.
+func (q *Query) liveDocument(h search.Hit) (d *kb.Document, replaced bool) {
 	v, ok := q.docs(h.DocumentID)
 	if !ok {
 		return nil, false
@@ -77,13 +77,14 @@ func (q *Query) live(h search.Hit) (d *kb.Document, replaced bool) {
 	switch {
 	case !Searchable(d), q.retention.ExpiredAt(d, q.searcher.Now()):
 		return nil, false
-	case !d.Shows(h.Attempt): // a generation that does not serve any more shows the same version
+	case !d.Shows(h.Attempt): // attempts of other generations count too: they index the same version
 		return nil, true
 	}
 	return d, false
 }
 
-func (q *Query) hit(h search.Hit, d *kb.Document, row *shownText) *granaryv1.Hit {
+// buildHit builds the message of one hit, with highlights and snippet.
+func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granaryv1.Hit {
 	out := &granaryv1.Hit{
 		Document: wire.DocumentName(q.kbID, d.ID), DisplayName: d.Name, Version: d.Live.Version, Title: d.Live.Title,
 		Chunk: int32(row.Ordinal), Text: row.Text, Score: h.Score, Headings: row.Headings,
@@ -91,7 +92,7 @@ func (q *Query) hit(h search.Hit, d *kb.Document, row *shownText) *granaryv1.Hit
 		MediaType: d.Live.MediaType, Metadata: d.Metadata, SourceUrl: d.Source.URL, Origin: d.Origin, TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types),
 		Parts: &granaryv1.ScoreParts{Bm25: h.Parts.BM25, Keyword: h.Parts.Keyword, Vector: h.Parts.Cosine, HasVector: h.Parts.HasVector},
 	}
-	marks, part := row.show(q.highlighter)
+	marks, part := row.highlight(q.highlighter)
 	ranges := make([]granaryv1.Range, len(marks))
 	out.Highlights = make([]*granaryv1.Range, len(marks))
 	for i, r := range marks {
@@ -102,16 +103,16 @@ func (q *Query) hit(h search.Hit, d *kb.Document, row *shownText) *granaryv1.Hit
 	return out
 }
 
-// searched reads the texts in which a search looks for phrases. If the store is down and
-// the answer may be stale, there are none.
-func (q *Query) searched(ctx context.Context, found []search.Hit) ([]string, error) {
+// loadPassages returns the headings and text of each hit, for phrase matching and reranking. It returns
+// nothing if the store is unavailable and the request allows stale results.
+func (q *Query) loadPassages(ctx context.Context, found []search.Hit) ([]string, error) {
 	out := make([]string, 0, len(found))
-	for part := range slices.Chunk(found, phraseTexts) {
+	for part := range slices.Chunk(found, passageBatch) {
 		refs := make([]journal.ChunkRef, len(part))
 		for i, h := range part {
 			refs[i] = journal.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}
 		}
-		rows, err := q.texts(ctx, refs)
+		rows, err := q.readChunks(ctx, refs)
 		switch {
 		case err != nil && q.request.GetAllowStale() && ctx.Err() == nil:
 			q.partial = true
@@ -126,11 +127,11 @@ func (q *Query) searched(ctx context.Context, found []search.Hit) ([]string, err
 	return out, nil
 }
 
-// phraseTexts is how many texts are read at a time to look for phrases.
-const phraseTexts = 250
+// passageBatch is how many chunks loadPassages reads per store call.
+const passageBatch = 250
 
-// noPhrase says what an answer to a query is whose phrases are nowhere.
-func noPhrase(hits []*granaryv1.Hit) string {
+// noPhraseMessage is the response message for a quoted phrase that matches nothing.
+func noPhraseMessage(hits []*granaryv1.Hit) string {
 	if len(hits) == 0 {
 		return "nothing has the words in quotation marks one after another"
 	}
@@ -138,19 +139,24 @@ func noPhrase(hits []*granaryv1.Hit) string {
 }
 
 func textsError() error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the texts of the hits cannot be read; try again").After(time.Second)
+	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "cannot read the text of the search hits from the store; try again").After(time.Second)
 }
 
-// texts reads the chunks of hits. A search that may be stale does not wait long
-// for a store that is down.
-func (q *Query) texts(ctx context.Context, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error) {
+// readChunks reads chunks from the store, with a short timeout if the request allows stale results.
+func (q *Query) readChunks(ctx context.Context, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error) {
 	if q.request.GetAllowStale() {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, staleTexts)
+		ctx, cancel = context.WithTimeout(ctx, staleReadTimeout)
 		defer cancel()
 	}
 	return q.searcher.Chunks.ChunksByRef(ctx, q.scope, refs)
 }
 
-// staleTexts is how long a search that allows stale results waits for the texts of its hits.
-const staleTexts = time.Second
+// staleReadTimeout is how long a search that allows stale results waits for the chunk store.
+const staleReadTimeout = time.Second
+
+// highlightHits loads the hits of a result and highlights the query's terms in them.
+func (q *Query) highlightHits(ctx context.Context, res search.Result) (hits []*granaryv1.Hit, replacedAny bool, err error) {
+	q.highlighter = res.Highlighter(q.request.GetQuery())
+	return q.loadHits(ctx, res.Hits)
+}

@@ -9,22 +9,23 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
+// Searchable reports whether searches may return the document. d may be nil.
 func Searchable(d *kb.Document) bool {
 	return d != nil && d.Live != nil && d.Live.Chunks > 0 && d.State != kb.StateDeleting
 }
 
-// IndexRetry is what a caller is told to wait when the index is not there.
+// IndexRetry is the retry delay that callers are given while the index is not loaded.
 const IndexRetry = 200 * time.Millisecond
 
 // Index is the part of a knowledge base's index that searches read concurrently with the mailbox.
 type Index struct {
 	Model   string      // embedding model of its vectors
-	Vectors string      // external store that holds them; empty: the index does
+	Vectors string      // external vector store; empty: the vectors are in the index
 	Docs    *sync.Map   // id → *kb.Document: the committed documents that searches may return
 	Dropped atomic.Bool // the index was dropped, so its hits may be deleted by now
 
 	successor atomic.Pointer[successor]
-	applied   atomic.Pointer[applied] // settings of the last search
+	applied   atomic.Pointer[appliedConfig] // effective configuration of the last search
 }
 
 // successor is the index of the generation that replaced another one.
@@ -40,15 +41,15 @@ func (ix *Index) Supersede(next *Index, engine *search.Index) {
 
 // Overlay is a past revision or another generation, laid over one view of the serving index.
 type Overlay struct {
-	Index       *Index                  // of the documents that differ
+	Index       *Index                  // index of the documents that differ from the serving index
 	Present     *Index                  // the serving index
 	Revision    int64                   // 0: a generation is searched
-	Searches    *atomic.Int32           // under way on index
+	Searches    *atomic.Int32           // searches in progress on Index
 	Hidden      []string                // documents of the serving index that are masked
 	Docs        map[string]*kb.Document // documents that replace them
-	KeywordOnly int                     // how many of those have vectors of another model
+	KeywordOnly int                     // how many of Docs were embedded by another model
 
 	Done        chan struct{} // closed when the fields below are set
-	Own, Merged *search.View  // of docs alone, and together with the serving index
+	Own, Merged *search.View  // views of Docs alone, and of Docs merged with the serving index
 	Err         error
 }

@@ -10,62 +10,62 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// onSide is [query.on] for a side view.
-func (q *Query) onSide(v *Overlay) {
-	ix, overtaken := v.Index, false
+// useOverlay points the query at an overlay, as useIndex does at the serving index.
+func (q *Query) useOverlay(v *Overlay) {
+	ix, outdated := v.Index, false
 	v.Searches.Add(1)
-	q.side, q.index, q.vectors, q.model, q.eff.Model = v, ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
+	q.overlay, q.index, q.vectorStore, q.model, q.config.Model = v, ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
 	q.view = func() *search.View { return v.Merged }
-	q.gone = func() bool { return overtaken || ix.Dropped.Load() }
+	q.isDropped = func() bool { return outdated || ix.Dropped.Load() }
 	q.docs = func(id any) (any, bool) {
 		if was := v.Docs[id.(string)]; was != nil {
 			return was, true
 		}
-		// The view shares this one with the present, where it may have changed by now.
-		now, there := v.Present.Docs.Load(id)
-		if !there {
+		// The overlay shares this document with the serving index, where it may have changed since.
+		now, ok := v.Present.Docs.Load(id)
+		if !ok {
 			return nil, false
 		}
 		was := now.(*kb.Document).AsOf(v.Revision)
-		overtaken = overtaken || was == nil // it was replaced, and is not kept
+		outdated = outdated || was == nil // the document was replaced, and the previous version is not retained
 		return was, was != nil
 	}
 	if v.Revision != 0 {
-		q.onTheWay = nil
+		q.pending = nil
 	}
-	if v.KeywordOnly > 0 && q.eff.Mode != kb.ModeKeyword {
+	if v.KeywordOnly > 0 && q.config.Mode != kb.ModeKeyword {
 		q.message = fmt.Sprintf("%d documents were embedded by another model; they are found by their words only", v.KeywordOnly)
 	}
 }
 
-// awaitSide waits until the side view can be searched.
-func (q *Query) awaitSide(ctx context.Context) error {
+// awaitOverlay waits until the overlay is loaded.
+func (q *Query) awaitOverlay(ctx context.Context) error {
 	start := time.Now()
 	select {
-	case <-q.side.Done:
-		q.step("history", time.Since(start), fmt.Sprintf("%d documents of the present left out, %d read beside it", len(q.side.Hidden), len(q.side.Docs)))
-		if q.side.Err == nil && q.side.Own.Err() != nil {
-			q.index.Dropped.Store(true) // its vectors cannot be read from disk: the next try loads them again
+	case <-q.overlay.Done:
+		q.recordStep("history", time.Since(start), fmt.Sprintf("%d documents of the present left out, %d read beside it", len(q.overlay.Hidden), len(q.overlay.Docs)))
+		if q.overlay.Err == nil && q.overlay.Own.Err() != nil {
+			q.index.Dropped.Store(true) // its vectors are unreadable on disk: the next attempt reloads them
 		}
-		return q.side.Err
+		return q.overlay.Err
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// withFormer adds former versions to what a store of vectors finds. That store does not keep
-// them, since they would crowd out the present in every search.
-func (q *Query) withFormer(outside search.Outside) search.Outside {
-	v := q.side
-	if outside == nil || v == nil || v.Revision == 0 || len(v.Docs) == 0 {
-		return outside
+// withPreviousVersions adds the overlay's previous versions to the results of an external vector store.
+// That store does not keep them, because they would crowd out current versions in every search.
+func (q *Query) withPreviousVersions(external search.Outside) search.Outside {
+	v := q.overlay
+	if external == nil || v == nil || v.Revision == 0 || len(v.Docs) == 0 {
+		return external
 	}
 	return func(ctx context.Context, ask search.Ask) (search.Answer, error) {
-		out, err := outside(ctx, ask)
+		out, err := external(ctx, ask)
 		if err != nil {
 			return out, err
 		}
-		// As many as can be had, so that those found by words have their cosine, too.
+		// Request the maximum, so that keyword hits get a cosine too.
 		own, err := v.Own.Search(ctx, search.Query{Mode: search.ModeVector, Vectors: ask.Vectors, Filter: q.filter, TopN: search.MaxTopN})
 		out.Near = slices.DeleteFunc(out.Near, func(n search.Near) bool { return v.Docs[n.DocumentID] != nil })
 		for _, h := range own.Hits {

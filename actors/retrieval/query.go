@@ -1,14 +1,11 @@
 package retrieval
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
@@ -21,172 +18,187 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Query is one search beside the mailbox. Everything in it is immutable or
-// safe for concurrent use.
+// Query is one search. It runs off the knowledge base's mailbox, so everything that it shares with
+// the grain is immutable or safe for concurrent use.
 type Query struct {
-	searcher    *Searcher
-	model       *models.Model
-	kbID        string
-	scope       journal.Scope
-	request     *granaryv1.SearchRequest
-	filter      *search.Filter
-	eff         kb.Effective
-	own, tenant int64
-	stale       bool
-	retention   kb.Retention
-	view        func() *search.View // the newest
-	vectors     string              // store that has those which the view lacks; "": none does
+	searcher *Searcher
+	request  *granaryv1.SearchRequest
+	filter   *search.Filter
+
+	// The state of the knowledge base when the search began. See [Target].
+	kbID                         string
+	scope                        journal.Scope
+	config                       kb.Effective
+	configVersion, tenantVersion int64
+	retention                    kb.Retention
+	revision                     int64
+	currentRevision              int64 // set only if the request names a revision or a generation
+	stateHash                    string
+	stale                        bool
+	pending                      *granaryv1.DocumentsOnTheWay
+	results                      *cache.Group
+	log                          *searchlog.Recorder
+
+	// The index being searched. See useIndex and useOverlay.
 	index       *Index
-	docs        func(key any) (any, bool)
-	gone        func() bool // the index was given up
-	onTheWay    *granaryv1.DocumentsOnTheWay
-	answers     *cache.Group // that hold for this state of the knowledge base
-	state       string       // what names it for all nodes; "" when nothing does
-	revision    int64
-	side        *Overlay // nil: the present is searched
-	current     int64    // the revision, if the request names one or a generation
+	overlay     *Overlay // nil: the serving index is searched
+	model       *models.Model
+	vectorStore string                    // external vector store; empty: the vectors are in the index
+	view        func() *search.View       // returns the newest view
+	docs        func(key any) (any, bool) // looks up a committed document by ID
+	isDropped   func() bool               // reports whether the index was unloaded
 
-	searches *searchlog.Recorder // nil: it is for a test question, and not told of
-
-	language    string
-	highlighter *search.Highlighter
-	fallback    string
-	failed      string // what did not answer, so that words had to
-	message     string
-	unordered   bool // the reranker did not answer
-	partial     bool // something that the answer would have could not be read
-	counted     bool
-	steps       []*granaryv1.ExplainStep
-	began       time.Time
-	told        SearchStats
-	span        tracing.Span
+	// The progress of the search.
+	language     string
+	highlighter  *search.Highlighter
+	counted      bool   // the rate limit was charged
+	fallback     string // the response's fallback_used
+	unavailable  string // the failure that caused the keyword fallback
+	message      string // the response's message
+	rerankFailed bool
+	partial      bool // some texts could not be read
+	steps        []*granaryv1.ExplainStep
+	began        time.Time
+	stats        SearchStats
+	span         tracing.Span
 }
 
-// errSucceeded: what was found has moved on, and another generation serves by now.
-var errSucceeded = errors.New("actors: another generation serves")
-
-// on has the query ask an index, by the model whose vectors that has.
-func (q *Query) on(ix *Index, idx *search.Index) {
-	q.index, q.vectors, q.model, q.eff.Model = ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
-	q.view, q.docs, q.gone = idx.View, ix.Docs.Load, ix.Dropped.Load
+// Run answers the query. If another generation is promoted meanwhile, the search continues on that one.
+func (q *Query) Run(caller context.Context) (*granaryv1.SearchResponse, error) {
+	ctx, span := tracing.Start(caller, "kb_search")
+	q.span, q.stats.Trace = span, tracing.ID(ctx)
+	reply, err := q.run(ctx)
+	for errors.Is(err, errSuperseded) {
+		next := q.index.successor.Load()
+		q.useIndex(next.ix, next.idx)
+		q.results = nil
+		reply, err = q.run(ctx)
+	}
+	q.endSpan(reply, err)
+	switch {
+	case err != nil && caller.Err() != nil:
+		return nil, caller.Err()
+	case err != nil:
+		return nil, q.explainFailure(err)
+	}
+	q.observe(reply)
+	return reply, nil
 }
 
-// run answers the query. So many searches run on a node at a time: more would
-// only make all of them slower and hold more memory.
+// run performs the steps of a search on one index.
 func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
-	if q.side != nil {
-		defer q.side.Searches.Add(-1)
-		if err := q.awaitSide(ctx); err != nil {
+	if q.overlay != nil {
+		defer q.overlay.Searches.Add(-1)
+		if err := q.awaitOverlay(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if err := q.count(ctx); err != nil {
+	if err := q.takeVectorOperation(ctx); err != nil {
 		return nil, err
 	}
-	key := q.key()
-	if out := q.answered(ctx, key); out != nil {
+
+	key := q.cacheKey()
+	if out := q.fromResultCache(ctx, key); out != nil {
 		return out, nil
 	}
-	ranked := q.ranked(key)
-	if out := q.byRanking(ctx, key, ranked); out != nil {
+	shared := q.sharedRankingEntry(key)
+	if out := q.fromSharedRanking(ctx, key, shared); out != nil {
 		return out, nil
 	}
-	turn := time.Now()
-	select {
-	case q.searcher.searching <- struct{}{}:
-		defer func() { <-q.searcher.searching }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+
+	if err := q.acquireSlot(ctx); err != nil {
+		return nil, err
 	}
-	q.told.Wait += time.Since(turn)
-	if q.language = q.request.GetLanguage(); q.language == "" && q.needsLanguage() {
-		q.language = q.view().Language(q.request.GetQuery()) // for models: words are searched in all languages of the index
-	}
-	vectors, err := q.embed(ctx)
+	defer q.releaseSlot()
+	q.detectLanguage()
+	vectors, err := q.embedQuery(ctx)
 	if err != nil {
 		return nil, err
 	}
-	sq := search.Query{Text: q.request.GetQuery(), Language: q.language, Vectors: vectors, Second: q.second(ctx), Mode: q.mode(),
-		Scaled: q.model.Name() == embed.BuiltinModel,
-		Fusion: fusionOf(q.eff.Fusion), TopN: q.depth(), Candidates: q.eff.Candidates, KeywordWeight: keywordWeight(q.eff),
-		MinScore: q.eff.MinScore, Diversity: q.eff.Diversity, Filter: q.filter, Explain: q.request.GetExplain(), Texts: q.searched, Outside: q.withFormer(q.outside())}
-	start := time.Now()
-	var res search.Result
-	var hits []*granaryv1.Hit
-	for try, moved := 1, true; moved && try <= maxSearches; try++ {
-		if res, err = q.find(ctx, &sq); err != nil {
-			return nil, searchError(err)
-		}
-		q.told.scanned(res.Plan)
-		if res.Hits, err = q.rerank(ctx, res); err != nil {
-			return nil, err
-		}
-		if hits, moved, err = q.show(ctx, res); err != nil {
-			return nil, err
-		}
-		if moved && q.index.successor.Load() != nil {
-			return nil, errSucceeded
-		}
+	res, hits, err := q.retrieve(ctx, vectors, q.embedForRescoring(ctx))
+	if err != nil {
+		return nil, err
 	}
-	if q.gone() {
-		return nil, grain.TryAgain(IndexRetry, "the index was given up meanwhile")
-	}
-	q.step("search", time.Since(start), res.Plan.Why)
-	out := q.respond(res, hits)
+
+	out := q.buildResponse(res, hits)
 	if q.request.GetExplain() {
 		out.Explain = q.explain(res)
 	}
-	q.share(ranked, q.keep(key, out, res, false))
+	q.shareRanking(shared, q.cacheResult(key, out, res, false))
 	return out, nil
 }
 
-// needsLanguage tells whether anybody would read the language of the question. A service is not told.
-func (q *Query) needsLanguage() bool {
-	model := q.model.Name()
-	own := model == embed.BuiltinModel || model == embed.FormerModel || q.model.Rescorer != nil
-	return q.request.GetExplain() || own && q.eff.Mode != kb.ModeKeyword
-}
-
-// show reads what was found, and marks what answers the question.
-func (q *Query) show(ctx context.Context, res search.Result) (hits []*granaryv1.Hit, moved bool, err error) {
-	q.highlighter = res.Highlighter(q.request.GetQuery())
-	return q.hits(ctx, res.Hits)
-}
-
-// respond says what was found, and how.
-func (q *Query) respond(res search.Result, hits []*granaryv1.Hit) *granaryv1.SearchResponse {
-	if res.Plan.NoPhrase {
-		q.message = cmp.Or(q.message, noPhrase(hits))
+// retrieve searches the index, reranks the hits and loads their texts. It starts over on a newer view
+// if a hit was replaced meanwhile.
+func (q *Query) retrieve(ctx context.Context, vectors []pipeline.QueryVector, rescoring []float32) (res search.Result, hits []*granaryv1.Hit, err error) {
+	sq := search.Query{
+		Text: q.request.GetQuery(), Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
+		Mode: q.mode(), Vectors: vectors, Second: rescoring, Scaled: q.model.Name() == embed.BuiltinModel,
+		Fusion: fusionOf(q.config.Fusion), KeywordWeight: keywordWeight(q.config),
+		TopN: q.searchDepth(), Candidates: q.config.Candidates, MinScore: q.config.MinScore, Diversity: q.config.Diversity,
+		Texts: q.loadPassages, Outside: q.withPreviousVersions(q.externalVectorSearch()),
 	}
-	method, message := q.weaker()
-	return &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
-		Applied: q.applied(), OnTheWay: q.onTheWay, CurrentRevision: q.current,
-		Doubtful: res.Doubtful && len(hits) > 0}
-}
-
-// applied is how answers tell of some settings. They share it, so it is read only.
-type applied struct {
-	eff         kb.Effective
-	own, tenant int64
-	told        *granaryv1.EffectiveConfig
-}
-
-// applied gives the settings of the search, which are mostly those of the one before.
-func (q *Query) applied() *granaryv1.EffectiveConfig {
-	a := q.index.applied.Load()
-	if a == nil || a.eff != q.eff || a.own != q.own || a.tenant != q.tenant {
-		a = &applied{q.eff, q.own, q.tenant, wire.EffectiveProto(q.eff, q.own, q.tenant)}
-		q.index.applied.Store(a)
+	start := time.Now()
+	for attempt, replaced := 1, true; replaced && attempt <= maxAttempts; attempt++ {
+		if res, err = q.searchIndex(ctx, &sq); err != nil {
+			return res, nil, searchError(err)
+		}
+		q.stats.addScan(res.Plan)
+		if res.Hits, err = q.rerank(ctx, res); err != nil {
+			return res, nil, err
+		}
+		if hits, replaced, err = q.highlightHits(ctx, res); err != nil {
+			return res, nil, err
+		}
+		if replaced && q.index.successor.Load() != nil {
+			return res, nil, errSuperseded
+		}
 	}
-	return a.told
+	if q.isDropped() {
+		return res, nil, grain.TryAgain(IndexRetry, "the index was unloaded during the search")
+	}
+	q.recordStep("search", time.Since(start), res.Plan.Why)
+	return res, hits, nil
 }
 
-// mode is the one asked for, unless what it needs is not there.
+// acquireSlot waits for one of the node's search slots. More concurrent searches would only slow
+// all of them down and use more memory.
+func (q *Query) acquireSlot(ctx context.Context) error {
+	start := time.Now()
+	select {
+	case q.searcher.slots <- struct{}{}:
+		q.stats.Wait += time.Since(start)
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (q *Query) releaseSlot() { <-q.searcher.slots }
+
+// detectLanguage sets the query's language, unless the request names it. Keyword search does not
+// need it: it matches terms in all languages of the index.
+func (q *Query) detectLanguage() {
+	if q.language = q.request.GetLanguage(); q.language == "" && q.needsLanguage() {
+		q.language = q.view().Language(q.request.GetQuery())
+	}
+}
+
+// errSuperseded means that a hit was replaced and another generation has been promoted.
+var errSuperseded = errors.New("retrieval: another generation was promoted")
+
+// useIndex points the query at an index, and at the embedding model of that index.
+func (q *Query) useIndex(ix *Index, idx *search.Index) {
+	q.index, q.vectorStore, q.model, q.config.Model = ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
+	q.view, q.docs, q.isDropped = idx.View, ix.Docs.Load, ix.Dropped.Load
+}
+
+// mode returns the requested search mode, or keyword search after a fallback.
 func (q *Query) mode() search.Mode {
 	if q.fallback != "" {
 		return search.ModeKeyword
 	}
-	switch q.eff.Mode {
+	switch q.config.Mode {
 	case kb.ModeVector:
 		return search.ModeVector
 	case kb.ModeKeyword:
@@ -195,7 +207,7 @@ func (q *Query) mode() search.Mode {
 	return search.ModeHybrid
 }
 
-// keywordWeight is the weight that somebody set; without one, each question gets its own.
+// keywordWeight returns the configured weight, or nil to let the index choose one for each query.
 func keywordWeight(e kb.Effective) *float64 {
 	if e.Sources.Of("retrieval.keyword_weight") == kb.LayerBuiltIn {
 		return nil
@@ -208,92 +220,4 @@ func fusionOf(f kb.Fusion) search.Fusion {
 		return search.FusionReciprocalRank
 	}
 	return search.FusionConvex
-}
-
-// countTime is how long a search waits to hear whether it may use vectors.
-const countTime = time.Second
-
-// count takes the vector operation of a search by vectors. A hybrid search for which there
-// is none is answered by words, which it asks for as well, and the answer says so; one that
-// asks for vectors alone is refused.
-func (q *Query) count(ctx context.Context) error {
-	if q.searcher.Meters == nil || q.eff.Mode == kb.ModeKeyword || q.counted {
-		return nil
-	}
-	q.counted = true
-	within, cancel := context.WithTimeout(ctx, countTime)
-	defer cancel()
-	start := time.Now()
-	_, err := q.searcher.Meters.Take(within, q.scope.Tenant, kb.MeterVectors)
-	if err == nil {
-		return nil
-	}
-	own, ok := errors.AsType[*kb.Error](err)
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case !ok:
-		own = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's limits cannot be read now; try again.").After(time.Second)
-	}
-	if q.eff.Mode == kb.ModeVector {
-		return own
-	}
-	why := "the limit of vector operations cannot be read now"
-	if own.Reason == kb.ReasonVectorLimit {
-		why = fmt.Sprintf("the limit of %s vector operations a minute is reached", own.Metadata["limit"])
-	}
-	q.fallback, q.message = "keyword_search", why+"; results are by words only"
-	q.step("count", time.Since(start), why)
-	return nil
-}
-
-// embed makes the query's vectors. An embedder that is down costs ranking, not
-// the answer: words are searched instead, and the answer says so.
-func (q *Query) embed(ctx context.Context) ([]pipeline.QueryVector, error) {
-	if q.eff.Mode == kb.ModeKeyword || q.fallback != "" {
-		return nil, nil
-	}
-	start := time.Now()
-	v, err := q.searcher.question(ctx, q.model, q.scope.Tenant, embed.Input{Text: q.request.GetQuery(), Language: q.language})
-	q.step("embed", time.Since(start), q.model.Name())
-	if err == nil {
-		return v, nil
-	}
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	q.fallBack("the embedding model did not answer")
-	if q.model.Outage == nil { // else the embedder tells once, not for each query
-		q.searcher.Logger.Warn("query not embedded", "error", err)
-	}
-	return nil, nil
-}
-
-// fallBack has words answer, since something else failed.
-func (q *Query) fallBack(failed string) {
-	q.fallback, q.failed, q.message = "keyword_search", failed, failed+"; results are by words only"
-}
-
-// fail gives the error of a search. If words failed, too, it says first what kept the search from
-// being answered as it was asked.
-func (q *Query) fail(err error) error {
-	own, ok := errors.AsType[*kb.Error](err)
-	if q.failed == "" || !ok || own.Code != kb.CodeUnavailable || grain.IsUnapplied(err) {
-		return err
-	}
-	return kb.Errorf(own.Code, own.Reason, "%s, and a search by words failed, too: %s", q.failed, own.Message).After(own.RetryAfter)
-}
-
-func searchError(err error) error {
-	if errors.Is(err, search.ErrUnreadable) {
-		return grain.TryAgain(IndexRetry, "the index has to be loaded again")
-	}
-	if errors.Is(err, search.ErrInvalidQuery) {
-		return errorOf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, err)
-	}
-	return err
-}
-
-func errorOf(code kb.Code, reason string, err error) error {
-	return kb.Errorf(code, reason, "%v", err)
 }

@@ -9,61 +9,92 @@ import (
 
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
 )
 
-// second embeds the question by the second model, if there is something that it can be
-// compared with.
-func (q *Query) second(ctx context.Context) []float32 {
+// embedQuery returns the query's vectors. If the embedder fails, the search falls back to keyword search
+// (E3).
+func (q *Query) embedQuery(ctx context.Context) ([]pipeline.QueryVector, error) {
+	if q.config.Mode == kb.ModeKeyword || q.fallback != "" {
+		return nil, nil
+	}
+	start := time.Now()
+	v, err := q.searcher.cachedEmbedding(ctx, q.model, q.scope.Tenant, embed.Input{Text: q.request.GetQuery(), Language: q.language})
+	q.recordStep("embed", time.Since(start), q.model.Name())
+	if err == nil {
+		return v, nil
+	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	q.fallBackToKeywords("the embedding model did not answer")
+	if q.model.Outage == nil { // otherwise the embedder logs each outage once, not each query
+		q.searcher.Logger.Warn("failed to embed the query; falling back to keyword search", "error", err)
+	}
+	return nil, nil
+}
+
+// needsLanguage reports whether the query's language must be detected. Only explain and the built-in
+// models use it.
+func (q *Query) needsLanguage() bool {
+	model := q.model.Name()
+	builtIn := model == embed.BuiltinModel || model == embed.FormerModel || q.model.Rescorer != nil
+	return q.request.GetExplain() || builtIn && q.config.Mode != kb.ModeKeyword
+}
+
+// embedForRescoring embeds the query with the rescoring model. It returns nil if the index has no vectors
+// of that model.
+func (q *Query) embedForRescoring(ctx context.Context) []float32 {
 	s, in := q.model.Rescorer, embed.Input{Text: q.request.GetQuery(), Language: q.language}
 	if s == nil || q.mode() == search.ModeKeyword || !q.view().Second() {
 		return nil
 	}
 	start := time.Now()
-	v, err := q.searcher.secondQuestion(ctx, q.model, q.scope.Tenant, in)
+	v, err := q.searcher.cachedRescoringEmbedding(ctx, q.model, q.scope.Tenant, in)
 	if v == nil && err == nil {
 		return nil
 	}
-	q.step("embed", time.Since(start), s.Model())
+	q.recordStep("embed", time.Since(start), s.Model())
 	if err != nil && ctx.Err() == nil {
-		q.searcher.Logger.Warn("query not embedded by the second model", "error", err)
+		q.searcher.Logger.Warn("failed to embed the query with the rescoring model", "error", err)
 	}
 	return v
 }
 
-// question embeds a question of a tenant, unless the tenant asked it a moment ago. Equal
-// questions that come together are embedded once. The vectors are shared: they are read only.
-func (d *Searcher) question(ctx context.Context, m *models.Model, tenant string, in embed.Input) ([]pipeline.QueryVector, error) {
+// cachedEmbedding embeds a query, using the tenant's query cache. Concurrent identical queries are
+// embedded once. The vectors are shared and must not be modified.
+func (s *Searcher) cachedEmbedding(ctx context.Context, m *models.Model, tenant string, in embed.Input) ([]pipeline.QueryVector, error) {
 	key := cache.KeyOf(tenant, "question", m.Name(), in.Language, in.Text)
-	return cache.GetShared(ctx, d.Cache, cache.Questions, key, questions, func(ctx context.Context) ([]pipeline.QueryVector, int, error) {
+	return cache.GetShared(ctx, s.Cache, cache.Questions, key, queryVectorCodec, func(ctx context.Context) ([]pipeline.QueryVector, int, error) {
 		vectors, err := m.Embedder.Query(ctx, in)
 		return vectors, sizeOf(vectors), err
 	})
 }
 
-// secondQuestion embeds a question by the second model, unless the tenant asked it a moment ago.
-// One in a language that the model does not read has no vector.
-func (d *Searcher) secondQuestion(ctx context.Context, m *models.Model, tenant string, in embed.Input) ([]float32, error) {
+// cachedRescoringEmbedding embeds a query with the rescoring model, using the tenant's query cache. It
+// returns nil for a language that the model does not support.
+func (s *Searcher) cachedRescoringEmbedding(ctx context.Context, m *models.Model, tenant string, in embed.Input) ([]float32, error) {
 	key := cache.KeyOf(tenant, "question", m.Rescorer.Model(), in.Language, in.Text)
-	return cache.Get(ctx, d.Cache, cache.Questions, key, func(ctx context.Context) ([]float32, int, error) {
+	return cache.Get(ctx, s.Cache, cache.Questions, key, func(ctx context.Context) ([]float32, int, error) {
 		if !m.Rescorer.Answers(in) {
 			return nil, vectorOverhead, nil
 		}
-		asked := cache.Ask(d.Cache, cache.Questions, key, questions)
-		if v, bytes, ok := asked.Recall(ctx); ok && len(v) == 1 {
+		entry := cache.Ask(s.Cache, cache.Questions, key, queryVectorCodec)
+		if v, bytes, ok := entry.Recall(ctx); ok && len(v) == 1 {
 			return v[0].Vector, bytes, nil
 		}
 		v, err := m.Rescorer.Query(ctx, in.Text)
 		if err == nil {
-			asked.Remember([]pipeline.QueryVector{{Space: pipeline.SpaceSecond, Vector: v}})
+			entry.Remember([]pipeline.QueryVector{{Space: pipeline.SpaceSecond, Vector: v}})
 		}
 		return v, 4*len(v) + vectorOverhead, err
 	})
 }
 
-// vectorOverhead is what a vector takes beside its numbers.
+// vectorOverhead is the size of a vector's header in memory, in bytes.
 const vectorOverhead = 32
 
 func sizeOf(vectors []pipeline.QueryVector) (bytes int) {
@@ -73,11 +104,11 @@ func sizeOf(vectors []pipeline.QueryVector) (bytes int) {
 	return bytes
 }
 
-// questions are vectors as nodes share them, little endian: for each its space (u8), its
-// length (u32) and its numbers (f32).
-var questions = cache.Form[[]pipeline.QueryVector]{Write: writeVectors, Read: readVectors}
+// queryVectorCodec encodes query vectors for the shared cache. Each vector is, in little endian, its space
+// (u8), its length (u32) and its components (f32).
+var queryVectorCodec = cache.Form[[]pipeline.QueryVector]{Write: writeVectors, Read: readVectors}
 
-const vectorHead = 5
+const vectorHeaderBytes = 5
 
 func writeVectors(vectors []pipeline.QueryVector) ([]byte, error) {
 	b := make([]byte, 0, sizeOf(vectors))
@@ -93,13 +124,13 @@ func writeVectors(vectors []pipeline.QueryVector) ([]byte, error) {
 
 func readVectors(b []byte) (vectors []pipeline.QueryVector, bytes int, err error) {
 	for len(b) > 0 {
-		if len(b) < vectorHead {
-			return nil, 0, errVectors
+		if len(b) < vectorHeaderBytes {
+			return nil, 0, errMalformedVectors
 		}
 		n := binary.LittleEndian.Uint32(b[1:])
 		v := pipeline.QueryVector{Space: pipeline.Space(b[0])}
-		if b = b[vectorHead:]; uint64(len(b)) < 4*uint64(n) {
-			return nil, 0, errVectors
+		if b = b[vectorHeaderBytes:]; uint64(len(b)) < 4*uint64(n) {
+			return nil, 0, errMalformedVectors
 		}
 		v.Vector = make([]float32, n)
 		for i := range v.Vector {
@@ -110,4 +141,4 @@ func readVectors(b []byte) (vectors []pipeline.QueryVector, bytes int, err error
 	return vectors, sizeOf(vectors), nil
 }
 
-var errVectors = errors.New("these are no vectors of a question")
+var errMalformedVectors = errors.New("malformed query vectors in the shared cache")

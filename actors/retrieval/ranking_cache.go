@@ -13,19 +13,19 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// What a search found is shared with other nodes, and with this one's next life, where finding
-// it costs clearly more than asking for it: in large knowledge bases, and with a reranker. It is
-// shared as places and scores. Texts are read anew, so that none is ever outside of the store,
-// and what is erased there is erased.
+// The ranking cache shares search results with other nodes, and with this node after a restart. It is used
+// only where a search costs clearly more than a lookup: in large knowledge bases, and with a reranker. A
+// ranking holds chunk references and scores. Texts are always read from the store, so an erasure leaves no
+// copy behind.
 //
-// A ranking holds for one state of the knowledge base, which its key names by the hash of the
-// last event. No two histories share one, not even those before and after a restored back-up.
+// A ranking is valid for one state of the knowledge base, which its key identifies by the hash of the last
+// event. No two histories share a hash, not even those before and after a restore from backup.
 
-// rankedFrom is the number of chunks from which a search takes several times as long as a look
-// at what nodes share.
-const rankedFrom = 10_000
+// minSharedChunks is the index size from which a search takes several times as long as a lookup in the
+// shared cache.
+const minSharedChunks = 10_000
 
-// ranking is what a search found.
+// ranking is the result of a search without its texts.
 type ranking struct {
 	Revision uint64             `json:"revision"`
 	Hits     []search.Hit       `json:"hits"`
@@ -34,7 +34,7 @@ type ranking struct {
 	NoPhrase bool               `json:"no_phrase"`
 }
 
-var rankings = cache.Form[*ranking]{
+var rankingCodec = cache.Form[*ranking]{
 	Write: func(r *ranking) ([]byte, error) { return json.Marshal(r) },
 	Read: func(b []byte) (*ranking, int, error) {
 		r := new(ranking)
@@ -42,37 +42,37 @@ var rankings = cache.Form[*ranking]{
 	},
 }
 
-// ranked asks for what was found for the same question; nil when that is not shared. Key is
-// that of the answer.
-func (q *Query) ranked(key []string) *cache.Asked[*ranking] {
+// sharedRankingEntry returns the shared cache's entry for this search, or nil if the ranking is not
+// shared. key is the key of the result cache.
+func (q *Query) sharedRankingEntry(key []string) *cache.Asked[*ranking] {
 	view := q.view()
-	if key == nil || q.state == "" || !q.searcher.Cache.Shares() || view.Dated() || !q.reranks() && view.Chunks() < rankedFrom {
+	if key == nil || q.stateHash == "" || !q.searcher.Cache.Shares() || view.Dated() || !q.usesReranker() && view.Chunks() < minSharedChunks {
 		return nil
 	}
-	applied, err := proto.MarshalOptions{Deterministic: true}.Marshal(wire.EffectiveProto(q.eff, 0, 0))
+	applied, err := proto.MarshalOptions{Deterministic: true}.Marshal(wire.EffectiveProto(q.config, 0, 0))
 	if err != nil {
 		return nil
 	}
-	parts := []string{"ranking", q.scope.UID, q.state, key[0], string(applied), q.model.Name(), q.vectors}
-	if q.model.Rescorer != nil { // its vectors come without a commit
+	parts := []string{"ranking", q.scope.UID, q.stateHash, key[0], string(applied), q.model.Name(), q.vectorStore}
+	if q.model.Rescorer != nil { // rescoring vectors are added without a commit
 		parts = append(parts, q.model.Rescorer.Model(), strconv.Itoa(view.Seconds()))
 	}
-	return cache.Ask(q.searcher.Cache, cache.Answers, cache.KeyOf(q.scope.Tenant, parts...).In(q.kbID), rankings)
+	return cache.Ask(q.searcher.Cache, cache.Answers, cache.KeyOf(q.scope.Tenant, parts...).In(q.kbID), rankingCodec)
 }
 
-// byRanking answers by what was found before; nil when there is nothing, or not all of it is
-// there any more.
-func (q *Query) byRanking(ctx context.Context, key []string, asked *cache.Asked[*ranking]) *granaryv1.SearchResponse {
-	r, _, ok := asked.Recall(ctx)
+// fromSharedRanking builds the response from a shared ranking. It returns nil on a cache miss, or if a hit
+// is no longer valid.
+func (q *Query) fromSharedRanking(ctx context.Context, key []string, entry *cache.Asked[*ranking]) *granaryv1.SearchResponse {
+	r, _, ok := entry.Recall(ctx)
 	if !ok {
 		return nil
 	}
-	return q.again(ctx, key, r)
+	return q.respondFromRanking(ctx, key, r)
 }
 
-// share tells others what was found, unless something has changed meanwhile.
-func (q *Query) share(asked *cache.Asked[*ranking], found *ranking) {
+// shareRanking stores a ranking in the shared cache, unless the index changed during the search.
+func (q *Query) shareRanking(entry *cache.Asked[*ranking], found *ranking) {
 	if found != nil && int64(found.Revision) == q.revision {
-		asked.Remember(found)
+		entry.Remember(found)
 	}
 }

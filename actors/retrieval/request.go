@@ -1,7 +1,6 @@
 package retrieval
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/search"
-	"granary.dev/granary/internal/tracing"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -22,14 +20,14 @@ func filterError(err error) error {
 	if f, ok := errors.AsType[*search.FilterError](err); ok {
 		why = fmt.Sprintf("%s (at byte %d)", f.Message, f.Position)
 	}
-	out := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFilterInvalid, "the filter is not valid: %s", why)
+	out := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFilterInvalid, "invalid filter: %s", why)
 	out.Fields = []kb.FieldViolation{{Field: "filter", Description: why}}
 	return out
 }
 
 // Request is a validated search request.
 type Request struct {
-	Override kb.Config // the settings of this call
+	Override kb.Config // settings of this call, which override those of the knowledge base
 	request  *granaryv1.SearchRequest
 	filter   *search.Filter
 }
@@ -37,7 +35,7 @@ type Request struct {
 // Parse validates a search request. The error is a *kb.Error.
 func Parse(r *granaryv1.SearchRequest) (Request, error) {
 	if strings.TrimSpace(r.GetQuery()) == "" {
-		return Request{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonQueryEmpty, "the query has no words")
+		return Request{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonQueryEmpty, "the query is empty")
 	}
 	override := kb.Config{Retrieval: wire.RetrievalOf(r.GetRetrieval())}
 	if err := override.Validate(nil); err != nil {
@@ -79,39 +77,17 @@ type Target struct {
 // [Query.Run] exactly once, on any goroutine.
 func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, stale: t.Stale, retention: t.Retention,
-		eff: t.Config, own: t.ConfigVersion, tenant: t.TenantVersion, began: t.Began, searches: t.Log,
-		onTheWay: t.Pending, answers: t.Results, state: t.StateHash, revision: t.Revision}
-	q.on(t.Index, t.Engine)
-	if q.eff.Mode != kb.ModeKeyword {
+		config: t.Config, configVersion: t.ConfigVersion, tenantVersion: t.TenantVersion, began: t.Began, log: t.Log,
+		pending: t.Pending, results: t.Results, stateHash: t.StateHash, revision: t.Revision}
+	q.useIndex(t.Index, t.Engine)
+	if q.config.Mode != kb.ModeKeyword {
 		q.message = t.Notice
 	}
 	if r.request.GetAsOfRevision() != 0 || r.request.GetGeneration() != 0 {
-		q.current, q.answers = t.Revision, nil
+		q.currentRevision, q.results = t.Revision, nil
 	}
 	if t.Overlay != nil {
-		q.onSide(t.Overlay)
+		q.useOverlay(t.Overlay)
 	}
 	return q
-}
-
-// Run answers the query. If another generation is promoted meanwhile, the search continues on that one.
-func (q *Query) Run(caller context.Context) (*granaryv1.SearchResponse, error) {
-	ctx, span := tracing.Start(caller, "kb_search")
-	q.span, q.told.Trace = span, tracing.ID(ctx)
-	reply, err := q.run(ctx)
-	for errors.Is(err, errSucceeded) {
-		next := q.index.successor.Load()
-		q.on(next.ix, next.idx)
-		q.answers = nil
-		reply, err = q.run(ctx)
-	}
-	q.ended(reply, err)
-	switch {
-	case err != nil && caller.Err() != nil:
-		return nil, caller.Err()
-	case err != nil:
-		return nil, q.fail(err)
-	}
-	q.tell(reply)
-	return reply, nil
 }

@@ -9,36 +9,36 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Reranking is what reranking cost and brought in a knowledge base.
+// Reranking counts the cost and the effect of reranking in one knowledge base.
 type Reranking struct {
 	Tenant, KnowledgeBase string
 	Searches              int64
-	Changed               int64 // searches whose first hit is another one by it
+	Changed               int64 // searches whose top hit the reranker changed
 	Took                  time.Duration
 }
 
-// mostRerankings bounds the knowledge bases that are counted; the first ones are.
-const mostRerankings = 10_000
+// maxRerankCounters bounds the number of knowledge bases that are counted. Later ones are ignored.
+const maxRerankCounters = 10_000
 
-// rerankings counts by knowledge base.
-type rerankings struct {
-	mu sync.Mutex
-	of map[journal.Scope]*Reranking
+// rerankCounters holds the counters of each knowledge base.
+type rerankCounters struct {
+	mu      sync.Mutex
+	byScope map[journal.Scope]*Reranking
 }
 
-func (r *rerankings) count(scope journal.Scope, id string, changed bool, took time.Duration) {
+func (r *rerankCounters) add(scope journal.Scope, id string, changed bool, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.of[scope]
+	c := r.byScope[scope]
 	if c == nil {
-		if len(r.of) >= mostRerankings {
+		if len(r.byScope) >= maxRerankCounters {
 			return
 		}
-		if r.of == nil {
-			r.of = make(map[journal.Scope]*Reranking)
+		if r.byScope == nil {
+			r.byScope = make(map[journal.Scope]*Reranking)
 		}
 		c = &Reranking{Tenant: scope.Tenant, KnowledgeBase: id}
-		r.of[scope] = c
+		r.byScope[scope] = c
 	}
 	c.Searches++
 	c.Took += took
@@ -47,13 +47,13 @@ func (r *rerankings) count(scope journal.Scope, id string, changed bool, took ti
 	}
 }
 
-// Rerankings returns what reranking cost and brought on this node, the knowledge bases with the
-// most searches first, up to limit.
+// Rerankings returns this node's counters for up to limit knowledge bases, those with the most searches
+// first.
 func (s *Searcher) Rerankings(limit int) []Reranking {
-	r := &s.rerankings
+	r := &s.rerankCounters
 	r.mu.Lock()
-	all := make([]Reranking, 0, len(r.of))
-	for _, c := range r.of {
+	all := make([]Reranking, 0, len(r.byScope))
+	for _, c := range r.byScope {
 		all = append(all, *c)
 	}
 	r.mu.Unlock()

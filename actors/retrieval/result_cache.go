@@ -11,29 +11,28 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Searches that are asked again are answered from memory. Answers are kept in a group that
-// ends with the next commit of the knowledge base, so none is older than the state that a
-// search is asked of. What else they depend on is in their key, but for time: documents may
-// have expired since. Who may search is decided before.
+// The result cache answers repeated searches from memory. Its entries belong to a cache group that is
+// dropped at the knowledge base's next commit, so no entry is older than the state being searched. The key
+// covers everything else that a result depends on, except time: each lookup checks that no document has
+// expired. Authorization happens before the lookup.
 
-// answer is what is kept of a search. All who ask share it: it is read only.
+// cachedResult is an entry of the result cache. It is shared between searches and must not be modified.
 //
-// Most questions are asked once. So at first only what was found is kept, and the response when
-// it is made of that for the second who asks.
-type answer struct {
+// Most queries occur once. So the first search caches only the ranking, and the second adds the response.
+type cachedResult struct {
 	found    *ranking
-	response *granaryv1.SearchResponse // nil: it was asked once
+	response *granaryv1.SearchResponse // nil until the query is repeated
 }
 
-// About what a hit takes in a ranking, and beside its texts in a response.
+// Approximate sizes of a hit in bytes: in a ranking, and in a response without its texts.
 const (
-	rankedBytes = 256
-	hitBytes    = 1024
+	rankedHitBytes = 256
+	hitBytes       = 1024
 )
 
-// key is of what an answer is made from; nil when it is not kept.
-func (q *Query) key() []string {
-	if q.answers == nil || q.stale || q.fallback != "" || q.request.GetExplain() {
+// cacheKey returns the key of this search in the result cache, or nil if it is not cacheable.
+func (q *Query) cacheKey() []string {
+	if q.results == nil || q.stale || q.fallback != "" || q.request.GetExplain() {
 		return nil
 	}
 	deterministic := proto.MarshalOptions{Deterministic: true}
@@ -41,21 +40,21 @@ func (q *Query) key() []string {
 	if err != nil {
 		return nil
 	}
-	onTheWay, err := deterministic.Marshal(q.onTheWay)
+	pending, err := deterministic.Marshal(q.pending)
 	if err != nil {
 		return nil
 	}
-	return []string{string(request), string(onTheWay), strconv.FormatInt(q.own, 10), strconv.FormatInt(q.tenant, 10)}
+	return []string{string(request), string(pending), strconv.FormatInt(q.configVersion, 10), strconv.FormatInt(q.tenantVersion, 10)}
 }
 
-// answered gives the answer that somebody got a moment ago, if it is still the right one.
-func (q *Query) answered(ctx context.Context, key []string) *granaryv1.SearchResponse {
+// fromResultCache returns the cached response, or nil if there is no valid one.
+func (q *Query) fromResultCache(ctx context.Context, key []string) *granaryv1.SearchResponse {
 	if key == nil {
 		return nil
 	}
-	a, ok := cache.Find(q.answers, func(a *answer) bool {
+	a, ok := cache.Find(q.results, func(a *cachedResult) bool {
 		for _, h := range a.found.Hits {
-			if d, _ := q.live(h); d == nil {
+			if d, _ := q.liveDocument(h); d == nil {
 				return false
 			}
 		}
@@ -67,45 +66,45 @@ func (q *Query) answered(ctx context.Context, key []string) *granaryv1.SearchRes
 	case a.response != nil:
 		return a.response
 	}
-	return q.again(ctx, key, a.found)
+	return q.respondFromRanking(ctx, key, a.found)
 }
 
-// again answers by what was found before; nil when not all of it is there any more.
-func (q *Query) again(ctx context.Context, key []string, r *ranking) *granaryv1.SearchResponse {
+// respondFromRanking builds a response from a cached ranking. It returns nil if a hit is no longer valid.
+func (q *Query) respondFromRanking(ctx context.Context, key []string, r *ranking) *granaryv1.SearchResponse {
 	res := search.Result{Hits: r.Hits, Weights: r.Weights, Doubtful: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
-	hits, moved, err := q.show(ctx, res)
-	if err != nil || moved || q.partial || len(hits) != len(r.Hits) || q.gone() {
+	hits, replacedAny, err := q.highlightHits(ctx, res)
+	if err != nil || replacedAny || q.partial || len(hits) != len(r.Hits) || q.isDropped() {
 		q.partial = false
-		return nil // the search itself says what is wrong
+		return nil // the full search reports the error, if there is one
 	}
-	out := q.respond(res, hits)
-	q.keep(key, out, res, true)
+	out := q.buildResponse(res, hits)
+	q.cacheResult(key, out, res, true)
 	return out
 }
 
-// keep keeps an answer for the next who asks, unless it would be a better one then; whole: with
-// its response. It gives what the answer shows; nil when it is not kept.
-func (q *Query) keep(key []string, out *granaryv1.SearchResponse, res search.Result, whole bool) *ranking {
-	if key == nil || q.fallback != "" || q.unordered || q.partial {
+// cacheResult caches a result and returns its ranking. withResponse caches the response too. A degraded
+// result is not cached, and the ranking is then nil.
+func (q *Query) cacheResult(key []string, out *granaryv1.SearchResponse, res search.Result, withResponse bool) *ranking {
+	if key == nil || q.fallback != "" || q.rerankFailed || q.partial {
 		return nil
 	}
 	shown := res.Hits
 	if len(shown) != len(out.GetHits()) || cap(shown) > len(shown) {
 		shown = make([]search.Hit, 0, len(out.GetHits()))
 		for _, h := range res.Hits {
-			if d, _ := q.live(h); d != nil {
+			if d, _ := q.liveDocument(h); d != nil {
 				shown = append(shown, h)
 			}
 		}
 	}
-	if len(shown) != len(out.GetHits()) { // something has changed just now
+	if len(shown) != len(out.GetHits()) { // a document changed while the response was built
 		return nil
 	}
-	a := &answer{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.Doubtful, NoPhrase: res.Plan.NoPhrase}}
-	size := rankedBytes*(1+len(shown)) + 64*len(res.Weights)
-	if whole {
+	a := &cachedResult{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.Doubtful, NoPhrase: res.Plan.NoPhrase}}
+	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights)
+	if withResponse {
 		a.response, size = out, size+proto.Size(out)+hitBytes*(1+len(shown))
 	}
-	q.answers.Keep(a, size, key...)
+	q.results.Keep(a, size, key...)
 	return a.found
 }

@@ -15,7 +15,7 @@ import (
 // Config is what the searches of a node share.
 type Config struct {
 	Node     string // name of this node, shown by explain
-	Chunks   journal.ChunkStore
+	Chunks   ChunkReader
 	Vectors  journal.VectorStore // external vector store; nil: none
 	Models   *models.Set
 	Cache    *cache.Cache // nil: nothing is cached
@@ -25,6 +25,12 @@ type Config struct {
 	Now      func() time.Time
 	// Searched observes each answered search. It must neither block nor keep its argument, and may be nil.
 	Searched func(*SearchStats)
+}
+
+// ChunkReader reads the texts of hits.
+type ChunkReader interface {
+	// ChunksByRef omits the chunks that do not exist.
+	ChunksByRef(ctx context.Context, s journal.Scope, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error)
 }
 
 // Meters enforces a tenant's rate limits.
@@ -39,14 +45,14 @@ const searchesPerCore = 8
 // Searcher runs the searches of a node.
 type Searcher struct {
 	Config
-	searching  chan struct{} // one token for each search under way
-	rerankings rerankings
+	slots          chan struct{} // one token for each running search
+	rerankCounters rerankCounters
 }
 
 // NewSearcher returns the searcher of a node.
 func NewSearcher(c Config) *Searcher {
-	return &Searcher{Config: c, searching: make(chan struct{}, searchesPerCore*runtime.GOMAXPROCS(0))}
+	return &Searcher{Config: c, slots: make(chan struct{}, searchesPerCore*runtime.GOMAXPROCS(0))}
 }
 
-// Busy reports whether a search is under way.
-func (s *Searcher) Busy() bool { return len(s.searching) > 0 }
+// Busy reports whether a search is running.
+func (s *Searcher) Busy() bool { return len(s.slots) > 0 }

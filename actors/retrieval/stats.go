@@ -7,51 +7,51 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// SearchStats is how a search that was answered went, for who counts.
+// SearchStats holds the timings and the outcome of a successful search, for metrics.
 type SearchStats struct {
-	Trace   string        // id of the trace that has it; "" if none is recorded
-	All     time.Duration // on the node that has the knowledge base
-	Wait    time.Duration // for its turn
-	Embed   time.Duration // the question
-	Words   time.Duration // looking for its words, filters included
-	Vectors time.Duration // comparing them, here or in a store of their own
+	Trace   string        // trace ID; empty if the search is not traced
+	All     time.Duration // total time on the node that owns the knowledge base
+	Wait    time.Duration // waiting for a search slot
+	Embed   time.Duration // embedding the query
+	Words   time.Duration // keyword search, including filters
+	Vectors time.Duration // semantic search, in the index or in an external vector store
 	Rerank  time.Duration
-	Texts   time.Duration // reading those of the hits
+	Texts   time.Duration // loading the texts of the hits
 	Answer  string        // one of SearchAnswers
-	// Relevance is the score of the best hit, 0 to 1; 0 without any.
+	// Relevance is the score of the top hit, from 0 to 1. It is 0 without hits.
 	Relevance float64
-	Weaker    bool // something did not answer, so that a weaker method had to
+	Weaker    bool // a dependency was unavailable or a limit was reached, so a fallback was used
 }
 
-// What searches find.
+// Values of [SearchStats.Answer].
 const (
 	AnswerGood     = "good"
-	AnswerDoubtful = "doubtful" // nothing seems to answer the question
+	AnswerDoubtful = "doubtful" // low confidence: no hit seems to answer the query
 	AnswerNone     = "none"     // no hits
 )
 
-// SearchAnswers lists them.
+// SearchAnswers returns all values of [SearchStats.Answer].
 func SearchAnswers() []string { return []string{AnswerGood, AnswerDoubtful, AnswerNone} }
 
-// scanned adds the times of a look into the index; there may be more than one.
-func (t *SearchStats) scanned(p search.Plan) {
+// addScan adds the timings of one index search. A query may need several.
+func (t *SearchStats) addScan(p search.Plan) {
 	t.Words += p.AnalyzeTime + p.FilterTime + p.KeywordTime
 	if p.Vectors > 0 || p.Asked > 0 {
 		t.Vectors += p.VectorTime
 	}
 }
 
-// tell tells of the search, once it is answered.
-func (q *Query) tell(out *granaryv1.SearchResponse) {
-	if q.searches == nil {
+// observe records a successful search in the analytics log and the metrics.
+func (q *Query) observe(out *granaryv1.SearchResponse) {
+	if q.log == nil {
 		return
 	}
 	took := time.Since(q.began)
-	q.searches.Searched(q.request.GetQuery(), took, len(out.GetHits()) > 0 && !out.GetDoubtful())
+	q.log.Searched(q.request.GetQuery(), took, len(out.GetHits()) > 0 && !out.GetDoubtful())
 	if q.searcher.Searched == nil {
 		return
 	}
-	t := &q.told
+	t := &q.stats
 	t.All, t.Weaker = took, out.GetFallbackUsed() != ""
 	for _, s := range q.steps {
 		switch took := s.GetTook().AsDuration(); s.GetName() {

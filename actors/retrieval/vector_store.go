@@ -11,9 +11,10 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// outside searches the vectors that are not in the index; nil when they are.
-func (q *Query) outside() search.Outside {
-	if q.vectors == "" {
+// externalVectorSearch returns the function that searches the external vector store, or nil if the vectors
+// are in the index.
+func (q *Query) externalVectorSearch() search.Outside {
+	if q.vectorStore == "" {
 		return nil
 	}
 	model := q.model.Name()
@@ -52,20 +53,20 @@ func nearOf(points []journal.NearPoint) []search.Near {
 	return out
 }
 
-// find searches the newest view. Without the store of vectors it does so by words, and the
-// answer says that.
-func (q *Query) find(ctx context.Context, sq *search.Query) (search.Result, error) {
+// searchIndex searches the newest view. If the external vector store fails, it falls back to keyword
+// search.
+func (q *Query) searchIndex(ctx context.Context, sq *search.Query) (search.Result, error) {
 	res, err := q.view().Search(ctx, *sq)
-	away, ok := errors.AsType[*search.OutsideError](err)
+	storeErr, ok := errors.AsType[*search.OutsideError](err)
 	if !ok {
 		return res, err
 	}
 	failed := "the vector store did not answer"
-	if errors.Is(away, storeio.ErrNoVectorStore) {
+	if errors.Is(storeErr, storeio.ErrNoVectorStore) {
 		failed = "the vectors are in a store that this server has no settings for"
 	}
-	q.fallBack(failed)
-	q.searcher.Logger.Debug("vector store not searched", "error", away.Err)
+	q.fallBackToKeywords(failed)
+	q.searcher.Logger.Debug("vector store search failed; falling back to keyword search", "error", storeErr.Err)
 	sq.Mode, sq.Vectors, sq.Second, sq.Outside = q.mode(), nil, nil, nil
 	return q.view().Search(ctx, *sq)
 }

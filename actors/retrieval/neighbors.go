@@ -8,9 +8,9 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// neighbours names the chunks around hits that the request asks for, and that are not
-// hits themselves. Some may not exist.
-func (q *Query) neighbours(hits []journal.ChunkRef) []journal.ChunkRef {
+// neighborRefs returns the requested chunks around the hits that are not hits themselves. Some of them may
+// not exist.
+func (q *Query) neighborRefs(hits []journal.ChunkRef) []journal.ChunkRef {
 	n := int(q.request.GetNeighbours())
 	if n == 0 {
 		return nil
@@ -31,8 +31,8 @@ func (q *Query) neighbours(hits []journal.ChunkRef) []journal.ChunkRef {
 	return out
 }
 
-// around gives the neighbours of a hit from what was read.
-func (q *Query) around(h search.Hit, d *kb.Document, rows map[journal.ChunkRef]*shownText) (before, after []*granaryv1.Chunk) {
+// neighborsOf picks the chunks before and after a hit from the loaded rows.
+func (q *Query) neighborsOf(h search.Hit, d *kb.Document, rows map[journal.ChunkRef]*cachedChunk) (before, after []*granaryv1.Chunk) {
 	n := int(q.request.GetNeighbours())
 	for i := h.Ordinal - n; n > 0 && i <= h.Ordinal+n; i++ {
 		row, ok := rows[journal.ChunkRef{Attempt: h.Attempt, Ordinal: i}]

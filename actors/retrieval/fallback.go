@@ -1,0 +1,87 @@
+package retrieval
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+)
+
+// rateLimitTimeout is how long a search waits for the rate limiter.
+const rateLimitTimeout = time.Second
+
+// takeVectorOperation charges a semantic or hybrid search to the tenant's rate limit, once. If the limit
+// is reached or cannot be checked, a hybrid search falls back to keyword search and a semantic search
+// fails.
+func (q *Query) takeVectorOperation(ctx context.Context) error {
+	if q.searcher.Meters == nil || q.config.Mode == kb.ModeKeyword || q.counted {
+		return nil
+	}
+	q.counted = true
+	within, cancel := context.WithTimeout(ctx, rateLimitTimeout)
+	defer cancel()
+	start := time.Now()
+	_, err := q.searcher.Meters.Take(within, q.scope.Tenant, kb.MeterVectors)
+	if err == nil {
+		return nil
+	}
+	kbErr, ok := errors.AsType[*kb.Error](err)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case !ok:
+		kbErr = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "cannot check the tenant's rate limit; try again").After(time.Second)
+	}
+	if q.config.Mode == kb.ModeVector {
+		return kbErr
+	}
+	why := "the limit of vector operations cannot be read now"
+	if kbErr.Reason == kb.ReasonVectorLimit {
+		why = fmt.Sprintf("the limit of %s vector operations a minute is reached", kbErr.Metadata["limit"])
+	}
+	q.fallback, q.message = "keyword_search", why+"; results are by words only"
+	q.recordStep("count", time.Since(start), why)
+	return nil
+}
+
+// fallBackToKeywords switches to keyword search because a dependency is unavailable.
+func (q *Query) fallBackToKeywords(cause string) {
+	q.fallback, q.unavailable, q.message = "keyword_search", cause, cause+"; results are by words only"
+}
+
+// fallbackStatus returns the fallback method that the search used, if any, and the response message.
+func (q *Query) fallbackStatus() (method, message string) {
+	if !q.rerankFailed {
+		return q.fallback, q.message
+	}
+	why := "the reranking service did not answer; hits are in the order that they have without it"
+	if q.message != "" {
+		why = q.message + "; " + why
+	}
+	return cmp.Or(q.fallback, "fusion_order"), why
+}
+
+// explainFailure returns the error of a failed search. If the keyword fallback failed, the message names
+// the cause of the fallback first.
+func (q *Query) explainFailure(err error) error {
+	kbErr, ok := errors.AsType[*kb.Error](err)
+	if q.unavailable == "" || !ok || kbErr.Code != kb.CodeUnavailable || grain.IsUnapplied(err) {
+		return err
+	}
+	return kb.Errorf(kbErr.Code, kbErr.Reason, "%s, and the keyword search fallback failed too: %s", q.unavailable, kbErr.Message).After(kbErr.RetryAfter)
+}
+
+func searchError(err error) error {
+	if errors.Is(err, search.ErrUnreadable) {
+		return grain.TryAgain(IndexRetry, "the index must be reloaded")
+	}
+	if errors.Is(err, search.ErrInvalidQuery) {
+		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%v", err)
+	}
+	return err
+}
