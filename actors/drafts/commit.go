@@ -12,57 +12,57 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// RemoveCommitted removes a draft that has become documents. What is left of it ends with its time.
-func (d *Manager) RemoveCommitted(id string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.ctx), grain.CommitTimeout) // the knowledge base may be leaving
+// RemoveCommitted deletes a draft whose sources have become documents. If that fails, the draft expires.
+func (m *Manager) RemoveCommitted(id string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(m.ctx), grain.CommitTimeout) // the knowledge base may be deactivating
 	defer cancel()
-	draft, err := d.find(ctx, id)
+	draft, err := m.find(ctx, id)
 	if err == nil {
-		d.leave(draft.Sources...)
-		err = d.forget(ctx, draft)
+		m.markGarbage(draft.Sources...)
+		err = m.deleteDraft(ctx, draft)
 	}
 	if err != nil {
-		d.cfg.Logger.Warn("a draft that is committed is still there", "grain", d.id.String(), "error", err)
+		m.cfg.Logger.Warn("failed to delete a committed draft; it remains until it expires", "grain", m.id.String(), "error", err)
 	}
 }
 
-// LockForCommit reads a draft and makes sure that its sources are there, so that no commit of
-// the knowledge base fails for them. Who gets it has the turn.
-func (d *Manager) LockForCommit(caller context.Context, id string) (draft *kb.Draft, give func(), err error) {
-	ctx, cancel := d.WithCaller(caller)
+// LockForCommit loads a draft and verifies that its source blobs exist, so that they cannot fail the
+// knowledge base's commit. On success the caller holds the write lock and must call unlock.
+func (m *Manager) LockForCommit(caller context.Context, id string) (draft *kb.Draft, unlock func(), err error) {
+	ctx, cancel := m.WithCaller(caller)
 	defer cancel()
-	if give, err = d.take(ctx); err != nil {
+	if unlock, err = m.lock(ctx); err != nil {
 		return nil, nil, err
 	}
-	if draft, err = d.find(ctx, id); err == nil {
-		err = d.checkSources(ctx, draft)
+	if draft, err = m.find(ctx, id); err == nil {
+		err = m.checkSources(ctx, draft)
 	}
 	if err != nil {
-		give()
+		unlock()
 		return nil, nil, err
 	}
-	return draft, give, nil
+	return draft, unlock, nil
 }
 
-func (d *Manager) checkSources(ctx context.Context, draft *kb.Draft) error {
+func (m *Manager) checkSources(ctx context.Context, draft *kb.Draft) error {
 	if len(draft.Sources) == 0 {
 		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftEmpty, "draft %q has no sources", draft.ID)
 	}
-	loose, err := storeio.ListAll(func(after string) ([]string, error) {
-		return d.cfg.Blobs.ClaimedBlobs(ctx, journal.Identity{Tenant: d.id.Tenant}, after, storeio.PageSize)
+	unowned, err := storeio.ListAll(func(after string) ([]string, error) {
+		return m.cfg.Blobs.ClaimedBlobs(ctx, journal.Identity{Tenant: m.id.Tenant}, after, storeio.PageSize)
 	})
 	if err != nil {
 		return err
 	}
-	slices.Sort(loose)
+	slices.Sort(unowned)
 	for _, s := range draft.Sources {
-		if _, there := slices.BinarySearch(loose, s.Source.Blob); there || s.Source.Blob == "" {
+		if _, found := slices.BinarySearch(unowned, s.Source.Blob); found || s.Source.Blob == "" {
 			continue
 		}
-		// A document may have it, whose commit the draft outlived.
-		body, _, err := d.cfg.Blobs.OpenBlob(ctx, d.id.Tenant, s.Source.Blob)
+		// The blob may belong to a document already, if the draft outlived an earlier commit.
+		body, _, err := m.cfg.Blobs.OpenBlob(ctx, m.id.Tenant, s.Source.Blob)
 		if errors.Is(err, journal.ErrNotFound) {
-			return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftUnreadable, "the bytes of %s are gone; add the source again",
+			return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftUnreadable, "the stored file of %s is missing; add the source again",
 				cmp.Or(s.Name, "source "+s.ID)).With("cause", "SOURCE_MISSING")
 		}
 		if err == nil {

@@ -13,36 +13,36 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// estimated is what is known of the sources of a draft. Those that are still being read
-// have no cut and no error.
-type estimated struct {
-	draft   string
-	mu      sync.Mutex
-	sources []*kb.DraftSource
-	cuts    []*cut
-	todo    []*toDo // nil: nothing, or not known
-	err     error   // why something cannot be known
+// estimate collects the results for the sources of a draft, by index. A source that is still being read
+// has neither a summary nor an error.
+type estimate struct {
+	draft     string
+	mu        sync.Mutex
+	sources   []*kb.DraftSource
+	summaries []*chunkSummary
+	workloads []*ingest.Workload // nil for a source that needs no processing or is not read yet
+	err       error              // a failure that prevents the estimate
 }
 
-// Estimate tells what committing a draft would come to. What is not read in time is read
-// on behind the answer.
+// Estimate predicts the effects, cost and duration of committing a draft. Sources that are not read in
+// time are reported as pending, and reading continues after the reply.
 func (r *Reader) Estimate(ctx context.Context, q *granaryv1.EstimateDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
 	id := ID(q.GetName())
-	give, err := r.take(ctx)
+	unlock, err := r.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	d, err := r.find(ctx, id)
-	give()
+	unlock()
 	if err != nil {
 		return nil, err
 	}
-	e := &estimated{draft: id, sources: append([]*kb.DraftSource(nil), d.Sources...), cuts: make([]*cut, len(d.Sources)), todo: make([]*toDo, len(d.Sources))}
-	enough := time.NewTimer(patience(ctx))
-	defer enough.Stop()
+	e := &estimate{draft: id, sources: append([]*kb.DraftSource(nil), d.Sources...), summaries: make([]*chunkSummary, len(d.Sources)), workloads: make([]*ingest.Workload, len(d.Sources))}
+	timeout := time.NewTimer(readTimeout(ctx))
+	defer timeout.Stop()
 	select {
-	case <-r.cutAll(id, e):
-	case <-enough.C:
+	case <-r.summarizeAll(id, e):
+	case <-timeout.C:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -55,17 +55,17 @@ func (r *Reader) Estimate(ctx context.Context, q *granaryv1.EstimateDraftRequest
 	if err != nil {
 		return nil, err
 	}
-	out := r.sum(id, e, j)
-	if err := r.askRoom(ctx, j, out); err != nil {
+	out := r.total(id, e, j)
+	if err := r.checkQuota(ctx, j, out); err != nil {
 		return nil, err
 	}
-	r.time(ctx, e, j, out)
+	r.estimateTime(ctx, e, j, out)
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftEstimate{DraftEstimate: out}}, nil
 }
 
-// cutAll reads and cuts all sources, some at a time. The channel is closed when that is done.
-func (r *Reader) cutAll(draft string, e *estimated) <-chan struct{} {
-	all := make(chan struct{})
+// summarizeAll reads and chunks all sources, maxRuns at a time. It closes the channel when it is done.
+func (r *Reader) summarizeAll(draft string, e *estimate) <-chan struct{} {
+	done := make(chan struct{})
 	todo := make(chan int, len(e.sources))
 	for i := range e.sources {
 		todo <- i
@@ -73,18 +73,18 @@ func (r *Reader) cutAll(draft string, e *estimated) <-chan struct{} {
 	close(todo)
 	sources := e.sources
 	var workers sync.WaitGroup
-	for range min(r.most, len(sources)) {
+	for range min(r.maxRuns, len(sources)) {
 		workers.Go(func() {
 			for i := range todo {
 				if r.ctx.Err() != nil {
 					return
 				}
-				s, c, err := r.cut(draft, sources[i])
+				s, c, err := r.summarize(draft, sources[i])
 				e.mu.Lock()
 				if err != nil {
 					e.err = err
 				} else {
-					e.sources[i], e.cuts[i] = s, c
+					e.sources[i], e.summaries[i] = s, c
 				}
 				e.mu.Unlock()
 			}
@@ -92,21 +92,21 @@ func (r *Reader) cutAll(draft string, e *estimated) <-chan struct{} {
 	}
 	r.started.Go(func() {
 		workers.Wait()
-		close(all)
+		close(done)
 	})
-	return all
+	return done
 }
 
-// cut gives what is embedded of a source; nil when it cannot be read.
-func (r *Reader) cut(draft string, s *kb.DraftSource) (*kb.DraftSource, *cut, error) {
-	opt, err := r.options(s)
+// summarize reads and chunks a source. The summary is nil if the source is unreadable.
+func (r *Reader) summarize(draft string, s *kb.DraftSource) (*kb.DraftSource, *chunkSummary, error) {
+	opt, err := r.chunkOptions(s)
 	if err != nil {
 		return s, nil, err
 	}
-	if c := r.knownCut(s, opt); c != nil && s.Reading != nil {
+	if c := r.cachedSummary(s, opt); c != nil && s.Reading != nil {
 		return s, c, nil
 	}
-	x := r.begin(draft, s)
+	x := r.startReading(draft, s)
 	<-x.done
 	if x.err != nil {
 		return s, nil, x.err
@@ -115,24 +115,24 @@ func (r *Reader) cut(draft string, s *kb.DraftSource) (*kb.DraftSource, *cut, er
 		return x.source, nil, nil
 	}
 	_, err = r.split(r.ctx, x.source, x.parsed, opt)
-	return x.source, r.knownCut(x.source, opt), err
+	return x.source, r.cachedSummary(x.source, opt), err
 }
 
-// Judgement is what the rules say of a draft.
+// Judgement is the result of a dry run of a draft's commit.
 type Judgement struct {
 	Effects []granaryv1.DraftEffect
-	Live    []string // attempts of the documents that would change
-	Grows   int64    // bytes
+	Live    []string // live attempts of the documents that would change, by source
+	Grows   int64    // additional storage in bytes
 	Refusal *kb.Error
 	Limits  kb.Limits
 }
 
-// sum counts what all sources come to together. A text that several have is embedded once.
-func (r *Reader) sum(draft string, e *estimated, j *Judgement) *granaryv1.EstimateDraftResponse {
+// total adds up all sources. A chunk that occurs in several sources is embedded, and counted, once.
+func (r *Reader) total(draft string, e *estimate, j *Judgement) *granaryv1.EstimateDraftResponse {
 	out := &granaryv1.EstimateDraftResponse{StorageBytes: j.Grows}
 	seen := make(map[uint64]bool)
 	for i, s := range e.sources {
-		p, c := r.sourceProto(draft, s), e.cuts[i]
+		p, c := r.sourceProto(draft, s), e.summaries[i]
 		p.Effect = j.Effects[i]
 		out.Sources = append(out.Sources, p)
 		switch {
@@ -147,62 +147,63 @@ func (r *Reader) sum(draft string, e *estimated, j *Judgement) *granaryv1.Estima
 			continue
 		case j.Effects[i] == granaryv1.DraftEffect_DRAFT_EFFECT_CHANGED:
 			out.ChangedCount++
-			r.seeLive(j.Live[i], seen)
+			r.markEmbedded(j.Live[i], seen)
 		default:
 			out.NewCount++
 		}
 		p.ChunkCount = int32(c.chunks)
 		out.ChunkCount += int64(c.chunks)
-		fresh := c.fresh(seen)
-		out.WordCount += fresh.words
-		out.VectorOperations += int64(fresh.batches)
-		e.todo[i] = &toDo{chunks: c.chunks, pieces: fresh.tokens, batches: int64(fresh.batches)}
+		load := c.unembedded(seen)
+		out.WordCount += load.words
+		out.VectorOperations += int64(load.batches)
+		e.workloads[i] = &ingest.Workload{ParseCost: s.Reading.Took, Chunks: c.chunks, Tokens: load.tokens, Batches: int64(load.batches)}
 	}
 	return out
 }
 
-// seeLive notes the texts of a document that are embedded already.
-func (r *Reader) seeLive(attempt string, seen map[uint64]bool) {
+// markEmbedded adds the chunks of a live attempt to seen, because their vectors are reused.
+func (r *Reader) markEmbedded(attempt string, seen map[uint64]bool) {
 	if attempt == "" {
 		return
 	}
 	rows, err := storeio.ReadChunks(r.ctx, r.cfg.Chunks, r.scope, attempt)
 	if err != nil {
-		return // it is an estimate
+		return // the estimate is merely too high
 	}
 	for _, row := range rows {
-		seen[pieceHash(row.Hash)] = true
+		seen[shortHash(row.Hash)] = true
 	}
 }
 
-// fresh is what is to be embedded of a cut.
-type fresh struct {
+// embeddingLoad is the part of a source that must be embedded.
+type embeddingLoad struct {
 	words, tokens int64
 	batches       int
 }
 
-// fresh leaves out what was seen, and notes the rest.
-func (c *cut) fresh(seen map[uint64]bool) (f fresh) {
-	if c.pieces == nil {
-		return fresh{c.words, c.tokens, (c.chunks + ingest.EmbedBatch - 1) / ingest.EmbedBatch}
+// unembedded counts the chunks that are not in seen, and adds them to it.
+func (c *chunkSummary) unembedded(seen map[uint64]bool) (f embeddingLoad) {
+	if c.stats == nil {
+		return embeddingLoad{c.words, c.tokens, (c.chunks + ingest.EmbedBatch - 1) / ingest.EmbedBatch}
 	}
-	for from := 0; from < len(c.pieces); from += ingest.EmbedBatch {
-		some := false
-		for _, p := range c.pieces[from:min(from+ingest.EmbedBatch, len(c.pieces))] {
+	for from := 0; from < len(c.stats); from += ingest.EmbedBatch {
+		embeds := false
+		for _, p := range c.stats[from:min(from+ingest.EmbedBatch, len(c.stats))] {
 			if !seen[p.hash] {
-				seen[p.hash], some = true, true
+				seen[p.hash], embeds = true, true
 				f.words, f.tokens = f.words+int64(p.words), f.tokens+int64(p.tokens)
 			}
 		}
-		if some {
+		if embeds {
 			f.batches++
 		}
 	}
 	return f
 }
 
-// askRoom has the tenant say whether it has room for what the draft adds.
-func (r *Reader) askRoom(ctx context.Context, j *Judgement, out *granaryv1.EstimateDraftResponse) error {
+// checkQuota asks the tenant whether the draft fits into its storage quota, and records any refusal in
+// out.
+func (r *Reader) checkQuota(ctx context.Context, j *Judgement, out *granaryv1.EstimateDraftResponse) error {
 	if j.Refusal == nil && j.Grows > 0 {
 		_, refusal, err := r.cfg.AskTenant(ctx, r.id.Tenant, &nodev1.TenantCall{
 			Operation: &nodev1.TenantCall_CheckStorage{CheckStorage: &nodev1.CheckStorage{Bytes: j.Grows}}})

@@ -39,140 +39,143 @@ type Config struct {
 	Now       func() time.Time
 }
 
-// Manager is where the drafts of one knowledge base are worked at. Who changes one has the
-// turn; what is changed is on the shelf before anybody is answered.
+// Manager manages the drafts of one knowledge base. It is safe for concurrent use: one write lock
+// serializes access to the drafts, and a change is stored before it is acknowledged.
 type Manager struct {
-	cfg   *Config
-	id    journal.Identity
-	scope journal.Scope
-	ctx   context.Context
-	end   context.CancelFunc
+	cfg    *Config
+	id     journal.Identity
+	scope  journal.Scope
+	ctx    context.Context
+	cancel context.CancelFunc
 
-	turn  chan struct{} // has a token while nobody changes a draft
-	store draftStore    // with the turn
-	open  map[string]*kb.Draft
+	writeLock chan struct{} // holds a token while unlocked; a channel, so that waiting honors a context
+	store     draftStore    // guarded by writeLock, as are open and dirty
+	open      map[string]*kb.Draft
 
 	mu       sync.Mutex
-	readings map[string]*reading // under way, by what is read
-	cuts     cuts
-	dirty    map[string]time.Time // drafts with readings that are not saved, and when they last were
+	readings map[string]*reading // sources being read, by draft and source
+	cache    chunkCache
+	dirty    map[string]time.Time // drafts with unsaved readings, and since when
 	garbage  []string             // blobs that no draft needs any more
 }
 
-func NewManager(ctx context.Context, deps *Config, id journal.Identity, scope journal.Scope) *Manager {
-	d := &Manager{cfg: deps, id: id, scope: scope, turn: make(chan struct{}, 1), open: make(map[string]*kb.Draft), readings: make(map[string]*reading),
-		dirty: make(map[string]time.Time), cuts: cuts{of: make(map[cutKey]*cut)},
-		store: draftStore{shelf: deps.Shelf, tenant: scope.Tenant, uid: scope.UID, now: deps.Now}}
-	d.ctx, d.end = context.WithCancel(ctx)
-	d.turn <- struct{}{}
-	return d
+// NewManager returns the manager of a knowledge base's drafts. Call [Manager.Close] when the activation
+// ends.
+func NewManager(ctx context.Context, cfg *Config, id journal.Identity, scope journal.Scope) *Manager {
+	m := &Manager{cfg: cfg, id: id, scope: scope, writeLock: make(chan struct{}, 1), open: make(map[string]*kb.Draft), readings: make(map[string]*reading),
+		dirty: make(map[string]time.Time), cache: chunkCache{summaries: make(map[chunkingKey]*chunkSummary)},
+		store: draftStore{shelf: cfg.Shelf, tenant: scope.Tenant, uid: scope.UID, now: cfg.Now}}
+	m.ctx, m.cancel = context.WithCancel(ctx)
+	m.writeLock <- struct{}{}
+	return m
 }
 
-// take waits for the turn; the returned function gives it back, and may be called twice.
-func (d *Manager) take(ctx context.Context) (give func(), err error) {
+// lock acquires the write lock. unlock is idempotent.
+func (m *Manager) lock(ctx context.Context) (unlock func(), err error) {
 	select {
-	case <-d.turn:
-		return sync.OnceFunc(func() { d.turn <- struct{}{} }), nil
+	case <-m.writeLock:
+		return sync.OnceFunc(func() { m.writeLock <- struct{}{} }), nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// find gives a draft to who has the turn.
-func (d *Manager) find(ctx context.Context, id string) (*kb.Draft, error) {
-	if there := d.open[id]; there != nil && there.Expires.After(d.cfg.Now()) {
-		return there, nil
+// find returns a draft from memory or from the store. The caller holds the write lock.
+func (m *Manager) find(ctx context.Context, id string) (*kb.Draft, error) {
+	if existing := m.open[id]; existing != nil && existing.Expires.After(m.cfg.Now()) {
+		return existing, nil
 	}
-	delete(d.open, id)
-	there, err := d.store.load(ctx, id)
+	delete(m.open, id)
+	existing, err := m.store.load(ctx, id)
 	if err == nil {
-		d.open[id] = there
+		m.open[id] = existing
 	}
-	return there, err
+	return existing, err
 }
 
-// save keeps a changed draft. One that cannot be kept is read again by who needs it next.
-func (d *Manager) save(ctx context.Context, draft *kb.Draft) error {
-	err := d.store.save(ctx, draft)
+// save stores a changed draft. If that fails, it evicts the draft so that the next call reloads it.
+func (m *Manager) save(ctx context.Context, draft *kb.Draft) error {
+	err := m.store.save(ctx, draft)
 	if err != nil {
-		delete(d.open, draft.ID)
+		delete(m.open, draft.ID)
 	}
 	return err
 }
 
-// hold tells the tenant of a draft and until when it is, the zero time: no more. It gives
-// the ids of all that the knowledge base has.
-func (d *Manager) hold(ctx context.Context, draft string, until time.Time) ([]string, error) {
-	q := &nodev1.HoldDraft{Uid: d.scope.UID, Draft: draft}
+// registerDraft registers a draft and its expiry time with the tenant. The zero time unregisters it. It
+// returns the IDs of all drafts of the knowledge base.
+func (m *Manager) registerDraft(ctx context.Context, draft string, until time.Time) ([]string, error) {
+	q := &nodev1.HoldDraft{Uid: m.scope.UID, Draft: draft}
 	if !until.IsZero() {
 		q.ExpireTime = timestamppb.New(until)
 	}
-	reply, refusal, err := d.cfg.AskTenant(ctx, d.id.Tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_HoldDraft{HoldDraft: q}})
+	reply, refusal, err := m.cfg.AskTenant(ctx, m.id.Tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_HoldDraft{HoldDraft: q}})
 	return reply.GetHeldDrafts().GetDrafts(), cmp.Or(err, refusal)
 }
 
-// Create begins a draft. The same request again finds the one that it made.
-func (d *Manager) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, principal, key string) (*nodev1.KnowledgeBaseReply, error) {
+// Create creates a draft. A retry with the same idempotency key returns the same draft.
+func (m *Manager) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, principal, key string) (*nodev1.KnowledgeBaseReply, error) {
 	if key != "" {
 		sum := sha256.Sum256([]byte(principal + "\x00" + key))
 		key = hex.EncodeToString(sum[:])
 	}
-	now := d.cfg.Now()
+	now := m.cfg.Now()
 	draft := &kb.Draft{ID: r.GetDraftId(), Name: r.GetDisplayName(), Key: key, Created: now,
 		Expires: now.Add(cmp.Or(min(r.GetTtl().AsDuration(), kb.MaxDraftLife), kb.DefaultDraftLife))}
 	if draft.ID == "" {
 		draft.ID = "d-" + strings.ToLower(cmp.Or(key, rand.Text()))[:10]
 	}
-	give, err := d.take(ctx)
+	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer give()
-	switch there, err := d.find(ctx, draft.ID); {
-	case err == nil && key != "" && there.Key == key:
-		return d.shown(there), nil
+	defer unlock()
+	switch existing, err := m.find(ctx, draft.ID); {
+	case err == nil && key != "" && existing.Key == key:
+		return m.draftReply(existing), nil
 	case err == nil:
-		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonDraftExists, "there is a draft %q", draft.ID)
+		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonDraftExists, "draft %q already exists", draft.ID)
 	case !kb.Is(err, kb.ReasonDraftNotFound):
 		return nil, err
 	}
-	if _, err := d.hold(ctx, draft.ID, draft.Expires); err != nil {
+	if _, err := m.registerDraft(ctx, draft.ID, draft.Expires); err != nil {
 		return nil, err
 	}
-	if err := d.save(ctx, draft); err != nil {
-		return nil, err // it counts until its time is over, or until it is made after all
+	if err := m.save(ctx, draft); err != nil {
+		return nil, err // the draft counts against the quota until it expires or a retry creates it
 	}
-	d.open[draft.ID] = draft
-	return d.shown(draft), nil
+	m.open[draft.ID] = draft
+	return m.draftReply(draft), nil
 }
 
-func (d *Manager) Get(ctx context.Context, r *granaryv1.GetDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
-	give, err := d.take(ctx)
+// Get returns a draft with its sources.
+func (m *Manager) Get(ctx context.Context, r *granaryv1.GetDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
+	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer give()
-	draft, err := d.find(ctx, ID(r.GetName()))
+	defer unlock()
+	draft, err := m.find(ctx, ID(r.GetName()))
 	if err != nil {
 		return nil, err
 	}
-	return d.shown(draft), nil
+	return m.draftReply(draft), nil
 }
 
-// List gives all drafts there are, without their sources.
-func (d *Manager) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
-	ids, err := d.hold(ctx, "", time.Time{})
+// List returns all drafts, without their sources.
+func (m *Manager) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
+	ids, err := m.registerDraft(ctx, "", time.Time{})
 	if err != nil {
 		return nil, err
 	}
-	give, err := d.take(ctx)
+	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer give()
+	defer unlock()
 	var drafts []*kb.Draft
 	for _, id := range ids {
-		draft, err := d.find(ctx, id)
+		draft, err := m.find(ctx, id)
 		switch {
 		case err == nil:
 			drafts = append(drafts, draft)
@@ -183,172 +186,142 @@ func (d *Manager) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) 
 	slices.SortFunc(drafts, func(a, b *kb.Draft) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID)) })
 	out := &granaryv1.ListDraftsResponse{}
 	for _, draft := range drafts {
-		out.Drafts = append(out.Drafts, d.draftProto(draft))
+		out.Drafts = append(out.Drafts, m.draftProto(draft))
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Drafts{Drafts: out}}, nil
 }
 
-// Add puts a source into a draft.
-func (d *Manager) Add(ctx context.Context, id string, s *kb.DraftSource, room int64) (*nodev1.KnowledgeBaseReply, error) {
-	give, err := d.take(ctx)
+// Add adds a source to a draft, or replaces the source that it matches. room is the tenant's
+// storage quota in bytes.
+func (m *Manager) Add(ctx context.Context, id string, s *kb.DraftSource, room int64) (*nodev1.KnowledgeBaseReply, error) {
+	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer give()
-	draft, err := d.find(ctx, id)
+	defer unlock()
+	draft, err := m.find(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	replaced, err := draft.Put(s, room)
 	if err == nil {
-		err = d.save(ctx, draft)
+		err = m.save(ctx, draft)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if replaced != nil {
-		d.leave(replaced)
+		m.markGarbage(replaced)
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftSource{DraftSource: &granaryv1.AddDraftSourceResponse{
-		Source: d.sourceProto(id, s), Replaced: replaced != nil}}}, nil
+		Source: m.sourceProto(id, s), Replaced: replaced != nil}}}, nil
 }
 
-func (d *Manager) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequest) (*nodev1.KnowledgeBaseReply, error) {
-	give, err := d.take(ctx)
+// Remove removes a source from a draft.
+func (m *Manager) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequest) (*nodev1.KnowledgeBaseReply, error) {
+	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer give()
-	draft, err := d.find(ctx, ID(r.GetName()))
+	defer unlock()
+	draft, err := m.find(ctx, ID(r.GetName()))
 	if err != nil {
 		return nil, err
 	}
-	gone, err := draft.Remove(wire.DocumentID(r.GetName()))
+	removed, err := draft.Remove(wire.DocumentID(r.GetName()))
 	if err == nil {
-		err = d.save(ctx, draft)
+		err = m.save(ctx, draft)
 	}
 	if err != nil {
 		return nil, err
 	}
-	d.leave(gone)
+	m.markGarbage(removed)
 	return wire.DoneReply(), nil
 }
 
 // Discard deletes a draft with its sources.
-func (d *Manager) Discard(ctx context.Context, r *granaryv1.DeleteDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
-	give, err := d.take(ctx)
+func (m *Manager) Discard(ctx context.Context, r *granaryv1.DeleteDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
+	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer give()
-	draft, err := d.find(ctx, ID(r.GetName()))
+	defer unlock()
+	draft, err := m.find(ctx, ID(r.GetName()))
 	if err == nil {
-		err = d.forget(ctx, draft)
+		err = m.deleteDraft(ctx, draft)
 	}
 	if err != nil {
 		return nil, err
 	}
-	d.leave(draft.Sources...)
+	m.markGarbage(draft.Sources...)
 	return wire.DoneReply(), nil
 }
 
-// forget takes a draft off the shelf, and has the tenant count it no more; if that fails,
-// its time ends it there.
-func (d *Manager) forget(ctx context.Context, draft *kb.Draft) error {
-	delete(d.open, draft.ID)
-	if err := d.store.drop(ctx, draft); err != nil {
+// deleteDraft deletes a draft from the store and unregisters it. If unregistering fails, the registration
+// expires.
+func (m *Manager) deleteDraft(ctx context.Context, draft *kb.Draft) error {
+	delete(m.open, draft.ID)
+	if err := m.store.drop(ctx, draft); err != nil {
 		return err
 	}
-	if _, err := d.hold(ctx, draft.ID, time.Time{}); err != nil {
-		d.cfg.Logger.Warn("a draft that is gone counts until its time is over", "grain", d.id.String(), "error", err)
+	if _, err := m.registerDraft(ctx, draft.ID, time.Time{}); err != nil {
+		m.cfg.Logger.Warn("failed to unregister a deleted draft; it counts against the quota until it expires", "grain", m.id.String(), "error", err)
 	}
 	return nil
 }
 
-// erase removes a draft with all it has, of a knowledge base that has no documents any more.
-func (d *Manager) erase(ctx context.Context, id string) error {
-	draft, err := d.find(ctx, id)
+// erase deletes a draft and its blobs. The knowledge base must have no documents that could own them.
+func (m *Manager) erase(ctx context.Context, id string) error {
+	draft, err := m.find(ctx, id)
 	switch {
 	case kb.Is(err, kb.ReasonDraftNotFound):
-		_, err = d.hold(ctx, id, time.Time{})
+		_, err = m.registerDraft(ctx, id, time.Time{})
 		return err
 	case err != nil:
 		return err
 	}
-	d.leave(draft.Sources...)
-	for _, blob := range d.TakeGarbage() {
-		if err := d.cfg.Blobs.DeleteBlob(ctx, d.id.Tenant, blob); err != nil {
+	m.markGarbage(draft.Sources...)
+	for _, blob := range m.TakeGarbage() {
+		if err := m.cfg.Blobs.DeleteBlob(ctx, m.id.Tenant, blob); err != nil {
 			return err
 		}
 	}
-	if err := d.store.drop(ctx, draft); err != nil {
+	if err := m.store.drop(ctx, draft); err != nil {
 		return err
 	}
-	_, err = d.hold(ctx, id, time.Time{})
+	_, err = m.registerDraft(ctx, id, time.Time{})
 	return err
 }
 
-// leave notes that sources are in no draft any more.
-func (d *Manager) leave(sources ...*kb.DraftSource) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// markGarbage queues the blobs of sources that no draft contains any more.
+func (m *Manager) markGarbage(sources ...*kb.DraftSource) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for _, s := range sources {
 		if s.Source.Blob != "" {
-			d.garbage = append(d.garbage, s.Source.Blob)
+			m.garbage = append(m.garbage, s.Source.Blob)
 		}
 		if s.Reading != nil && s.Reading.Blob != "" {
-			d.garbage = append(d.garbage, s.Reading.Blob)
+			m.garbage = append(m.garbage, s.Reading.Blob)
 		}
 	}
 }
 
-func (d *Manager) TakeGarbage() []string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	gone := d.garbage
-	d.garbage = nil
-	return gone
+// TakeGarbage returns and clears the list of blobs that no draft needs. The caller deletes those that no
+// document owns.
+func (m *Manager) TakeGarbage() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	removed := m.garbage
+	m.garbage = nil
+	return removed
 }
 
-// ID takes the id of a draft out of its name, or out of that of one of its sources.
-func ID(name string) string {
-	_, rest, _ := strings.Cut(name, "/drafts/")
-	id, _, _ := strings.Cut(rest, "/")
-	return id
-}
-
-func (d *Manager) draftName(id string) string { return wire.KBName(d.id.ID) + "/drafts/" + id }
-
-// shown is a draft as clients see it.
-func (d *Manager) shown(draft *kb.Draft) *nodev1.KnowledgeBaseReply {
-	out := d.draftProto(draft)
-	for _, s := range draft.Sources {
-		out.Sources = append(out.Sources, d.sourceProto(draft.ID, s))
-	}
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Draft{Draft: out}}
-}
-
-func (d *Manager) draftProto(draft *kb.Draft) *granaryv1.Draft {
-	return &granaryv1.Draft{Name: d.draftName(draft.ID), DisplayName: draft.Name, CreateTime: wire.Timestamp(draft.Created), ExpireTime: wire.Timestamp(draft.Expires),
-		SourceCount: int32(len(draft.Sources)), SizeBytes: draft.Size()}
-}
-
-func (d *Manager) sourceProto(draft string, s *kb.DraftSource) *granaryv1.DraftSource {
-	out := &granaryv1.DraftSource{Name: d.draftName(draft) + "/sources/" + s.ID, DisplayName: s.Name, Origin: cmp.Or(s.Origin, s.Source.URL),
-		DocumentId: s.Document, SizeBytes: s.Source.Size, Sha256: s.Source.SHA256, SourceUrl: s.Source.URL, MediaType: s.MediaType}
-	if r := s.Reading; r != nil {
-		out.Read = r.Error == nil
-		out.MediaType, out.Language, out.Title, out.Pages = cmp.Or(r.Content.MediaType, s.MediaType), r.Content.Language, r.Content.Title, int32(r.Content.Pages)
-		out.Warnings, out.TextBytes, out.Error = r.Content.Warnings, r.Text, wire.DocumentErrorProto(r.Error, time.Time{})
-	}
-	return out
-}
-
-// WithCaller gives a context that ends with the desk and with a caller's.
-func (d *Manager) WithCaller(caller context.Context) (context.Context, func()) {
-	ctx, cancel := context.WithCancel(d.ctx)
-	if end, ok := caller.Deadline(); ok {
-		ctx, cancel = context.WithDeadline(d.ctx, end)
+// WithCaller returns a context that ends when the manager is closed or the caller's context ends.
+func (m *Manager) WithCaller(caller context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(m.ctx)
+	if deadline, ok := caller.Deadline(); ok {
+		ctx, cancel = context.WithDeadline(m.ctx, deadline)
 	}
 	stop := context.AfterFunc(caller, cancel)
 	return ctx, func() {
@@ -357,52 +330,52 @@ func (d *Manager) WithCaller(caller context.Context) (context.Context, func()) {
 	}
 }
 
-// Guard turns a panic into an error: it costs one call.
-func (d *Manager) Guard(work func() (*nodev1.KnowledgeBaseReply, error)) (r *nodev1.KnowledgeBaseReply, err error) {
+// Guard runs work and converts a panic into an error, so that only one call fails.
+func (m *Manager) Guard(work func() (*nodev1.KnowledgeBaseReply, error)) (r *nodev1.KnowledgeBaseReply, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			d.cfg.Logger.Error("work on a draft crashed", "reason", p, "stack", string(debug.Stack()))
+			m.cfg.Logger.Error("draft operation panicked", "reason", p, "stack", string(debug.Stack()))
 			r, err = nil, grain.InternalError()
 		}
 	}()
 	return work()
 }
 
-// ReplyFor is what a caller hears of a result.
-func (d *Manager) ReplyFor(c grain.Call, r *nodev1.KnowledgeBaseReply, err error) (*nodev1.KnowledgeBaseReply, error) {
-	_, told := errors.AsType[*kb.Error](err)
+// ReplyFor converts the result of a draft operation into the reply to the caller.
+func (m *Manager) ReplyFor(c grain.Call, r *nodev1.KnowledgeBaseReply, err error) (*nodev1.KnowledgeBaseReply, error) {
+	_, isDomainError := errors.AsType[*kb.Error](err)
 	switch {
 	case err == nil:
 		return r, nil
-	case told && !grain.IsUnapplied(err):
+	case isDomainError && !grain.IsUnapplied(err):
 		return wire.ErrorReply(err), nil
 	case c.Context().Err() != nil:
 		return nil, c.Context().Err()
-	case d.ctx.Err() != nil:
+	case m.ctx.Err() != nil:
 		return nil, grain.MovedError()
 	case errors.Is(err, journal.ErrFull):
 		return wire.ErrorReply(kb.StoreFullError()), nil
 	}
-	d.cfg.Logger.Warn("drafts cannot be read or written", "grain", d.id.String(), "error", err)
-	return wire.ErrorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "drafts cannot be reached now; try again").After(time.Second)), nil
+	m.cfg.Logger.Warn("failed to read or write drafts", "grain", m.id.String(), "error", err)
+	return wire.ErrorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "drafts are temporarily unavailable; try again").After(time.Second)), nil
 }
 
-// EraseAll removes the drafts of a deleted knowledge base and their sources. No work on them may
-// be under way.
-func EraseAll(ctx context.Context, deps *Config, owner journal.Identity, scope journal.Scope) error {
-	d := NewManager(ctx, deps, owner, scope)
-	defer d.end()
-	ids, err := d.hold(ctx, "", time.Time{})
+// EraseAll deletes the drafts of a deleted knowledge base and their sources. No operation on them may be
+// in progress.
+func EraseAll(ctx context.Context, cfg *Config, owner journal.Identity, scope journal.Scope) error {
+	m := NewManager(ctx, cfg, owner, scope)
+	defer m.cancel()
+	ids, err := m.registerDraft(ctx, "", time.Time{})
 	for _, id := range ids {
 		if err == nil {
-			err = d.erase(ctx, id)
+			err = m.erase(ctx, id)
 		}
 	}
 	return err
 }
 
 // Context returns a context that ends when the manager is closed.
-func (d *Manager) Context() context.Context { return d.ctx }
+func (m *Manager) Context() context.Context { return m.ctx }
 
 // Close cancels all work on drafts.
-func (d *Manager) Close() { d.end() }
+func (m *Manager) Close() { m.cancel() }

@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Preview shows the text and the chunks of one source.
+// Preview returns the extracted text and a page of the chunks of one source.
 func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
 	at := int64(0)
 	if t := q.GetPageToken(); t != "" {
@@ -23,11 +23,11 @@ func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) 
 			return nil, wire.PageTokenError()
 		}
 	}
-	s, parsed, err := r.await(ctx, ID(q.GetName()), wire.DocumentID(q.GetName()))
+	s, parsed, err := r.awaitSource(ctx, ID(q.GetName()), wire.DocumentID(q.GetName()))
 	if err != nil {
 		return nil, err
 	}
-	opt, err := r.options(s)
+	opt, err := r.chunkOptions(s)
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) 
 		return nil, err
 	}
 	out := &granaryv1.PreviewDraftResponse{Source: r.sourceProto(ID(q.GetName()), s), ChunkCount: int32(len(chunks)),
-		Text: partOf(parsed.Text, q.GetTextOffset(), int(q.GetTextBytes())),
+		Text: sliceText(parsed.Text, q.GetTextOffset(), int(q.GetTextBytes())),
 		Chunking: wire.ConfigProto(kb.Config{Chunking: kb.ChunkingConfig{TargetWords: &opt.TargetWords, MaxWords: &opt.MaxWords,
 			OverlapSentences: &opt.OverlapSentences}}).GetChunking()}
 	from := min(int(at), len(chunks))
@@ -52,9 +52,10 @@ func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) 
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftPreview{DraftPreview: out}}, nil
 }
 
-// await gives a source with its text, or says that reading it takes longer.
-func (r *Reader) await(ctx context.Context, draft, id string) (*kb.DraftSource, *pipeline.Parsed, error) {
-	give, err := r.take(ctx)
+// awaitSource returns a source with its parsed text. It returns a retryable error if reading takes too
+// long.
+func (r *Reader) awaitSource(ctx context.Context, draft, id string) (*kb.DraftSource, *pipeline.Parsed, error) {
+	unlock, err := r.lock(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -63,19 +64,19 @@ func (r *Reader) await(ctx context.Context, draft, id string) (*kb.DraftSource, 
 	if err == nil {
 		s, err = d.Find(id)
 	}
-	give()
+	unlock()
 	if err != nil {
 		return nil, nil, err
 	}
-	x := r.begin(draft, s)
-	enough := time.NewTimer(patience(ctx))
-	defer enough.Stop()
+	x := r.startReading(draft, s)
+	timeout := time.NewTimer(readTimeout(ctx))
+	defer timeout.Stop()
 	select {
 	case <-x.done:
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
-	case <-enough.C:
-		return nil, nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonDraftReading, "the source is still being read; ask again").After(time.Second)
+	case <-timeout.C:
+		return nil, nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonDraftReading, "the source is still being read; try again").After(time.Second)
 	}
 	if x.err != nil {
 		return nil, nil, x.err
@@ -87,8 +88,8 @@ func (r *Reader) await(ctx context.Context, draft, id string) (*kb.DraftSource, 
 	return x.source, x.parsed, nil
 }
 
-// partOf is a part of a text that begins and ends between two characters.
-func partOf(text string, offset int64, most int) string {
+// sliceText returns at most limit bytes of text from offset, without splitting a character.
+func sliceText(text string, offset int64, limit int) string {
 	if offset >= int64(len(text)) {
 		return ""
 	}
@@ -96,5 +97,5 @@ func partOf(text string, offset int64, most int) string {
 	for from < len(text) && !utf8.RuneStart(text[from]) {
 		from++
 	}
-	return wire.Clip(text[from:], most)
+	return wire.Clip(text[from:], limit)
 }

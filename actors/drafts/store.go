@@ -13,24 +13,24 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// draftStore keeps the drafts of a knowledge base on the shelf: of each a head, and pages
-// with its sources, so that no value is large.
+// draftStore persists the drafts of a knowledge base in the TTL store. A draft is a head and pages of
+// sources, so that no value is large.
 type draftStore struct {
 	shelf  journal.Shelf
 	tenant string
 	uid    string
 	now    func() time.Time
-	stored map[string][][sha256.Size]byte // pages as they are there, by draft
+	stored map[string][][sha256.Size]byte // checksums of the stored pages, by draft
 }
 
-// draftHead is what is on the shelf under the name of a draft.
+// draftHead is the value stored under a draft's key.
 type draftHead struct {
 	kb.Draft
 	Pages int `json:"pages"`
 }
 
-// draftPage is about how many bytes a page has. One source may have more.
-const draftPage = 256 << 10
+// pageBytes is the target size of a page. A page with a single source may be larger.
+const pageBytes = 256 << 10
 
 func (s *draftStore) key(id string, page int) string {
 	if page == 0 {
@@ -39,7 +39,7 @@ func (s *draftStore) key(id string, page int) string {
 	return "draft/" + s.uid + "/" + id + "/" + strconv.Itoa(page)
 }
 
-// load reads a draft; a *kb.Error when there is none, or no whole one.
+// load reads a draft. It returns a *kb.Error if the draft is missing, expired or incomplete.
 func (s *draftStore) load(ctx context.Context, id string) (*kb.Draft, error) {
 	var head draftHead
 	if err := s.get(ctx, id, 0, &head); err != nil {
@@ -56,14 +56,14 @@ func (s *draftStore) load(ctx context.Context, id string) (*kb.Draft, error) {
 		}
 		d.Sources = append(d.Sources, sources...)
 	}
-	s.note(id, make([][sha256.Size]byte, head.Pages)) // to be written anew
+	s.setChecksums(id, make([][sha256.Size]byte, head.Pages)) // zero checksums: the next save rewrites every page
 	return d, nil
 }
 
 func (s *draftStore) get(ctx context.Context, id string, page int, to any) error {
 	data, err := s.shelf.GetShelf(ctx, s.tenant, s.key(id, page))
 	if errors.Is(err, journal.ErrNotFound) || errors.Is(err, journal.ErrCorrupt) {
-		return kb.NoDraft(id) // what cannot be read is lost, as all here may be
+		return kb.NoDraft(id) // drafts are not durable, so a corrupt one counts as lost
 	}
 	if err != nil {
 		return err
@@ -74,15 +74,15 @@ func (s *draftStore) get(ctx context.Context, id string, page int, to any) error
 	return nil
 }
 
-// save writes what is new of a draft: its head last, so that it never names a page that is
-// not there.
+// save writes the changed pages of a draft. It writes the head last, so that the head never refers to a
+// missing page.
 func (s *draftStore) save(ctx context.Context, d *kb.Draft) error {
 	pages, err := pagesOf(d.Sources)
 	if err != nil {
 		return err
 	}
-	left := d.Expires.Sub(s.now())
-	if left <= 0 {
+	ttl := d.Expires.Sub(s.now())
+	if ttl <= 0 {
 		return kb.NoDraft(d.ID)
 	}
 	stored := s.stored[d.ID]
@@ -91,16 +91,16 @@ func (s *draftStore) save(ctx context.Context, d *kb.Draft) error {
 		if sums[i] = sha256.Sum256(page); i < len(stored) && sums[i] == stored[i] {
 			continue
 		}
-		delete(s.stored, d.ID) // until all is written
-		if err := s.shelf.PutShelf(ctx, s.tenant, s.key(d.ID, i+1), page, left); err != nil {
+		delete(s.stored, d.ID) // the checksums are unknown until every write has succeeded
+		if err := s.shelf.PutShelf(ctx, s.tenant, s.key(d.ID, i+1), page, ttl); err != nil {
 			return err
 		}
 	}
 	head, err := json.Marshal(draftHead{Draft: *d, Pages: len(pages)})
 	if err != nil {
-		return fmt.Errorf("actors: encode a draft: %w", err)
+		return fmt.Errorf("encode draft: %w", err)
 	}
-	if err := s.shelf.PutShelf(ctx, s.tenant, s.key(d.ID, 0), head, left); err != nil {
+	if err := s.shelf.PutShelf(ctx, s.tenant, s.key(d.ID, 0), head, ttl); err != nil {
 		return err
 	}
 	for page := len(pages) + 1; page <= len(stored); page++ {
@@ -108,26 +108,26 @@ func (s *draftStore) save(ctx context.Context, d *kb.Draft) error {
 			return err
 		}
 	}
-	s.note(d.ID, sums)
+	s.setChecksums(d.ID, sums)
 	return nil
 }
 
-func (s *draftStore) note(id string, sums [][sha256.Size]byte) {
+func (s *draftStore) setChecksums(id string, sums [][sha256.Size]byte) {
 	if s.stored == nil {
 		s.stored = make(map[string][][sha256.Size]byte)
 	}
 	s.stored[id] = sums
 }
 
-// pagesOf encodes sources, several to a page.
+// pagesOf encodes sources as JSON arrays of about pageBytes each.
 func pagesOf(sources []*kb.DraftSource) (pages [][]byte, err error) {
 	var page []byte
 	for _, s := range sources {
 		data, err := json.Marshal(s)
 		if err != nil {
-			return nil, fmt.Errorf("actors: encode a source of a draft: %w", err)
+			return nil, fmt.Errorf("encode draft source: %w", err)
 		}
-		if len(page) > 0 && len(page)+len(data) > draftPage {
+		if len(page) > 0 && len(page)+len(data) > pageBytes {
 			pages, page = append(pages, append(page, ']')), nil
 		}
 		sep := byte(',')

@@ -14,38 +14,40 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// Build makes what a generation shows of a document, from the version that searches see.
+// Build reindexes one document for a generation, from the document's live version.
 type Build struct {
 	Job
 	Generation kb.Generation
-	Serving    bool       // it is the one that serves, and the document is found by its words only
-	Begun      *Rechunked // by an earlier run; nil: nothing
-	NewAttempt string     // attempt for chunks cut anew
-	kept       *kb.DocumentError
+	Serving    bool              // Generation is the serving one, in which the document has no vectors yet
+	Begun      *Rechunked        // chunks stored by an earlier run; nil: none
+	NewAttempt string            // attempt ID to use if the document is rechunked
+	rechunkErr *kb.DocumentError // why the document keeps its current chunks
 	Cancel     context.CancelFunc
 }
 
-// Rechunked is a version that was cut anew, and is not embedded yet.
+// Rechunked is a version whose new chunks are stored but not embedded yet.
 type Rechunked struct {
 	Generation int64
-	From       string // attempt of the version that searches see
+	From       string // attempt of the live version
 	Attempt    string
 	content    kb.Content
 }
 
+// BuildResult is the outcome of [Build.Run]. Event and Segment are valid only if Err is nil.
 type BuildResult struct {
 	Build   *Build
 	Event   *kb.DocumentBuilt
-	Segment *search.Segment // of the generation that serves
-	Begun   *Rechunked
+	Segment *search.Segment // set if the generation is the serving one
+	Begun   *Rechunked      // for the next run to resume from
 	Err     error
 }
 
-// Matches reports whether a document still has what is being built from.
+// Matches reports whether the build's source version is still the document's live version.
 func (b *Build) Matches(d *kb.Document) bool {
 	return d != nil && d.State != kb.StateDeleting && d.Live != nil && d.Live.Attempt == b.Doc.Live.Attempt
 }
 
+// Run performs the build. It returns a panic as an error.
 func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	m = &BuildResult{Build: b}
 	defer func() {
@@ -54,7 +56,7 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 			m.Err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}
 	}()
-	if m.Err = b.cut(ctx); m.Err != nil {
+	if m.Err = b.rechunk(ctx); m.Err != nil {
 		return m
 	}
 	live := *b.Doc.Live
@@ -75,10 +77,10 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	live.Chunks, live.Embedded, live.Generation = len(rows), true, b.Generation.ID
 	live.Model, live.Vectors = b.Model.Name(), b.Generation.Vectors
 	embeddings, err := b.embedAll(ctx, rows, live.Title, live.Attempt)
-	refused := withoutVectors(embeddings)
+	refused := refusedChunksWarning(embeddings)
 	if err == nil && b.Vectors != "" {
-		if err = b.putBeside(ctx, live, embeddings); err == nil {
-			embeddings = make([]pipeline.Embedding, len(rows)) // the index has words only
+		if err = b.putGenerationPoints(ctx, live, embeddings); err == nil {
+			embeddings = make([]pipeline.Embedding, len(rows)) // the local index gets keywords only
 		}
 	}
 	if err == nil && b.Serving {
@@ -87,28 +89,28 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	if err == nil && refused != "" && !slices.Contains(live.Warnings, refused) {
 		live.Warnings = append(slices.Clip(live.Warnings), refused)
 	}
-	m.Event = &kb.DocumentBuilt{ID: b.Doc.ID, Generation: b.Generation.ID, From: b.Doc.Live.Attempt, Live: live, Kept: b.kept}
+	m.Event = &kb.DocumentBuilt{ID: b.Doc.ID, Generation: b.Generation.ID, From: b.Doc.Live.Attempt, Live: live, Kept: b.rechunkErr}
 	m.Err = err
 	return m
 }
 
-// cut reads the source again and cuts it as the generation wants it, unless that is done. A
-// source of which that gives nothing keeps the chunks that it has.
-func (b *Build) cut(ctx context.Context) error {
+// rechunk parses the source again and stores chunks with the generation's settings, if that is needed. If
+// the source fails permanently or yields no text, the document keeps its current chunks.
+func (b *Build) rechunk(ctx context.Context) error {
 	if b.Begun != nil || b.Serving || b.Generation.Chunking == nil {
 		return nil
 	}
 	live := b.Doc.Live
 	parsed, chunks, err := b.parse(ctx, kb.Source{Blob: live.Blob, Size: b.Doc.Source.Size})
 	if err == nil && len(chunks) == 0 {
-		err = &pipeline.Error{Stage: "parse", Reason: reasonNoText, Message: "no text was found in it when it was read again"}
+		err = &pipeline.Error{Stage: "parse", Reason: reasonNoText, Message: "no text was found when the source was parsed again"}
 	}
 	if err != nil {
 		why := DocumentError(err)
 		if ctx.Err() != nil || why.Retryable {
 			return err
 		}
-		b.kept = &why
+		b.rechunkErr = &why
 		return nil
 	}
 	r := &Rechunked{Generation: b.Generation.ID, From: live.Attempt, Attempt: b.NewAttempt, content: ContentOf(parsed)}
@@ -116,18 +118,18 @@ func (b *Build) cut(ctx context.Context) error {
 	defer ended()
 	attempt := journal.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: r.Attempt}
 	if err := b.Pipeline.Chunks.PutChunks(ctx, b.Fence, attempt, chunkRows(chunks, r.content.Title, b.Model.Name())); err != nil {
-		_, left := b.Pipeline.Chunks.DeleteAttempts(context.WithoutCancel(ctx), b.Scope, []string{r.Attempt})
-		return errors.Join(err, left)
+		_, cleanupErr := b.Pipeline.Chunks.DeleteAttempts(context.WithoutCancel(ctx), b.Scope, []string{r.Attempt})
+		return errors.Join(err, cleanupErr)
 	}
 	b.Begun = r
 	return nil
 }
 
-// reasonNoText is why a document keeps its chunks although it can be read.
+// reasonNoText is the reason why a document keeps its chunks when its source parses but has no text.
 const reasonNoText = "NO_TEXT"
 
-// putBeside writes the vectors into the store that the generation has them in.
-func (b *Build) putBeside(ctx context.Context, live kb.Live, embeddings []pipeline.Embedding) error {
+// putGenerationPoints writes the vectors to the generation's external vector store.
+func (b *Build) putGenerationPoints(ctx context.Context, live kb.Live, embeddings []pipeline.Embedding) error {
 	store, err := storeio.RequireVectorStore(b.Pipeline.Vectors)
 	if err != nil {
 		return err
@@ -137,7 +139,7 @@ func (b *Build) putBeside(ctx context.Context, live kb.Live, embeddings []pipeli
 	return w.Write(ctx, PointsOf(embeddings))
 }
 
-// embedAll embeds all chunks, and makes way between two batches for documents that people add.
+// embedAll embeds all chunks. Between batches it yields to newly added documents.
 func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attempt string) ([]pipeline.Embedding, error) {
 	embeddings := make([]pipeline.Embedding, len(rows))
 	for from := 0; from < len(rows); from += EmbedBatch {
@@ -145,13 +147,13 @@ func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attem
 			return nil, ErrYielded
 		}
 		to := min(from+EmbedBatch, len(rows))
-		if _, err := b.embed(ctx, rows[from:to], embeddings[from:to], title); err != nil {
+		if _, err := b.embedBatch(ctx, rows[from:to], embeddings[from:to], title); err != nil {
 			return nil, err
 		}
 	}
 	_, embedded, err := b.Pipeline.Chunks.CountChunks(ctx, b.Scope, attempt, b.Model.Name())
 	if err == nil && embedded != len(rows) {
-		err = vectorsMissing(embedded, len(rows))
+		err = vectorsMissingError(embedded, len(rows))
 	}
 	return embeddings, err
 }

@@ -8,202 +8,143 @@ import (
 	"granary.dev/granary/internal/pipeline/embed"
 )
 
-// paces are what the work on documents takes of this node, as it turned out. Whoever works has
-// a stopwatch, and what all of them show adds up to the time that passed, so that it does not
-// matter what ran beside it.
-type paces struct {
-	mu   sync.Mutex
-	of   map[paceKey]*Pace
-	used map[string]time.Time // models, and media types of what was read for drafts
-	Work common
+// costModel learns from completed work how long document processing takes on this node. All work is
+// timed against one shared clock, so that the samples add up to the elapsed time whatever ran concurrently.
+type costModel struct {
+	clock sharedClock
+
+	mu       sync.Mutex
+	curves   map[costKey]*costCurve
+	lastUsed map[string]time.Time // by embedding model, and by the media type of draft sources
 }
 
-// paceKey tells what one document takes alone from what each of several takes: two processors do
-// not always do twice as much as one.
-type paceKey struct {
-	model   string
-	part    Part
-	several bool
+// costKey separates work that ran alone from concurrent work, because two CPUs do not always
+// have twice the throughput of one.
+type costKey struct {
+	model      string
+	phase      phase
+	concurrent bool
 }
 
-// Part is a part of the work on a document, beside reading its source.
-type Part uint8
+// phase is a part of a run with its own cost curve. Parsing has none: it is measured for each source.
+type phase uint8
 
 const (
-	PartWords   Part = iota // chunks are stored, and found by their words
-	PartVectors             // a batch is embedded and stored
-	PartRest                // all else of a run
+	phaseKeywords phase = iota // storing the chunks and building the keyword index
+	phaseEmbed                 // embedding and storing one batch
+	phaseOverhead              // the rest of a run
 )
 
-// LearnPace notes what a part took: of so many chunks, with so many pieces in all.
-func (d *Pipeline) LearnPace(model string, of Part, chunks, pieces int, l lap, guess bool) {
-	p := d.Paces
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if of == PartVectors && p.used[model].IsZero() {
-		p.used[model] = time.Now() // it may have been loaded for that
-		return
-	}
-	key := paceKey{model, of, l.several()}
-	known := p.of[key]
-	switch {
-	case pieces == 0:
-		return
-	case known == nil:
-		known = &Pace{Guessed: guess}
-		p.of[key] = known
-	case guess && !known.Guessed:
-		return
-	}
-	known.learn(chunks, float64(pieces), float64(l.Cost(d.AtATime())), guess)
+func newCostModel() *costModel {
+	return &costModel{curves: make(map[costKey]*costCurve), lastUsed: make(map[string]time.Time)}
 }
 
-// KnownPace gives what is known; nil: nothing.
-func (d *Pipeline) KnownPace(model string, of Part, several bool) *Pace {
-	d.Paces.mu.Lock()
-	defer d.Paces.mu.Unlock()
-	known := d.Paces.of[paceKey{model, of, several}]
-	if known == nil {
+// recordCost adds a sample from a document's run to the cost model.
+func (j *Job) recordCost(p phase, chunks, units int, s sample) {
+	j.Pipeline.costs.record(costKey{j.Model.Name(), p, s.isConcurrent()}, chunks, units, s.cost(j.Pipeline.parallelism()), false)
+}
+
+// parallelism returns how many tasks of one tenant run at a time on this node.
+func (p *Pipeline) parallelism() int { return p.EmbedSlots.TenantSlots() }
+
+// record adds a measurement. units are tokens for phaseEmbed, and chunks otherwise. A calibration
+// measurement is ignored once real documents have been measured.
+func (m *costModel) record(key costKey, chunks, units int, took time.Duration, calibration bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if key.phase == phaseEmbed && m.lastUsed[key.model].IsZero() {
+		m.lastUsed[key.model] = time.Now() // the first batch may include loading the model
+		return
+	}
+	curve := m.curves[key]
+	switch {
+	case units == 0:
+		return
+	case curve == nil:
+		curve = &costCurve{calibratedOnly: calibration}
+		m.curves[key] = curve
+	case calibration && !curve.calibratedOnly:
+		return
+	}
+	curve.add(chunks, float64(units), float64(took), calibration)
+}
+
+// curve returns a copy of a curve, or nil if it has no measurements.
+func (m *costModel) curve(key costKey) *costCurve {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	curve := m.curves[key]
+	if curve == nil {
 		return nil
 	}
-	now := *known
-	return &now
+	snapshot := *curve
+	return &snapshot
 }
 
-// AtATime is how many units of a tenant run at a time on this node, see [Scheduler].
-func (d *Pipeline) AtATime() int { return d.EmbedSlots.TenantSlots() }
+// parserWarmFor is how long a parse worker keeps what it loaded for a media type.
+const parserWarmFor = time.Minute
 
-// parserKept is how long a parser keeps what it has loaded to read files of a kind.
-const parserKept = time.Minute
-
-// Loaded tells whether a file of this type was read a moment ago, and notes that one was.
-func (p *paces) Loaded(mediaType string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// touchParser records that a file of this type was parsed, and reports whether the parser was warm.
+func (m *costModel) touchParser(mediaType string) (wasWarm bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	now := time.Now()
-	before := p.used[mediaType]
-	p.used[mediaType] = now
-	return !before.IsZero() && now.Sub(before) < parserKept
+	before := m.lastUsed[mediaType]
+	m.lastUsed[mediaType] = now
+	return !before.IsZero() && now.Sub(before) < parserWarmFor
 }
 
-// Pace is what a part takes by its size, on a processor of its own: some time whatever the size,
-// and some for each piece. Two averages tell both.
-type Pace struct {
-	Few, Many average
-	Guessed   bool // nothing but some texts of a draft told it
+// costCurve is the time that a phase takes on a dedicated CPU: a fixed cost plus a cost per unit.
+// It is the line through the averages of small and of large inputs.
+type costCurve struct {
+	small, large   movingAverage
+	calibratedOnly bool // no real document has been measured
 }
 
-type average struct{ N, pieces, time float64 }
+type movingAverage struct{ n, units, time float64 }
 
-func (p *Pace) learn(chunks int, pieces, took float64, guess bool) {
-	a := &p.Few
+func (c *costCurve) add(chunks int, units, took float64, calibration bool) {
+	a := &c.small
 	if chunks > EmbedBatch/2 {
-		a = &p.Many
+		a = &c.large
 	}
-	p.Guessed = p.Guessed && guess
-	const last = 16 // times that count
-	a.N = min(a.N+1, last)
-	a.pieces += (pieces - a.pieces) / a.N
-	a.time += (took - a.time) / a.N
+	c.calibratedOnly = c.calibratedOnly && calibration
+	const window = 16 // samples
+	a.n = min(a.n+1, window)
+	a.units += (units - a.units) / a.n
+	a.time += (took - a.time) / a.n
 }
 
-// At gives the time of what is done some times, with so many pieces in all.
-func (p *Pace) At(times, pieces float64) time.Duration {
-	few, many := p.Few, p.Many
+// predict returns the time of a number of calls that process this many units in total.
+func (c *costCurve) predict(calls, units float64) time.Duration {
+	small, large := c.small, c.large
 	switch {
-	case many.N == 0:
-		many = few
-	case few.N > 0 && many.pieces > few.pieces:
-		perPiece := max(0, (many.time-few.time)/(many.pieces-few.pieces))
-		if each := few.time - perPiece*few.pieces; each > 0 {
-			return time.Duration(each*times + perPiece*pieces)
+	case large.n == 0:
+		large = small
+	case small.n > 0 && large.units > small.units:
+		perUnit := max(0, (large.time-small.time)/(large.units-small.units))
+		if fixed := small.time - perUnit*small.units; fixed > 0 {
+			return time.Duration(fixed*calls + perUnit*units)
 		}
 	}
-	return time.Duration(many.time / many.pieces * pieces)
+	return time.Duration(large.time / large.units * units)
 }
 
-// common is a clock whose time is shared by all who look at it while they work.
-type common struct {
-	mu    sync.Mutex
-	users int
-	last  time.Time
-	time  time.Duration
-}
-
-// read gives the time, and changes how many share what comes.
-func (c *common) read(change int) time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	now := time.Now()
-	if c.users > 0 {
-		c.time += now.Sub(c.last) / time.Duration(c.users)
-	}
-	c.last, c.users = now, c.users+change
-	return c.time
-}
-
-// lap is what a stopwatch measured: the time that passed, and the part in it of who has the watch.
-type lap struct{ Wall, share time.Duration }
-
-// several tells whether others worked at the same time.
-func (l lap) several() bool { return 2*l.Wall > 3*l.share }
-
-// Cost is what it took on a processor of its own. Those who are more than run at a time have waited
-// for each other.
-func (l lap) Cost(atATime int) time.Duration { return min(l.Wall, l.share*time.Duration(atATime)) }
-
-// Stopwatch measures work in laps. It stands while its owner waits for a turn. A nil one measures
-// nothing.
-type Stopwatch struct {
-	Of    *common
-	runs  bool
-	since time.Time
-	from  time.Duration // of the common time
-	lap   lap
-}
-
-func (w *Stopwatch) Start() {
-	if w != nil && !w.runs {
-		w.runs, w.since, w.from = true, time.Now(), w.Of.read(1)
-	}
-}
-
-func (w *Stopwatch) Stop() {
-	if w != nil && w.runs {
-		w.runs = false
-		w.lap.share += w.Of.read(-1) - w.from
-		w.lap.Wall += time.Since(w.since)
-	}
-}
-
-// Next ends a lap.
-func (w *Stopwatch) Next() (l lap) {
-	if w == nil {
-		return lap{}
-	}
-	if w.runs {
-		w.Stop()
-		defer w.Start()
-	}
-	l, w.lap = w.lap, lap{}
-	return l
-}
-
-func SumPieces(in []embed.Input) (n int) {
+func totalTokens(in []embed.Input) (n int) {
 	for _, i := range in {
-		n += PiecesOf(i.Text)
+		n += EstimateTokens(i.Text)
 	}
 	return n
 }
 
-// PiecesOf is about how many tokens a model makes of a text, which is what its time goes
-// by: code has half as many again to a byte as prose.
-func PiecesOf(text string) (n int) {
-	const letters = 6 // of a word, to a token
+// EstimateTokens approximates the token count of a text. Embedding time depends on tokens, not bytes:
+// source code has about 50% more tokens per byte than prose.
+func EstimateTokens(text string) (n int) {
+	const letters = 6 // letters per token within a word
 	run, lower := 0, false
 	for _, r := range text {
 		switch {
-		case r >= 'a' && r <= 'z': // as most are
+		case r >= 'a' && r <= 'z': // fast path
 			if run%letters == 0 {
 				n++
 			}
@@ -212,7 +153,7 @@ func PiecesOf(text string) (n int) {
 		case unicode.IsSpace(r):
 			run = 0
 			continue
-		case !unicode.IsLetter(r): // a digit or a sign
+		case !unicode.IsLetter(r): // a digit or punctuation
 			n, run = n+1, 0
 			continue
 		case unicode.IsUpper(r) && lower:
@@ -222,7 +163,7 @@ func PiecesOf(text string) (n int) {
 			n++
 		}
 		run, lower = run+1, unicode.IsLower(r)
-		if r >= 0x0370 { // beyond Latin letters tokens are short
+		if r >= 0x0370 { // non-Latin scripts have shorter tokens
 			run += 2
 		}
 	}

@@ -20,14 +20,13 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// EmbedBatch is how many chunks are embedded between two checkpoints, and so how many a crash
-// has embedded twice.
+// EmbedBatch is the number of chunks embedded between two checkpoints. A crash repeats at most one batch.
 const EmbedBatch = 20
 
-// finish embeds what is not embedded yet, checks that the attempt is whole and
-// reports it, or makes way between two batches.
-func (j *Job) finish(ctx context.Context, rows []journal.Chunk, content kb.Content) (err error) {
-	ctx, span := j.stageSpan(ctx, spanVectors)
+// embedAndIndex embeds the chunks that have no vectors, verifies that the attempt is complete, and reports
+// it. It returns [ErrYielded] if it yields its permit between batches.
+func (j *Job) embedAndIndex(ctx context.Context, rows []journal.Chunk, content kb.Content) (err error) {
+	ctx, span := j.startStageSpan(ctx, spanVectors)
 	span.Number("chunks", len(rows))
 	defer func() { span.End(failureOf(ctx, err)) }()
 	model := j.Model.Name()
@@ -43,26 +42,40 @@ func (j *Job) finish(ctx context.Context, rows []journal.Chunk, content kb.Conte
 			return ErrYielded
 		}
 		to := min(from+EmbedBatch, len(rows))
-		j.stage(kb.StateEmbedding, float64(from)/float64(len(rows)))
-		j.share = float64(from) / float64(len(rows))
-		j.rest()
-		fresh, err := j.embed(ctx, rows[from:to], embeddings[from:to], content.Title)
+		j.reportStage(kb.StateEmbedding, float64(from)/float64(len(rows)))
+		j.fraction = float64(from) / float64(len(rows))
+		j.addOverhead()
+		computed, err := j.embedBatch(ctx, rows[from:to], embeddings[from:to], content.Title)
 		if err != nil {
 			return err
 		}
-		if len(fresh) > 0 {
-			j.Pipeline.LearnPace(j.Model.Name(), PartVectors, len(fresh), SumPieces(fresh), j.watch.Next(), false)
+		if len(computed) > 0 {
+			j.recordCost(phaseEmbed, len(computed), totalTokens(computed), j.watch.takeSample())
 		}
 	}
-	j.stage(kb.StateIndexing, 0)
-	if _, report.Embedded, err = j.Pipeline.Chunks.CountChunks(ctx, j.Scope, j.Doc.Attempt, model); err != nil {
+	if err := j.index(ctx, report, rows, embeddings); err != nil {
+		return err
+	}
+	j.Report(report)
+	j.addOverhead()
+	j.recordCost(phaseOverhead, len(rows), len(rows), j.overhead)
+	j.Pipeline.ObserveStep(ctx, StepDocument, j.began)
+	return nil
+}
+
+// index verifies that all vectors are stored, writes them to the external vector store if there is
+// one, and completes the report.
+func (j *Job) index(ctx context.Context, report *IndexedReport, rows []journal.Chunk, embeddings []pipeline.Embedding) (err error) {
+	content := report.Content
+	j.reportStage(kb.StateIndexing, 0)
+	if _, report.Embedded, err = j.Pipeline.Chunks.CountChunks(ctx, j.Scope, j.Doc.Attempt, report.Model); err != nil {
 		return err
 	}
 	if report.Embedded != len(rows) {
-		// Somebody collected vectors between two steps; the next run makes them again.
-		return vectorsMissing(report.Embedded, len(rows))
+		// Vectors were garbage-collected during the run. The next run embeds them again.
+		return vectorsMissingError(report.Embedded, len(rows))
 	}
-	if refused := withoutVectors(embeddings); refused != "" {
+	if refused := refusedChunksWarning(embeddings); refused != "" {
 		report.Content.Warnings = append(slices.Clip(content.Warnings), refused)
 	}
 	if j.Vectors != "" {
@@ -71,30 +84,25 @@ func (j *Job) finish(ctx context.Context, rows []journal.Chunk, content kb.Conte
 			return err
 		}
 		j.Pipeline.ObserveStep(ctx, StepIndex, start)
-		embeddings = make([]pipeline.Embedding, len(rows)) // the index has words only
+		embeddings = make([]pipeline.Embedding, len(rows)) // the local index gets keywords only
 	}
-	if report.Segment, err = j.segment(content, rows, embeddings); err != nil {
-		return err
-	}
-	j.Report(report)
-	j.rest()
-	j.Pipeline.LearnPace(j.Model.Name(), PartRest, len(rows), len(rows), j.other, false)
-	j.Pipeline.ObserveStep(ctx, StepDocument, j.began)
-	return nil
+	report.Segment, err = j.buildSegment(content, rows, embeddings)
+	return err
 }
 
-// rest adds the lap to what has no pace of its own.
-func (j *Job) rest() {
-	l := j.watch.Next()
-	j.other.Wall, j.other.share = j.other.Wall+l.Wall, j.other.share+l.share
+// addOverhead counts the time since the last sample as overhead.
+func (j *Job) addOverhead() {
+	l := j.watch.takeSample()
+	j.overhead.wall, j.overhead.share = j.overhead.wall+l.wall, j.overhead.share+l.share
 }
 
-func vectorsMissing(embedded, all int) error {
-	return &pipeline.Error{Stage: "index", Reason: "VECTORS_MISSING", Retryable: true, Message: fmt.Sprintf("%d of %d embeddings are stored", embedded, all)}
+func vectorsMissingError(embedded, all int) error {
+	return &pipeline.Error{Stage: "index", Reason: "VECTORS_MISSING", Retryable: true, Message: fmt.Sprintf("only %d of %d embeddings are stored", embedded, all)}
 }
 
-// withoutVectors names the chunks that the embedding service refused.
-func withoutVectors(e []pipeline.Embedding) string {
+// refusedChunksWarning returns a warning that lists the chunks that the embedder refused, or "". The text
+// is stored with documents, and a [Build] compares it to avoid duplicates.
+func refusedChunksWarning(e []pipeline.Embedding) string {
 	const named = 10
 	var list []string
 	n := 0
@@ -115,11 +123,11 @@ func withoutVectors(e []pipeline.Embedding) string {
 	return "found by words only, since the embedding model refuses them: chunks " + strings.Join(list, ", ")
 }
 
-// ErrYielded ends a run that goes on later.
-var ErrYielded = errors.New("actors: another document goes first")
+// ErrYielded ends a run that gave up its permit to a more urgent document. The run resumes later.
+var ErrYielded = errors.New("ingest: yielded to another document")
 
-// segment is the attempt's whole index; the words are analysed once.
-func (j *Job) segment(content kb.Content, rows []journal.Chunk, e []pipeline.Embedding) (*search.Segment, error) {
+// buildSegment builds the attempt's index segment. It reuses the keyword index if the job has one.
+func (j *Job) buildSegment(content kb.Content, rows []journal.Chunk, e []pipeline.Embedding) (*search.Segment, error) {
 	if j.Chunked != nil {
 		return j.Chunked.Words.WithVectors(e)
 	}
@@ -127,9 +135,9 @@ func (j *Job) segment(content kb.Content, rows []journal.Chunk, e []pipeline.Emb
 		storeio.SegmentDoc(j.Doc, j.Doc.Version, j.Doc.Attempt, content, storeio.PipelineChunks(rows), e)})
 }
 
-// embed fills embeddings for one batch, from the checkpoint where it can, and
-// extends the checkpoint by what it had to compute, which it returns.
-func (j *Job) embed(ctx context.Context, rows []journal.Chunk, out []pipeline.Embedding, title string) (in []embed.Input, err error) {
+// embedBatch fills out with the embeddings of one batch. It reuses stored vectors, and embeds and stores
+// the rest. It returns the inputs that it had to embed.
+func (j *Job) embedBatch(ctx context.Context, rows []journal.Chunk, out []pipeline.Embedding, title string) (in []embed.Input, err error) {
 	model := j.Model.Name()
 	hashes := make([]string, len(rows))
 	for i, r := range rows {
@@ -140,20 +148,20 @@ func (j *Job) embed(ctx context.Context, rows []journal.Chunk, out []pipeline.Em
 		return nil, err
 	}
 	var missing []string
-	asked := make(map[string]bool)
+	queued := make(map[string]bool)
 	for _, r := range rows {
-		if _, ok := known[r.Hash]; !ok && !asked[r.Hash] {
-			asked[r.Hash] = true
+		if _, ok := known[r.Hash]; !ok && !queued[r.Hash] {
+			queued[r.Hash] = true
 			missing = append(missing, r.Hash)
 			in = append(in, embed.Input{Text: chunk.EmbedText(storeio.PipelineChunk(r), title), Language: r.Language})
 		}
 	}
 	if len(in) > 0 {
-		fresh, err := j.compute(ctx, model, in, missing)
+		computed, err := j.embedAndStore(ctx, model, in, missing)
 		if err != nil {
 			return nil, err
 		}
-		for _, v := range fresh {
+		for _, v := range computed {
 			known[v.Hash] = v
 		}
 	}
@@ -164,62 +172,61 @@ func (j *Job) embed(ctx context.Context, rows []journal.Chunk, out []pipeline.Em
 	return in, nil
 }
 
-// compute embeds under a processing slot and stores what it got, also when
-// only a part of the batch succeeded.
-func (j *Job) compute(ctx context.Context, model string, in []embed.Input, hashes []string) ([]journal.Vectors, error) {
-	if err := j.count(ctx); err != nil {
+// embedAndStore embeds texts and stores the vectors, even if only part of the batch succeeded.
+func (j *Job) embedAndStore(ctx context.Context, model string, in []embed.Input, hashes []string) ([]journal.Vectors, error) {
+	if err := j.awaitRateLimit(ctx); err != nil {
 		return nil, err
 	}
-	got, embedErr := j.passages(ctx, in)
-	fresh := make([]journal.Vectors, len(got))
+	got, embedErr := j.embedWithSlot(ctx, in)
+	computed := make([]journal.Vectors, len(got))
 	for i, e := range got {
-		fresh[i] = journal.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: journal.Rounded(e.Vectors)}
+		computed[i] = journal.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: journal.Rounded(e.Vectors)}
 	}
-	if len(fresh) > 0 {
-		if err := j.Pipeline.Chunks.PutVectors(context.WithoutCancel(ctx), j.Fence, j.Scope, model, fresh); err != nil {
+	if len(computed) > 0 {
+		if err := j.Pipeline.Chunks.PutVectors(context.WithoutCancel(ctx), j.Fence, j.Scope, model, computed); err != nil {
 			return nil, err
 		}
 		j.progressed = true
 	}
-	return fresh, embedErr
+	return computed, embedErr
 }
 
-// passages embeds under a slot, which others may have in between.
-func (j *Job) passages(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
+// embedWithSlot embeds texts while holding a slot. The embedder may yield the slot during a long batch.
+func (j *Job) embedWithSlot(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
 	if service, ok := j.Model.Embedder.(*embed.Remote); ok {
-		return j.together(ctx, &service.Batches, in)
+		return j.embedCoalesced(ctx, &service.Batches, in)
 	}
-	release, err := j.acquire(ctx, j.Pipeline.EmbedSlots, j.embedding(in))
+	release, err := j.acquireSlot(ctx, j.Pipeline.EmbedSlots, j.embedWork(in))
 	if err != nil {
 		return nil, err
 	}
-	got, err := j.askEmbedder(embed.WithTurns(ctx, func(ctx context.Context) (err error) {
+	got, err := j.callEmbedder(embed.WithTurns(ctx, func(ctx context.Context) (err error) {
 		release()
-		release, err = j.acquire(ctx, j.Pipeline.EmbedSlots, j.embedding(in))
+		release, err = j.acquireSlot(ctx, j.Pipeline.EmbedSlots, j.embedWork(in))
 		return err
 	}), in)
-	if release != nil { // else the wait for the next turn was ended
+	if release != nil { // nil if the wait to reacquire the slot was canceled
 		release()
 	}
 	return got, err
 }
 
-// together shares a request with other documents of the knowledge base. Its time is on the watch of
-// the one that sends it.
-func (j *Job) together(ctx context.Context, batches *embed.Batches, in []embed.Input) ([]pipeline.Embedding, error) {
-	j.watch.Stop()
-	defer j.watch.Start()
+// embedCoalesced combines the texts into one request with those of other documents of the knowledge base.
+// The request's time is charged to the run that sends it.
+func (j *Job) embedCoalesced(ctx context.Context, batches *embed.Batches, in []embed.Input) ([]pipeline.Embedding, error) {
+	j.watch.stop()
+	defer j.watch.start()
 	return batches.Embed(ctx, embed.Part{Group: j.Scope, Texts: in, Most: EmbedBatch,
 		Turn: func(ctx context.Context) (func(), error) {
-			return j.Pipeline.EmbedSlots.Acquire(ctx, j.Scope.Tenant, j.KB, j.MaxSlots, j.embedding(in))
+			return j.Pipeline.EmbedSlots.Acquire(ctx, j.Scope.Tenant, j.KB, j.MaxSlots, j.embedWork(in))
 		},
 		Embed: func(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
-			j.watch.Start()
-			return j.askEmbedder(ctx, in)
+			j.watch.start()
+			return j.callEmbedder(ctx, in)
 		}})
 }
 
-func (j *Job) askEmbedder(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
+func (j *Job) callEmbedder(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
 	start := time.Now()
 	within, span := tracing.Start(ctx, "embed")
 	span.Number("texts", len(in))
@@ -231,33 +238,33 @@ func (j *Job) askEmbedder(ctx context.Context, in []embed.Input) ([]pipeline.Emb
 	return got, err
 }
 
-// count takes a vector operation of the tenant's for one batch, and says so while it waits
-// for one: nothing is wrong with the document.
-func (j *Job) count(ctx context.Context) error {
+// awaitRateLimit charges one batch to the tenant's limit of vector operations. It reports any wait, so
+// that users can see that the document is rate-limited and has not failed.
+func (j *Job) awaitRateLimit(ctx context.Context) error {
 	if j.Pipeline.Meters == nil {
 		return nil
 	}
 	if j.watch != nil {
-		j.watch.Stop()
-		defer j.watch.Start()
+		j.watch.stop()
+		defer j.watch.start()
 	}
 	return j.Pipeline.Meters.Wait(ctx, j.Scope.Tenant, kb.MeterVectors, func(until time.Time) {
-		s := &StageReport{RunID: j.id(), State: kb.StateEmbedding, Fraction: j.share}
+		s := &StageReport{RunID: j.id(), State: kb.StateEmbedding, Fraction: j.fraction}
 		if !until.IsZero() {
-			s.Wait = Wait{kb.ReasonVectorLimit, until}
+			s.Wait = Wait{Reason: kb.ReasonVectorLimit, Until: until}
 		}
 		j.Report(s)
 	})
 }
 
-func (j *Job) embedding(in []embed.Input) sched.Work {
-	w := Embedding(in)
+func (j *Job) embedWork(in []embed.Input) sched.Work {
+	w := embeddingWork(in)
 	w.LowPriority = j.LowPriority
 	return w
 }
 
-// Embedding is what is embedded until others may go first.
-func Embedding(in []embed.Input) sched.Work {
+// embeddingWork describes the scheduler task that embeds in, up to the point where it yields its slot.
+func embeddingWork(in []embed.Input) sched.Work {
 	w := sched.Work{Stage: sched.StageEmbed}
 	for _, i := range in {
 		w.Bytes += int64(len(i.Text))

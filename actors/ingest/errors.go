@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// DocumentError is what the document's owner is told of a failed run.
+// DocumentError converts the error of a run into the error that users see on the document.
 func DocumentError(err error) kb.DocumentError {
 	if errors.Is(err, journal.ErrFull) {
 		return kb.DocumentError{Reason: kb.ReasonStoreFull, Message: "the server's disk is full", Stage: "index", Retryable: true}
@@ -23,13 +23,13 @@ func DocumentError(err error) kb.DocumentError {
 		return kb.DocumentError{Reason: v.Reason, Message: v.Message, Stage: "index", Retryable: true}
 	}
 	if errors.Is(err, journal.ErrNotFound) {
-		return kb.DocumentError{Reason: "SOURCE_MISSING", Message: "the stored source is gone", Stage: "parse"}
+		return kb.DocumentError{Reason: "SOURCE_MISSING", Message: "the stored source file is missing; add the document again", Stage: "parse"}
 	}
-	// Whatever the store or the machine refused now it may grant later.
-	return kb.DocumentError{Reason: "STORE_UNAVAILABLE", Message: "the store did not take the result", Stage: "index", Retryable: true}
+	// Any other error comes from the store or the host, and may be transient.
+	return kb.DocumentError{Reason: "STORE_UNAVAILABLE", Message: "failed to write the result to the store", Stage: "index", Retryable: true}
 }
 
-// RetryAfter is how long the failing side asked to wait, 0 when it did not.
+// RetryAfter returns the delay that the failing service requested, or 0.
 func RetryAfter(err error) time.Duration {
 	d, ok := service.RetryAfter(err)
 	if status, is := errors.AsType[*fetch.StatusError](err); !ok && is {
@@ -39,7 +39,7 @@ func RetryAfter(err error) time.Duration {
 }
 
 // IsDependencyOutage reports whether a run failed only because the embedding service or the vector store
-// is away, or wrongly set up: the document waits for it as long as it takes.
+// is unavailable or misconfigured. Such a document is retried without limit.
 func IsDependencyOutage(err error) bool {
 	if _, ok := errors.AsType[*journal.VectorStoreError](err); ok {
 		return true
@@ -48,5 +48,5 @@ func IsDependencyOutage(err error) bool {
 	return ok && p.Stage == "embed" && p.Retryable
 }
 
-// maxRetryAfter bounds what a stranger's server can make a document wait.
+// maxRetryAfter bounds the delay that a remote server can impose on a document.
 const maxRetryAfter = time.Hour

@@ -14,11 +14,11 @@ import (
 
 // ParseRequest is a source to parse.
 type ParseRequest struct {
-	Tenant    string    // whose turn a worker takes
-	Name      string    // file name, tells the type when nothing else does
-	MediaType string    // declared type, "" when none
-	Body      io.Reader // the bytes
-	Size      int64     // their number
+	Tenant    string // for the per-tenant limit on parse workers
+	Name      string // file name, used to detect the type as a last resort
+	MediaType string // declared type; may be empty
+	Body      io.Reader
+	Size      int64 // in bytes
 }
 
 // Parser turns a source into text with structure. Errors are *pipeline.Error.
@@ -26,34 +26,40 @@ type Parser interface {
 	Parse(ctx context.Context, r ParseRequest) (*pipeline.Parsed, error)
 }
 
-// Fetched tells what a URL delivered.
+// Fetched describes the response to a fetch.
 type Fetched struct {
 	MediaType    string
 	FileName     string
 	ETag         string
 	LastModified string
-	Unchanged    bool // what is known holds: nothing was written
+	Unchanged    bool // the source has not changed, and nothing was written
 }
 
-// Fetcher writes what the URL of a source delivers to w. What the source tells of an
-// earlier fetch may spare this one. Errors are *pipeline.Error.
+// Fetcher downloads a source's URL to w. It makes a conditional request if the source has validators from
+// an earlier fetch. Errors are *pipeline.Error.
 type Fetcher interface {
 	Fetch(ctx context.Context, from kb.Source, w io.Writer) (Fetched, error)
 }
 
-// Meters counts what is limited in windows of time.
+// Meters enforces a tenant's rate limits.
 type Meters interface {
-	// Take counts one; the error is a *kb.Error when the limit is reached or cannot be
-	// read, or the context's.
+	// Take counts one operation. The error is a *kb.Error if the limit is reached or unavailable, or the
+	// context's.
 	Take(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error)
-	// Wait counts one of what can wait, and waits until there is room. waits is told until
-	// when, and the zero time when it goes on. The error is the context's.
+	// Wait counts one operation, waiting until the limit allows it. It calls waits with the expected end
+	// of a wait, and with the zero time when the wait is over. The error is the context's.
 	Wait(ctx context.Context, tenant string, m kb.Meter, waits func(until time.Time)) error
+}
+
+// BlobStore is the part of [journal.BlobStore] that runs use.
+type BlobStore interface {
+	CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error)
+	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
 }
 
 // Config is what the runs of a node share.
 type Config struct {
-	Blobs   journal.BlobStore
+	Blobs   BlobStore
 	Chunks  journal.ChunkStore
 	Vectors journal.VectorStore // external vector store; nil: none
 	Parser  Parser
@@ -70,14 +76,14 @@ type Config struct {
 	Took func(step Step, d time.Duration, trace string)
 }
 
-// Pipeline is the state that the runs of a node share: which are under way, and what work costs here.
+// Pipeline is the state that the runs of a node share: the registry of active runs, and the cost model.
 type Pipeline struct {
 	Config
 	Runs  *Runs
-	Paces *paces
+	costs *costModel
 }
 
 // NewPipeline returns the pipeline of a node.
 func NewPipeline(c Config) *Pipeline {
-	return &Pipeline{Config: c, Runs: newRuns(), Paces: &paces{of: make(map[paceKey]*Pace), used: make(map[string]time.Time)}}
+	return &Pipeline{Config: c, Runs: newRuns(), costs: newCostModel()}
 }

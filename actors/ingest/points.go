@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// putPoints writes the vectors of the run's attempt into their store. Until the journal says
-// that the attempt is whole, nobody finds them.
+// putPoints writes the attempt's vectors to the external vector store. Searches ignore them until the
+// attempt is committed.
 func (j *Job) putPoints(ctx context.Context, embeddings []pipeline.Embedding) error {
 	store, err := storeio.RequireVectorStore(j.Pipeline.Vectors)
 	if err != nil {
@@ -20,24 +20,24 @@ func (j *Job) putPoints(ctx context.Context, embeddings []pipeline.Embedding) er
 	return w.Write(ctx, PointsOf(embeddings))
 }
 
-// pointsAtOnce is how many points are written before the fence is looked at again.
-const pointsAtOnce = 500
+// pointBatch is the number of points written between two checks of the fence.
+const pointBatch = 500
 
-// PointWriter writes the vectors of one attempt.
+// PointWriter writes the vectors of one attempt to an external vector store.
 type PointWriter struct {
 	Verify  func(context.Context, journal.Fence) error
 	Store   journal.VectorStore
 	Fence   journal.Fence
 	Attempt journal.Attempt
 	Model   string
-	shared  bool // another generation shows the attempt, too
+	shared  bool // another generation uses the attempt too, so its points must not be deleted
 }
 
-// Write writes points and counts them.
+// Write writes the points and verifies their count. If the count is wrong, it writes them once more.
 func (w *PointWriter) Write(ctx context.Context, points []journal.Point) error {
-	for again := false; ; again = true {
-		for some := range slices.Chunk(points, pointsAtOnce) {
-			if err := w.some(ctx, some); err != nil {
+	for retried := false; ; retried = true {
+		for batch := range slices.Chunk(points, pointBatch) {
+			if err := w.writeBatch(ctx, batch); err != nil {
 				return err
 			}
 		}
@@ -45,8 +45,8 @@ func (w *PointWriter) Write(ctx context.Context, points []journal.Point) error {
 		if err != nil || n == len(points) || w.shared && n > len(points) {
 			return err
 		}
-		if again {
-			return &journal.VectorStoreError{Reason: journal.ReasonVectorsRejected, Message: "The vector store does not have what was written to it."}
+		if retried {
+			return &journal.VectorStoreError{Reason: journal.ReasonVectorsRejected, Message: "The vector store's point count does not match what was written."}
 		}
 		if w.shared {
 			continue
@@ -58,22 +58,22 @@ func (w *PointWriter) Write(ctx context.Context, points []journal.Point) error {
 	}
 }
 
-// some writes points while the fence holds, or soon after: the store has none of its own, and
-// whoever erases counts on the time that a write takes at most.
-func (w *PointWriter) some(ctx context.Context, points []journal.Point) error {
-	within, cancel := context.WithTimeout(ctx, journal.VectorWriteTime)
+// writeBatch verifies the fence and then writes points within [journal.VectorWriteTime]. The vector store
+// cannot check fences, so erasure relies on that bound.
+func (w *PointWriter) writeBatch(ctx context.Context, points []journal.Point) error {
+	writeCtx, cancel := context.WithTimeout(ctx, journal.VectorWriteTime)
 	defer cancel()
-	if err := w.Verify(within, w.Fence); err != nil {
+	if err := w.Verify(writeCtx, w.Fence); err != nil {
 		return err
 	}
-	err := w.Store.PutPoints(within, w.Attempt, w.Model, points)
-	if err != nil && ctx.Err() == nil && within.Err() != nil {
-		return &journal.VectorStoreError{Reason: journal.ReasonVectorsTimeout, Message: "The vector store did not answer in time.", Err: err}
+	err := w.Store.PutPoints(writeCtx, w.Attempt, w.Model, points)
+	if err != nil && ctx.Err() == nil && writeCtx.Err() != nil {
+		return &journal.VectorStoreError{Reason: journal.ReasonVectorsTimeout, Message: "The write to the vector store timed out.", Err: err}
 	}
 	return err
 }
 
-// PointsOf leaves out the chunks without vectors.
+// PointsOf converts embeddings into points. It skips chunks without vectors.
 func PointsOf(embeddings []pipeline.Embedding) []journal.Point {
 	points := make([]journal.Point, 0, len(embeddings))
 	for i, e := range embeddings {

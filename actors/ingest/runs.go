@@ -8,44 +8,42 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Runs knows which pipeline runs of this node have not ended. A run that was
-// stopped ends by itself soon after, and what it still writes until then would
-// outlive its attempt: whoever erases an attempt waits for its runs first.
+// Runs is the registry of a node's active runs. A canceled run takes a moment to end and may still write
+// until then. An erasure therefore waits for the runs of an attempt before it deletes the attempt's data.
 type Runs struct {
-	mu      sync.Mutex
-	live    map[*liveRun]struct{}
-	outages map[string]struct{} // attempts whose runs ended with their activation, not with the process
+	mu          sync.Mutex
+	active      map[*activeRun]struct{}
+	interrupted map[string]struct{} // attempts whose runs ended because the activation did, not because the process crashed
 }
 
-type liveRun struct {
+type activeRun struct {
 	scope   journal.Scope
 	attempt string
 	ended   chan struct{}
 }
 
 func newRuns() *Runs {
-	return &Runs{live: make(map[*liveRun]struct{}), outages: make(map[string]struct{})}
+	return &Runs{active: make(map[*activeRun]struct{}), interrupted: make(map[string]struct{})}
 }
 
-// Begin notes something that may write for an attempt; the returned function
-// says that it does so no more.
+// Begin registers a writer for an attempt. Call end when it can no longer write. end is idempotent.
 func (r *Runs) Begin(s journal.Scope, attempt string) (end func()) {
-	l := &liveRun{scope: s, attempt: attempt, ended: make(chan struct{})}
+	l := &activeRun{scope: s, attempt: attempt, ended: make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.live[l] = struct{}{}
+	r.active[l] = struct{}{}
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if _, ok := r.live[l]; ok {
-			delete(r.live, l)
+		if _, ok := r.active[l]; ok {
+			delete(r.active, l)
 			close(l.ended)
 		}
 	}
 }
 
-// Wait returns when all that match have ended (nil: all there are), or with ctx's error.
-func (r *Runs) Wait(ctx context.Context, match func(*liveRun) bool) error {
+// Wait waits until the matching runs have ended, or ctx is done. A nil match selects all runs.
+func (r *Runs) Wait(ctx context.Context, match func(*activeRun) bool) error {
 	for _, l := range r.matching(match) {
 		select {
 		case <-l.ended:
@@ -56,11 +54,11 @@ func (r *Runs) Wait(ctx context.Context, match func(*liveRun) bool) error {
 	return nil
 }
 
-func (r *Runs) matching(match func(*liveRun) bool) []*liveRun {
+func (r *Runs) matching(match func(*activeRun) bool) []*activeRun {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var out []*liveRun
-	for l := range r.live {
+	var out []*activeRun
+	for l := range r.active {
 		if match == nil || match(l) {
 			out = append(out, l)
 		}
@@ -68,38 +66,38 @@ func (r *Runs) matching(match func(*liveRun) bool) []*liveRun {
 	return out
 }
 
-// OfAttempts matches the runs of these attempts; OfScope those of a whole incarnation.
-func OfAttempts(s journal.Scope, attempts []string) func(*liveRun) bool {
-	return func(l *liveRun) bool { return l.scope == s && slices.Contains(attempts, l.attempt) }
+// OfAttempts matches the runs of these attempts.
+func OfAttempts(s journal.Scope, attempts []string) func(*activeRun) bool {
+	return func(l *activeRun) bool { return l.scope == s && slices.Contains(attempts, l.attempt) }
 }
 
 // OfOtherAttempts matches the runs of a knowledge base except those of these attempts.
-func OfOtherAttempts(s journal.Scope, except map[string]bool) func(*liveRun) bool {
-	return func(l *liveRun) bool { return l.scope == s && !except[l.attempt] }
+func OfOtherAttempts(s journal.Scope, except map[string]bool) func(*activeRun) bool {
+	return func(l *activeRun) bool { return l.scope == s && !except[l.attempt] }
 }
 
 // OfScope matches all runs of a knowledge base.
-func OfScope(s journal.Scope) func(*liveRun) bool {
-	return func(l *liveRun) bool { return l.scope == s }
+func OfScope(s journal.Scope) func(*activeRun) bool {
+	return func(l *activeRun) bool { return l.scope == s }
 }
 
-// maxOutages bounds what is remembered of activations that broke and never came back here.
-const maxOutages = 10_000
+// maxInterrupted bounds the marks left by activations that never returned to this node.
+const maxInterrupted = 10_000
 
-// MarkInterrupted notes that an attempt's run ended because its activation did.
+// MarkInterrupted records that an attempt's run ended because its activation did.
 func (r *Runs) MarkInterrupted(attempt string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.outages) < maxOutages {
-		r.outages[attempt] = struct{}{}
+	if len(r.interrupted) < maxInterrupted {
+		r.interrupted[attempt] = struct{}{}
 	}
 }
 
-// WasInterrupted reports, once, whether an attempt's run ended in an outage.
+// WasInterrupted reports whether an attempt is marked as interrupted, and clears the mark.
 func (r *Runs) WasInterrupted(attempt string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_, ok := r.outages[attempt]
-	delete(r.outages, attempt)
+	_, ok := r.interrupted[attempt]
+	delete(r.interrupted, attempt)
 	return ok
 }

@@ -7,31 +7,31 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// Step is a part of the processing of documents whose time is measured.
+// Step is a timed step of document processing.
 type Step string
 
-// The steps. Waiting for a turn is in none of them but the first and the last, but that long
-// batches of vectors make way for others.
+// The steps. Only StepWait and StepDocument include waits for a slot, and StepVectors if a long batch
+// yields its slot.
 const (
-	StepWait    Step = "wait"    // from when a document was accepted until its first run
-	StepFetch   Step = "fetch"   // a page, from its site
-	StepParse   Step = "parse"   // a source, into chunks
-	StepChunks  Step = "chunks"  // writing them to the store
-	StepWords   Step = "words"   // the index of a document's words
-	StepVectors Step = "vectors" // a batch of up to 20 chunks
-	StepIndex   Step = "index"   // writing vectors to a store of their own
-	// StepDocument is the whole run that made a document ready, with its waits.
+	StepWait    Step = "wait"    // from accepting a document to its first run
+	StepFetch   Step = "fetch"   // downloading a page
+	StepParse   Step = "parse"   // parsing and chunking a source
+	StepChunks  Step = "chunks"  // storing the chunks
+	StepWords   Step = "words"   // building the keyword index
+	StepVectors Step = "vectors" // embedding one batch of up to EmbedBatch chunks
+	StepIndex   Step = "index"   // writing vectors to an external vector store
+	// StepDocument is the whole run that made a document ready, including its waits.
 	StepDocument Step = "document"
 )
 
-// Steps lists them.
+// Steps returns all steps.
 func Steps() []Step {
 	return []Step{StepWait, StepFetch, StepParse, StepChunks, StepWords, StepVectors, StepIndex, StepDocument}
 }
 
-// ObserveStep tells how long a step lasted that did what it should.
-func (d *Pipeline) ObserveStep(ctx context.Context, s Step, since time.Time) {
-	if d.Took != nil {
-		d.Took(s, max(0, time.Since(since)), tracing.ID(ctx)) // the clock of the node before may be ahead
+// ObserveStep records the duration of a successful step.
+func (p *Pipeline) ObserveStep(ctx context.Context, s Step, since time.Time) {
+	if p.Took != nil {
+		p.Took(s, max(0, time.Since(since)), tracing.ID(ctx)) // since may come from another node whose clock is ahead
 	}
 }

@@ -9,16 +9,16 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// Names of spans, in the order in which a version of a document has them.
+// Span names, in the order of processing.
 const (
-	spanFlow     = "kb_creation_flow"    // from when it was added until searches find it
-	spanSource   = "source_processing"   // fetched, parsed, cut
-	spanDocument = "document_processing" // its chunks written, and found by their words
+	spanRun      = "kb_creation_flow"    // from adding a version until it is searchable
+	spanSource   = "source_processing"   // fetching, parsing and chunking
+	spanDocument = "document_processing" // storing the chunks and building the keyword index
 	spanVectors  = "vector_indexing"
 )
 
-// flow begins the span of a run. That of the first one begins when the version was added.
-func (j *Job) flow(ctx context.Context) (context.Context, tracing.Span) {
+// startRunSpan starts the span of a run. The first run's span starts when the version was added.
+func (j *Job) startRunSpan(ctx context.Context) (context.Context, tracing.Span) {
 	t := j.Doc.Trace
 	if t == nil {
 		return ctx, tracing.Span{}
@@ -27,7 +27,7 @@ func (j *Job) flow(ctx context.Context) (context.Context, tracing.Span) {
 	if j.Doc.Runs <= 1 {
 		since = j.Doc.VersionAt
 	}
-	ctx, span := j.Pipeline.Tracer.Resume(ctx, t.Parent, spanFlow, since)
+	ctx, span := j.Pipeline.Tracer.Resume(ctx, t.Parent, spanRun, since)
 	span.Text("operation", "kb_creation")
 	span.Text("tenant.id", j.Scope.Tenant)
 	span.Text("kb.id", j.KB)
@@ -37,15 +37,15 @@ func (j *Job) flow(ctx context.Context) (context.Context, tracing.Span) {
 	return ctx, span
 }
 
-// stageSpan begins the span of a part of a run.
-func (j *Job) stageSpan(ctx context.Context, name string) (context.Context, tracing.Span) {
+// startStageSpan starts the span of one stage of a run.
+func (j *Job) startStageSpan(ctx context.Context, name string) (context.Context, tracing.Span) {
 	ctx, span := tracing.Start(ctx, name)
 	span.Text("kb.id", j.KB)
 	span.Text("stage", name)
 	return ctx, span
 }
 
-// failureOf is what a span says of an error; "" for one that is no failure.
+// failureOf returns the failure reason for a span, or "" if err is not a failure.
 func failureOf(ctx context.Context, err error) string {
 	switch {
 	case err == nil, errors.Is(err, ErrYielded), errors.Is(err, errStopped):

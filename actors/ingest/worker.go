@@ -8,12 +8,12 @@ import (
 	"granary.dev/granary/actors/grain"
 )
 
-// worker is the child actor of one run: it starts the run's goroutine, and ends
-// it when the knowledge base stops the child. A run that panics is a crash of
-// the child, which the knowledge base's supervision restarts with back-off.
+// worker is the child actor of one run. It starts the run's goroutine, and cancels it when the knowledge
+// base stops the child. A panic in the run crashes the child, which the knowledge base restarts with
+// backoff.
 type worker struct {
 	job    Job
-	end    func() // says that no run of this child will begin any more
+	end    func() // unregisters the child from Runs: it will start no further run
 	cancel context.CancelFunc
 }
 
@@ -35,7 +35,7 @@ func (w *worker) Receive(ctx actor.Context) {
 			if w.job.Permit.Acquire(runCtx) != nil {
 				return
 			}
-			w.job.guard(runCtx, func(err error) { root.Send(self, &crashed{err}) })
+			w.job.runAndReport(runCtx, func(err error) { root.Send(self, &crashed{err}) })
 		}()
 	case *actor.Stopped:
 		w.end()
@@ -48,7 +48,8 @@ func (w *worker) Receive(ctx actor.Context) {
 	}
 }
 
-// Props returns the props of the child actor that runs the job. The run counts as under way from now.
+// Props returns the props of the child actor that runs the job. It registers the run in [Runs]
+// immediately.
 func (j Job) Props() *actor.Props {
 	end := j.Pipeline.Runs.Begin(j.Scope, j.Doc.Attempt)
 	return actor.PropsFromProducer(func() actor.Actor { return &worker{job: j, end: end} })

@@ -1,0 +1,21 @@
+// Package ingest processes documents. A [Job] is one run over one version of a document:
+//
+//	fetch ─▶ parse ─▶ chunk ─▶ store chunks ─▶ embed in batches ─▶ index
+//	  │                            │                                 │
+//	FetchedReport             ChunkedReport                     IndexedReport
+//
+// A [Build] reindexes a document for another generation. [Job.Forecast] predicts processing time from
+// a cost model that the node's runs feed.
+//
+// Authority: none. A run writes blobs, chunks and vectors, but searches see them only after the
+// knowledge base has committed the run's [Report]. A run is a goroutine of a child actor, and may
+// briefly outlive its activation.
+//
+// Invariants (IDs as in ARCHITECTURE.md):
+//   - Chunks and vectors are written under the fence that the run began with. A run that loses the
+//     fence does not fail the document: the next owner resumes it.
+//   - A run reports only what is stored, and checks that the attempt is complete before it sends
+//     IndexedReport (INV9).
+//   - Stored chunks and vectors are checkpoints. A crash repeats at most one batch of embeddings.
+//   - Every run is registered in [Runs] while it can write, so that an erasure can wait for it.
+package ingest

@@ -1,0 +1,150 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
+)
+
+// runInput is the input of the embedding stage: either chunks that an earlier run stored, or new ones.
+type runInput struct {
+	stored  []journal.Chunk
+	chunks  []pipeline.Chunk
+	content kb.Content
+}
+
+// loadOrParse loads the chunks of an earlier run, or else fetches, parses and chunks the source.
+func (j *Job) loadOrParse(ctx context.Context) (m runInput, err error) {
+	start := time.Now()
+	ctx, span := j.startStageSpan(ctx, spanSource)
+	span.Event("source_validation_started")
+	defer func() {
+		span.Seconds("source.processing_time_seconds", time.Since(start))
+		failure, status := failureOf(ctx, err), "success"
+		if failure != "" {
+			status = "failed"
+		}
+		span.Text("source.validation_status", status)
+		span.Event("source_processing_completed")
+		span.End(failure)
+	}()
+	source := j.Doc.Source
+	if source.Blob == "" || j.Doc.Refetch {
+		if source, err = j.fetch(ctx); err != nil {
+			return m, err
+		}
+	}
+	j.watch.start()
+	if j.Doc.Chunked > 0 {
+		m.stored, err = j.storedChunks(ctx)
+		if err != nil || len(m.stored) == j.Doc.Chunked {
+			m.content = j.Doc.Content
+			return m, err
+		}
+		m.stored = nil // the stored chunks do not match the journal: rebuild them
+	}
+	parsed, chunks, err := j.parse(ctx, source)
+	if err != nil {
+		return m, err
+	}
+	j.watch.takeSample() // discard the sample: estimates measure parsing for each source
+	return runInput{chunks: chunks, content: ContentOf(parsed)}, nil
+}
+
+// storedChunks returns the chunks that an earlier run stored.
+func (j *Job) storedChunks(ctx context.Context) ([]journal.Chunk, error) {
+	if j.Chunked != nil {
+		return j.Chunked.Rows, nil
+	}
+	return storeio.ReadChunks(ctx, j.Pipeline.Chunks, j.Scope, j.Doc.Attempt)
+}
+
+// fetch downloads the source URL into a blob and asks the knowledge base whether to continue. It stores
+// nothing if the page is unchanged.
+func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
+	j.reportStage(kb.StateFetching, 0)
+	w, err := j.Pipeline.Blobs.CreateBlob(ctx, j.Scope.Tenant)
+	if err != nil {
+		return kb.Source{}, err
+	}
+	defer w.Abort()
+	previous, start := j.Doc.Source, time.Now()
+	got, err := j.Pipeline.Fetcher.Fetch(ctx, previous, w)
+	if err != nil {
+		return kb.Source{}, err
+	}
+	j.Pipeline.ObserveStep(ctx, StepFetch, start)
+	source := kb.Source{Size: previous.Size, SHA256: previous.SHA256, URL: previous.URL, MediaType: cmp.Or(got.MediaType, previous.MediaType),
+		ETag: cmp.Or(got.ETag, previous.ETag), LastModified: cmp.Or(got.LastModified, previous.LastModified)}
+	if !got.Unchanged {
+		info, err := w.Commit(ctx)
+		if err != nil {
+			return kb.Source{}, err
+		}
+		source = kb.Source{Blob: info.ID, Size: info.Size, SHA256: info.SHA256, URL: previous.URL,
+			MediaType: got.MediaType, ETag: got.ETag, LastModified: got.LastModified}
+	}
+	decided := make(chan bool, 1)
+	j.Report(&FetchedReport{RunID: j.id(), Source: source, MediaType: source.MediaType, Name: got.FileName, Decided: decided})
+	if j.Doc.MediaType == "" {
+		d := *j.Doc
+		d.MediaType, d.Name = source.MediaType, cmp.Or(d.Name, got.FileName)
+		j.Doc = &d
+	}
+	if source.SHA256 == previous.SHA256 {
+		source.Blob = previous.Blob
+	}
+	return source, j.awaitDecision(ctx, decided)
+}
+
+// parse parses and chunks the source while holding one slot.
+func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []pipeline.Chunk, error) {
+	release, err := j.acquireSlot(ctx, j.Pipeline.Slots, sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority})
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
+	return j.parseAndChunk(ctx, source)
+}
+
+// parseAndChunk does the work of parse. The caller holds a slot.
+func (j *Job) parseAndChunk(ctx context.Context, source kb.Source) (*pipeline.Parsed, []pipeline.Chunk, error) {
+	start := time.Now()
+	j.reportStage(kb.StateParsing, 0)
+	body, info, err := j.Pipeline.Blobs.OpenBlob(ctx, j.Scope.Tenant, source.Blob)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = body.Close() }()
+	parsed, err := j.Pipeline.Parser.Parse(ctx, ParseRequest{Tenant: j.Scope.Tenant, Name: j.Doc.Name, MediaType: j.Doc.MediaType, Body: body, Size: info.Size})
+	if err != nil {
+		return nil, nil, err
+	}
+	j.reportStage(kb.StateChunking, 0)
+	chunks, err := chunk.Split(parsed, j.Options)
+	if err == nil {
+		j.Pipeline.ObserveStep(ctx, StepParse, start)
+	}
+	return parsed, chunks, err
+}
+
+// ContentOf returns the metadata that is stored about a parsed source.
+func ContentOf(p *pipeline.Parsed) kb.Content {
+	return kb.Content{MediaType: p.MediaType, Language: p.Language, Title: wire.Clip(p.Title, 500), Pages: p.Pages, Warnings: wire.ClipAll(p.Warnings)}
+}
+
+// ChunkOptions converts an effective configuration into options for the chunker.
+func ChunkOptions(eff kb.Effective) chunk.Options {
+	opt := chunk.DefaultOptions()
+	opt.TargetWords, opt.MaxWords, opt.OverlapSentences = eff.TargetWords, eff.MaxWords, eff.OverlapSentences
+	opt.MaxBlockWords = max(opt.MaxBlockWords, 2*eff.MaxWords)
+	return opt
+}
