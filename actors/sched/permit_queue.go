@@ -7,27 +7,28 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Requester is who asks for places: a knowledge base for its documents, or a run that crashed
-// and is to go on.
+// Requester identifies who requests permits: a knowledge base for its documents, or a crashed run that
+// restarts.
 type Requester struct {
 	KB  string
 	run *Permit // nil: the knowledge base
 }
 
-// permitWaiter is an asker that could use places.
+// permitWaiter is a requester in a tenant's queue.
 type permitWaiter struct {
 	Requester
-	most  int // places its knowledge base may have
-	wants Demand
-	wake  func()
+	maxRuns int // concurrency limit of its knowledge base
+	demand  Demand
+	wake    func()
 
-	offered kb.Need   // a place is kept for a document that lacks this,
-	until   time.Time // as long as that
+	offered kb.Need   // a permit is reserved for a document with this need,
+	until   time.Time // until this time
 }
 
-// Demand are how many documents wait for a place, by what they lack.
+// Demand counts the documents that wait for a permit, by the stage that they need next.
 type Demand [kb.NeedOther + 1]int
 
+// Sum returns the number of waiting documents.
 func (w Demand) Sum() (n int) {
 	for _, more := range w {
 		n += more
@@ -35,84 +36,86 @@ func (w Demand) Sum() (n int) {
 	return n
 }
 
-// load is what a tenant has at work on this node, or one of its knowledge bases: runs, by
-// whether their documents lack words or only vectors.
-type load struct{ words, vectors int }
+// runCount counts the runs of a tenant or of a knowledge base on this node, by whether their documents
+// need keyword indexing or only vectors.
+type runCount struct{ keywords, vectors int }
 
-func (l load) sum() int { return l.words + l.vectors }
+func (l runCount) sum() int { return l.keywords + l.vectors }
 
-func (l load) with(n kb.Need) load {
+func (l runCount) with(n kb.Need) runCount {
 	if n == kb.NeedWords {
-		l.words++
+		l.keywords++
 	} else {
 		l.vectors++
 	}
 	return l
 }
 
-// loads are those of the tenant and of its knowledge bases. A place that is offered counts
-// as taken.
-type loads struct {
-	all    load
-	most   int // runs the tenant may have here
-	of     map[string]load
-	embeds bool // a document waits for its vectors
+// runCounts holds the run counts of a tenant and of its knowledge bases. An offered permit counts as a
+// run.
+type runCounts struct {
+	all            runCount
+	maxRuns        int // the tenant's limit on this node
+	byKB           map[string]runCount
+	vectorsWaiting bool // a document is waiting to be embedded
 }
 
-func (t *tenantPermits) loads() loads {
-	l := loads{most: t.most(), of: make(map[string]load)}
-	add := func(id string, n kb.Need) { l.of[id], l.all = l.of[id].with(n), l.all.with(n) }
-	for pl := range t.running {
-		add(pl.kb, pl.need)
+func (t *tenantPermits) runCounts() runCounts {
+	l := runCounts{maxRuns: t.maxRuns(), byKB: make(map[string]runCount)}
+	add := func(id string, n kb.Need) { l.byKB[id], l.all = l.byKB[id].with(n), l.all.with(n) }
+	for permit := range t.running {
+		add(permit.kb, permit.need)
 	}
 	for _, w := range t.waiting {
 		if w.offered != kb.NeedNothing {
 			add(w.KB, w.offered)
 		}
-		l.embeds = l.embeds || w.wants[kb.NeedWhole]+w.wants[kb.NeedVectors] > 0
+		l.vectorsWaiting = l.vectorsWaiting || w.demand[kb.NeedWhole]+w.demand[kb.NeedVectors] > 0
 	}
 	return l
 }
 
-// admits reports whether one more run may begin in a knowledge base that may have so many.
-func (l loads) admits(id string, most int, n kb.Need) bool {
-	return l.leaves(l.all, l.most, n) && l.leaves(l.of[id], most, n)
+// canAdmit reports whether one more run may start in a knowledge base with the given limit.
+func (l runCounts) canAdmit(id string, maxRuns int, n kb.Need) bool {
+	return l.hasRoom(l.all, l.maxRuns, n) && l.hasRoom(l.byKB[id], maxRuns, n)
 }
 
-// leaves reports whether there is room for one more run, and the last of several places is
-// left to the others: to the words of the next document to come, which find it at once, and
-// to vectors that wait, or a stream of documents that are slow to fetch would keep them out.
-func (l loads) leaves(at load, most int, n kb.Need) bool {
+// hasRoom reports whether one more run fits under a limit. Neither kind of run may take the last of
+// several permits. Embedding leaves it to the next new document, so that keyword search finds that
+// immediately. Keyword indexing leaves it to waiting embeddings, which a stream of slow downloads would
+// otherwise starve.
+func (l runCounts) hasRoom(at runCount, maxRuns int, n kb.Need) bool {
 	switch {
-	case at.sum() >= most:
+	case at.sum() >= maxRuns:
 		return false
 	case n == kb.NeedWords:
-		return !l.embeds || at.words < max(1, most-1)
+		return !l.vectorsWaiting || at.keywords < max(1, maxRuns-1)
 	}
-	return at.vectors < max(1, most-1)
+	return at.vectors < max(1, maxRuns-1)
 }
 
-// most is how many runs the tenant may have here: while it has more to give, all it has.
-func (t *tenantPermits) most() int {
-	if t.full {
+// maxRuns returns the tenant's limit on this node. While the tenant has permits left to grant, that is its
+// whole limit.
+func (t *tenantPermits) maxRuns() int {
+	if t.exhausted {
 		return int(min(t.granted, t.share))
 	}
 	return int(t.limit)
 }
 
-// next is whose turn it is, and for what: the document that lacks most goes first, then
-// the knowledge base with the fewest runs, then who has waited longest.
+// next returns the waiter to serve next, and the need to serve. The most urgent need goes first, then the
+// knowledge base with the fewest runs, then the longest wait.
 func (t *tenantPermits) next() (first *permitWaiter, need kb.Need) {
-	l := t.loads()
+	l := t.runCounts()
 	for _, w := range t.waiting {
 		if w.offered != kb.NeedNothing {
 			continue
 		}
 		for n := kb.NeedWords; n <= kb.NeedOther && (first == nil || n <= need); n++ {
-			if w.wants[n] == 0 || !l.admits(w.KB, w.most, n) {
+			if w.demand[n] == 0 || !l.canAdmit(w.KB, w.maxRuns, n) {
 				continue
 			}
-			if first == nil || n < need || l.of[w.KB].sum() < l.of[first.KB].sum() {
+			if first == nil || n < need || l.byKB[w.KB].sum() < l.byKB[first.KB].sum() {
 				first, need = w, n
 			}
 			break
@@ -121,13 +124,13 @@ func (t *tenantPermits) next() (first *permitWaiter, need kb.Need) {
 	return first, need
 }
 
-// find is where an asker waits, -1 when it does not.
+// find returns a requester's position in the queue, or -1.
 func (t *tenantPermits) find(a Requester) int {
 	return slices.IndexFunc(t.waiting, func(w *permitWaiter) bool { return w.Requester == a })
 }
 
-// offers are the places that are kept for those who wait.
-func (t *tenantPermits) offers() (n int64) {
+// offeredCount returns the number of permits that are reserved for waiters.
+func (t *tenantPermits) offeredCount() (n int64) {
 	for _, w := range t.waiting {
 		if w.offered != kb.NeedNothing {
 			n++
@@ -136,8 +139,8 @@ func (t *tenantPermits) offers() (n int64) {
 	return n
 }
 
-// accept takes up an offer for a document that lacks this, and has its asker wait behind
-// the others from then on; false when there is none.
+// accept consumes a requester's offer for this need, and moves the requester to the end of the queue. It
+// returns false if there is no such offer.
 func (t *tenantPermits) accept(a Requester, n kb.Need) bool {
 	at := t.find(a)
 	if at < 0 || t.waiting[at].offered != n {
@@ -146,59 +149,58 @@ func (t *tenantPermits) accept(a Requester, n kb.Need) bool {
 	w := t.waiting[at]
 	t.waiting = slices.Delete(t.waiting, at, at+1)
 	w.offered = kb.NeedNothing
-	if w.wants[n]--; w.wants.Sum() > 0 {
+	if w.demand[n]--; w.demand.Sum() > 0 {
 		t.waiting = append(t.waiting, w)
 	}
 	return true
 }
 
-// turn reports whether a place is an asker's, beside those who wait.
-func (t *tenantPermits) turn(a Requester, n kb.Need, most int) bool {
-	defer t.join(a, n, most)()
+// isNext reports whether a requester would be served before all current waiters.
+func (t *tenantPermits) isNext(a Requester, n kb.Need, maxRuns int) bool {
+	defer t.join(a, n, maxRuns)()
 	first, _ := t.next()
 	return first != nil && first.Requester == a
 }
 
-// join has one more document of an asker wait, until leave is called.
-func (t *tenantPermits) join(a Requester, n kb.Need, most int) (leave func()) {
-	w := &permitWaiter{Requester: a, most: most}
-	w.wants[n] = 1
+// join queues one document of a requester temporarily, until leave is called.
+func (t *tenantPermits) join(a Requester, n kb.Need, maxRuns int) (leave func()) {
+	w := &permitWaiter{Requester: a, maxRuns: maxRuns}
+	w.demand[n] = 1
 	t.waiting = append(t.waiting, w)
 	return func() { t.waiting = t.waiting[:len(t.waiting)-1] }
 }
 
-// Retain reports whether a run goes on, whose document lacks this by now. Else it makes way
-// for one that lacks more. Of those that embed one at a time does, or all would for the
-// same document.
-func (pl *Permit) Retain(n kb.Need) bool {
-	p := pl.of
+// Retain records the document's current need, and reports whether the run may keep its permit. If not, the
+// run must yield to a more urgent document. Only one embedding run yields at a time, or all would yield to
+// the same document.
+func (permit *Permit) Retain(n kb.Need) bool {
+	p := permit.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t, now := p.tenants[pl.key], time.Now()
-	if t == nil || !pl.held || pl.need == n && t.leaving != nil {
+	t, now := p.tenants[permit.key], time.Now()
+	if t == nil || !permit.held || permit.need == n && t.yielding != nil {
 		return true
 	}
-	pl.need = n
-	if !t.fits(pl, now) {
-		t.leaving = pl
+	permit.need = n
+	if !t.wouldReadmit(permit, now) {
+		t.yielding = permit
 		return false
 	}
-	t.offer(now) // its document lacks less than before
+	t.offer(now) // the less urgent need may admit another waiter
 	return true
 }
 
-// fits reports whether a run would get a place if it came now, and one who lacks more went
-// first.
-func (t *tenantPermits) fits(pl *Permit, now time.Time) bool {
-	delete(t.running, pl)
-	defer func() { t.running[pl] = struct{}{} }()
-	defer t.join(Requester{pl.kb, pl}, pl.need, pl.most)()
-	if w, need := t.next(); w != nil && need < pl.need {
-		w.offered, w.until = need, now.Add(permitOffer)
+// wouldReadmit reports whether the run would get a permit if it asked now, after a more urgent waiter.
+func (t *tenantPermits) wouldReadmit(permit *Permit, now time.Time) bool {
+	delete(t.running, permit)
+	defer func() { t.running[permit] = struct{}{} }()
+	defer t.join(Requester{permit.kb, permit}, permit.need, permit.maxRuns)()
+	if w, need := t.next(); w != nil && need < permit.need {
+		w.offered, w.until = need, now.Add(offerTimeout)
 		defer func() { w.offered = kb.NeedNothing }()
-		if t.free(now) <= 0 {
+		if t.unoffered(now) <= 0 {
 			return false
 		}
 	}
-	return t.loads().admits(pl.kb, pl.most, pl.need)
+	return t.runCounts().canAdmit(permit.kb, permit.maxRuns, permit.need)
 }

@@ -14,15 +14,15 @@ import (
 	"granary.dev/granary/actors/sched"
 )
 
-// load is who works and how.
+// load describes the tasks of one knowledge base.
 type load struct {
 	tenant, kb string
-	workers    int           // that ask for a slot again and again
-	unit       time.Duration // mean of a unit's time
+	workers    int           // goroutines that request slots in a loop
+	unit       time.Duration // mean duration of a task
 	limit      int
 }
 
-// serve runs loads for a time and gives the slot time each one got.
+// serve runs loads for a duration and returns the slot time that each one got.
 func serve(s *sched.Scheduler, d time.Duration, seed uint64, loads []load) []time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
@@ -52,7 +52,7 @@ func serve(s *sched.Scheduler, d time.Duration, seed uint64, loads []load) []tim
 	return got
 }
 
-// jain is Jain's fairness index: 1 when all got the same.
+// jain returns Jain's fairness index, which is 1 if all shares are equal.
 func jain(got []time.Duration) float64 {
 	sum, squares := 0.0, 0.0
 	for _, g := range got {
@@ -62,8 +62,8 @@ func jain(got []time.Duration) float64 {
 	return sum * sum / (float64(len(got)) * squares)
 }
 
-// P3, A5: one noisy tenant, or knowledge base, with many more and longer units
-// takes no more than its share: Jain index ≥ 0.95.
+// P3, A5: a noisy tenant or knowledge base with many more and longer tasks gets no more than its share:
+// Jain's index is at least 0.95.
 func TestOneNoisyNeighbourTakesNoMoreThanItsShare_P3(t *testing.T) {
 	t.Parallel()
 	for _, among := range []string{"tenants", "knowledge bases"} {
@@ -91,9 +91,9 @@ func TestOneNoisyNeighbourTakesNoMoreThanItsShare_P3(t *testing.T) {
 	}
 }
 
-// Who was idle is served at once and has saved nothing up: from its return on,
-// everybody gets the same.
-func TestIdleTimeIsNotSavedUp(t *testing.T) {
+// A tenant that was idle is served immediately but has banked no time: after its return, all get equal
+// shares.
+func TestIdleTimeIsNotBanked(t *testing.T) {
 	t.Parallel()
 	for _, among := range []string{"tenants", "knowledge bases"} {
 		t.Run(among, func(t *testing.T) {
@@ -115,9 +115,8 @@ func TestIdleTimeIsNotSavedUp(t *testing.T) {
 	}
 }
 
-// B4, A5: a tenant's units at a time never exceed its limit, all units never
-// exceed the slots, and after many were cancelled while waiting, working or just
-// granted, no slot is lost and none was made.
+// B4, A5: a tenant's concurrent tasks never exceed its limit, and all tasks never exceed the slots. No
+// slot is lost or duplicated when tasks are canceled while waiting, running or just granted.
 func TestSlotsAreNeverLostNorExceeded_B4(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
@@ -152,7 +151,7 @@ func TestSlotsAreNeverLostNorExceeded_B4(t *testing.T) {
 					perTenant[tenant]--
 					mu.Unlock()
 					release()
-					release() // a second time is no second slot
+					release() // release is idempotent
 				})
 			}
 			all.Wait()
@@ -161,7 +160,7 @@ func TestSlotsAreNeverLostNorExceeded_B4(t *testing.T) {
 	}
 }
 
-// checkSlots takes all slots there should be, and not one more.
+// checkSlots verifies that exactly the expected number of slots can be acquired.
 func checkSlots(t *testing.T, s *sched.Scheduler, slots int) {
 	t.Helper()
 	var releases []func()
@@ -184,7 +183,7 @@ func checkSlots(t *testing.T, s *sched.Scheduler, slots int) {
 	}
 }
 
-// A tenant at its limit waits without keeping the slots from others.
+// A tenant that waits at its limit does not block other tenants.
 func TestTenantAtItsLimitHoldsUpNobody_B4(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -218,9 +217,9 @@ func TestTenantAtItsLimitHoldsUpNobody_B4(t *testing.T) {
 	})
 }
 
-// Whoever comes to a node that another tenant floods is served at once: the last
-// slot is kept for it, and only for it.
-func TestAFloodLeavesTheDoorOpenForTheNextTenant_P3(t *testing.T) {
+// A tenant that arrives during another tenant's bulk load is served immediately, because the last slot is
+// reserved for it.
+func TestBulkLoadLeavesASlotForTheNextTenant_P3(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := sched.NewScheduler(3)
@@ -263,8 +262,8 @@ func TestAFloodLeavesTheDoorOpenForTheNextTenant_P3(t *testing.T) {
 	})
 }
 
-// A5: what units cost is known by their bytes before they end: while a large one runs,
-// the small ones of another knowledge base get the slots, not one for one.
+// A5: the cost of a task is estimated from its size. While a large task runs, the small tasks of another
+// knowledge base get the slots, instead of alternating with large ones.
 func TestSlotsAreSharedByCostNotByNumber_A5(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -321,12 +320,12 @@ func TestSlotsAreSharedByCostNotByNumber_A5(t *testing.T) {
 	})
 }
 
-// A5: while a tenant that has used less is at work, one with a flood makes way by a
-// slot more than its equal part, but is not kept out for longer than half a second.
-func TestAFloodMakesWayButNotForEver_A5(t *testing.T) {
+// A5: while a tenant with less usage is active, a bulk load is held one slot below its fair share, but for
+// at most half a second.
+func TestBulkLoadYieldsButIsNotStarved_A5(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := sched.NewScheduler(3) // as on two processors
+		s := sched.NewScheduler(3) // as with two CPUs
 		ctx, stop := context.WithCancel(t.Context())
 		var running, overlap, served atomic.Int64
 		var calmAtWork atomic.Bool
@@ -360,7 +359,7 @@ func TestAFloodMakesWayButNotForEver_A5(t *testing.T) {
 				}
 				time.Sleep(20 * time.Millisecond)
 				release()
-				time.Sleep(2 * time.Millisecond) // it stores what it made
+				time.Sleep(2 * time.Millisecond) // the store writes between two tasks
 			}
 			calmAtWork.Store(false)
 		}
@@ -369,7 +368,7 @@ func TestAFloodMakesWayButNotForEver_A5(t *testing.T) {
 			t.Errorf("%d units of the flood began beside the single document", n)
 		}
 		before := served.Load()
-		calm(1000) // 22 s of work: far more than was saved up
+		calm(1000) // 22 s of work, far more than the banked credit
 		if n := served.Load() - before; n < 300 {
 			t.Errorf("the flood got %d units beside 1000 of the other's", n)
 		}
@@ -378,9 +377,9 @@ func TestAFloodMakesWayButNotForEver_A5(t *testing.T) {
 	})
 }
 
-// A5: a tenant that is at work all the time and uses little does not keep a flood from
-// half of its part: the time it is held back for is charged.
-func TestALittleUserDoesNotIdleTheNode_A5(t *testing.T) {
+// A5: a constantly active tenant with little usage does not halve the throughput of a bulk load, because
+// it is charged for the holdback.
+func TestLightTenantDoesNotIdleTheNode_A5(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := sched.NewScheduler(3)
@@ -411,9 +410,9 @@ func TestALittleUserDoesNotIdleTheNode_A5(t *testing.T) {
 	})
 }
 
-// K5: of what a tenant waits for, words go before vectors, also those of a knowledge base
-// that has had more.
-func TestWordsGoBeforeVectors_K5(t *testing.T) {
+// K5: within a tenant, keyword indexing goes before embedding, even for a knowledge base that has used
+// more.
+func TestKeywordIndexingGoesBeforeEmbedding_K5(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := sched.NewScheduler(1)

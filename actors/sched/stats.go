@@ -1,15 +1,16 @@
 package sched
 
-// PermitStats are the places of processing that this node has of its tenants' limits.
+// PermitStats counts this node's concurrency permits, over all tenants.
 type PermitStats struct {
-	Granted int64 // by tenants
-	InUse   int64 // by runs
-	Waiting int64 // knowledge bases that could use one
+	Granted int64 // leased from tenants
+	InUse   int64 // held by runs
+	Waiting int64 // knowledge bases waiting for a permit
 }
 
-// SlotStats are the node's own slots, which units of work of runs take in turn.
+// SlotStats counts a scheduler's slots and the tasks that wait for one.
 type SlotStats struct{ Total, InUse, Waiting int64 }
 
+// Stats returns the current permit usage.
 func (p *PermitPool) Stats() (s PermitStats) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -21,7 +22,7 @@ func (p *PermitPool) Stats() (s PermitStats) {
 	return s
 }
 
-// Stats tells how the slots are used now.
+// Stats returns the current slot usage.
 func (s *Scheduler) Stats() SlotStats {
 	s.mu.Lock()
 	defer s.mu.Unlock()

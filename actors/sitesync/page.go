@@ -18,89 +18,89 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// pageTries is how often a page is asked for whose server wants a pause.
-const pageTries = 3
+// pageAttempts is how often a page is requested if its server asks to retry later.
+const pageAttempts = 3
 
-// visit brings the document of one page up to date.
-func (r *Run) visit(list *site.Listing, p site.Page) {
+// syncPage brings the document of one page up to date and records the outcome.
+func (r *Run) syncPage(list *site.Listing, p site.Page) {
 	d := r.known[p.URL]
 	var err error
-	if d == nil || !r.believed(d, p) {
-		err = r.try(list, p, d)
+	if d == nil || !r.isUnchanged(d, p) {
+		err = r.updateWithRetry(list, p, d)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.answered(err)
+	r.recordResponse(err)
 	switch {
 	case r.ctx.Err() != nil:
 	case err == nil:
-		r.found.Unchanged++ // the knowledge base takes off what the run brought
-	case errors.Is(err, errElsewhere) || site.IsGone(err):
-		if r.own(d) {
+		r.result.Unchanged++ // the knowledge base subtracts the pages that the run added or changed
+	case errors.Is(err, errRedirected) || site.IsGone(err):
+		if r.ownsDocument(d) {
 			r.gone = append(r.gone, d.ID)
 		} else if d == nil && site.IsGone(err) {
 			r.missing = append(r.missing, p.URL)
 		}
 	default:
-		r.failed(p.URL, err)
+		r.recordFailure(p.URL, err)
 	}
 }
 
-// try updates a document, again if the site's server asks for a pause.
-func (r *Run) try(list *site.Listing, p site.Page, d *kb.Document) (err error) {
-	if full := r.isFull(); full != nil && d == nil {
+// updateWithRetry updates a document, and retries if the server asks for that.
+func (r *Run) updateWithRetry(list *site.Listing, p site.Page, d *kb.Document) (err error) {
+	if full := r.quotaError(); full != nil && d == nil {
 		return full
 	}
-	for range pageTries {
+	for range pageAttempts {
 		err = r.update(list, p, d)
-		if s, answered := errors.AsType[*fetch.StatusError](err); !answered || !s.Later() {
+		if s, isStatus := errors.AsType[*fetch.StatusError](err); !isStatus || !s.Later() {
 			break
 		}
 	}
 	return err
 }
 
-// isFull is why no further document gets in; nil when one may.
-func (r *Run) isFull() error {
+// quotaError returns the quota error that prevents adding documents, or nil.
+func (r *Run) quotaError() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.full == nil {
+	if r.quotaErr == nil {
 		return nil
 	}
-	return &pipeline.Error{Stage: r.full.Stage, Reason: r.full.Reason, Message: r.full.Message}
+	return &pipeline.Error{Stage: r.quotaErr.Stage, Reason: r.quotaErr.Reason, Message: r.quotaErr.Message}
 }
 
-// maxFailures is how many failures of pages are kept of a run.
+// maxFailures is the number of page failures that a run records in detail.
 const maxFailures = 20
 
-// failed notes why a page did not get in; mu is held.
-func (r *Run) failed(address string, err error) {
+// recordFailure records why a page was not synced. The caller holds r.mu.
+func (r *Run) recordFailure(address string, err error) {
 	e := ingest.DocumentError(err)
-	if own, ok := errors.AsType[*kb.Error](err); ok {
-		e = kb.DocumentError{Reason: own.Reason, Message: own.Message, Stage: "add"}
-		if own.Code == kb.CodeResourceExhausted && r.full == nil {
-			r.full = &e
+	if kbErr, ok := errors.AsType[*kb.Error](err); ok {
+		e = kb.DocumentError{Reason: kbErr.Reason, Message: kbErr.Message, Stage: "add"}
+		if kbErr.Code == kb.CodeResourceExhausted && r.quotaErr == nil {
+			r.quotaErr = &e
 		}
 	}
-	if r.found.Failed++; len(r.found.Failures) < maxFailures {
-		r.found.Failures = append(r.found.Failures, kb.PageFailure{Address: wire.Clip(address, 2048), Reason: e.Reason, Message: wire.Clip(e.Message, 500)})
+	if r.result.Failed++; len(r.result.Failures) < maxFailures {
+		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: wire.Clip(address, 2048), Reason: e.Reason, Message: wire.Clip(e.Message, 500)})
 	}
 }
 
-// believed reports whether the site says that a page is as it was when it was looked at.
-func (r *Run) believed(d *kb.Document, p site.Page) bool {
-	const margin = time.Minute // clocks differ, and a version is added a little after it was fetched
-	looked := d.VersionAt
-	if r.Site.Checked.After(looked) {
-		looked = r.Site.Checked
+// isUnchanged reports whether the listing dates a page's last change before its last check.
+func (r *Run) isUnchanged(d *kb.Document, p site.Page) bool {
+	const margin = time.Minute // for clock skew, and the delay between fetching and adding a version
+	checked := d.VersionAt
+	if r.Site.Checked.After(checked) {
+		checked = r.Site.Checked
 	}
-	return !r.all && !d.GivenUp() && !p.Changed.IsZero() && p.Changed.Add(margin).Before(looked)
+	return !r.all && !d.GivenUp() && !p.Changed.IsZero() && p.Changed.Add(margin).Before(checked)
 }
 
-// errElsewhere is a page that leads to another one of the site, which is listed too.
-var errElsewhere = errors.New("actors: the page is another one by now")
+// errRedirected means that a page redirects to another listed page of the website.
+var errRedirected = errors.New("the page redirects to another listed page")
 
-// update fetches a page and has it added if it is not what d has.
+// update fetches a page and adds it if it differs from document d, which may be nil.
 func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document) error {
 	w, err := r.cfg.Blobs.CreateBlob(r.ctx, r.scope.Tenant)
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document) error {
 	}
 	defer w.Abort()
 	var known fetch.Known
-	if d != nil && d.Source.URL == p.URL && !d.GivenUp() { // else the same bytes are tried again
+	if d != nil && d.Source.URL == p.URL && !d.GivenUp() { // a document that failed for good is retried even if unchanged
 		known = fetch.Known{ETag: d.Source.ETag, LastModified: d.Source.LastModified}
 	}
 	got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, known, w)
@@ -116,7 +116,7 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document) error {
 	case err != nil:
 		return err
 	case got.FinalURL != p.URL && list.Has(got.FinalURL):
-		return errElsewhere
+		return errRedirected
 	case got.Unchanged, d != nil && got.SHA256 == d.Source.SHA256 && !d.GivenUp():
 		return nil
 	}
@@ -127,11 +127,11 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document) error {
 	return r.add(p, d, got, blob)
 }
 
-// add asks the knowledge base for a page's document or its next version.
+// add asks the knowledge base to add a page as a document or as a new version.
 func (r *Run) add(p site.Page, d *kb.Document, got fetch.Meta, blob journal.BlobInfo) error {
 	spec := &granaryv1.DocumentSpec{KnowledgeBase: wire.KBName(r.kbID), Origin: p.URL, MediaType: got.MediaType}
 	if d == nil {
-		spec.DisplayName = pageName(p.URL) // else it keeps the name that it has
+		spec.DisplayName = pageName(p.URL) // an existing document keeps its name
 	}
 	ctx, span := r.cfg.Tracer.Apart(r.ctx, "site_page")
 	defer span.End("")
@@ -141,10 +141,10 @@ func (r *Run) add(p site.Page, d *kb.Document, got fetch.Meta, blob journal.Blob
 			Source: &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256, Url: p.URL,
 				MediaType: got.MediaType, Etag: got.ETag, LastModified: got.LastModified}}}})
 	if err != nil {
-		return err // whether the blob is claimed is not known; if not, it is collected
+		return err // the blob may be claimed; if it is not, it is garbage-collected
 	}
 	if m.GetError() != nil || m.GetAddDocument().GetDuplicate() {
-		_ = r.cfg.Blobs.DeleteBlob(r.ctx, r.scope.Tenant, blob.ID) // else it is collected
+		_ = r.cfg.Blobs.DeleteBlob(r.ctx, r.scope.Tenant, blob.ID) // on failure it is garbage-collected
 	}
 	if m.GetError() != nil {
 		return wire.ErrorOf(m.GetError())
@@ -152,7 +152,7 @@ func (r *Run) add(p site.Page, d *kb.Document, got fetch.Meta, blob journal.Blob
 	return nil
 }
 
-// pageName is the path of a page, which people know it by.
+// pageName returns the display name of a page: its path and query.
 func pageName(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// previewMost is how many addresses of a kind a preview names.
-const previewMost = 1000
+// maxPreviewURLs bounds each list of URLs in a preview.
+const maxPreviewURLs = 1000
 
-// Preview tells what the run would do, by the listing alone.
+// Preview reports what a sync would do, from the website's listing alone. It fetches no pages.
 func (r *Run) Preview() (reply *nodev1.KnowledgeBaseReply) {
 	defer func() {
 		if p := recover(); p != nil {
-			r.cfg.Logger.Error("a site's preview crashed", "reason", p, "stack", string(debug.Stack()))
+			r.cfg.Logger.Error("website preview panicked", "reason", p, "stack", string(debug.Stack()))
 			reply = wire.ErrorReply(grain.InternalError())
 		}
 	}()
@@ -29,31 +29,31 @@ func (r *Run) Preview() (reply *nodev1.KnowledgeBaseReply) {
 	}
 	if err != nil {
 		e := ingest.DocumentError(err)
-		return wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonSiteUnreadable, "the site cannot be read: %s", e.Message).With("cause", e.Reason))
+		return wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonSiteUnreadable, "cannot read the website: %s", e.Message).With("cause", e.Reason))
 	}
 	out := &granaryv1.PreviewSiteResponse{Notes: list.Notes, ForbiddenCount: int32(len(list.Forbidden))}
-	for _, p := range r.pages(list) {
+	for _, p := range r.pagesToSync(list) {
 		if r.known[p.URL] != nil {
 			out.KnownCount++
 			continue
 		}
-		if out.NewCount++; len(out.NewPages) < previewMost {
+		if out.NewCount++; len(out.NewPages) < maxPreviewURLs {
 			out.NewPages = append(out.NewPages, p.URL)
 		}
 	}
-	gone := r.unlisted(list)
+	gone := r.unlistedDocuments(list)
 	out.GoneCount = int32(len(gone))
 	for _, d := range gone {
 		out.GonePages = append(out.GonePages, d.Origin)
 	}
-	own := 0
+	owned := 0
 	for _, d := range r.known {
-		if r.own(d) {
-			own++
+		if r.ownsDocument(d) {
+			owned++
 		}
 	}
-	out.NeedsForce = len(gone) > 1 && len(gone) == own
+	out.NeedsForce = len(gone) > 1 && len(gone) == owned
 	slices.Sort(out.GonePages)
-	out.GonePages = out.GonePages[:min(len(out.GonePages), previewMost)]
+	out.GonePages = out.GonePages[:min(len(out.GonePages), maxPreviewURLs)]
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SitePreview{SitePreview: out}}
 }

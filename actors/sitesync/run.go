@@ -26,23 +26,23 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// Result says what the run of a site comes to.
+// Result is the message with which a run ends.
 type Result struct {
 	Run  *Run
-	Gone []string // documents
+	Gone []string // IDs of the documents whose pages are gone
 	kb.SiteResult
 }
 
-// Run compares a site with the knowledge base, beside the mailbox: it lists the pages,
-// fetches those that may have changed, and asks the knowledge base to add them.
+// Run is one sync of a website. It runs off the mailbox: it lists the pages, fetches those that may have
+// changed, and asks the knowledge base to add them.
 type Run struct {
 	cfg    *Config
 	scope  journal.Scope
 	kbID   string
 	Site   *kb.Site // immutable
 	Number int64
-	all    bool
-	known  map[string]*kb.Document // by the address of the page
+	all    bool                    // request every page, even if the listing says that it is unchanged
+	known  map[string]*kb.Document // by page URL
 	tell   func(any)
 	ended  func()
 
@@ -51,12 +51,12 @@ type Run struct {
 
 	listed, done atomic.Int32
 	mu           sync.Mutex
-	found        kb.SiteResult
-	gone         []string          // documents
-	missing      []string          // pages that are listed, but not there
-	full         *kb.DocumentError // the knowledge base takes no further document, or none that is larger
-	unanswered   int               // pages in a row
-	silent       *kb.DocumentError // the site does not answer any more
+	result       kb.SiteResult
+	gone         []string          // IDs of the documents whose pages are gone
+	missing      []string          // URLs that are listed but do not exist
+	quotaErr     *kb.DocumentError // set once a quota rejects a page
+	failedInARow int               // consecutive pages without a response
+	unreachable  *kb.DocumentError // set once the website has stopped responding
 }
 
 // Config is what the website syncs of a node share.
@@ -71,8 +71,8 @@ type Config struct {
 
 // NewRun prepares a sync of a website, or with an empty run its preview. It reads k, so call it on
 // the knowledge base's mailbox. A run that was started ends by telling a [Result].
-func NewRun(ctx context.Context, deps *Config, id journal.Identity, k *kb.KB, s *kb.Site, run *kb.SiteRun, tell func(any)) *Run {
-	r := &Run{cfg: deps, scope: journal.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, all: run.All, tell: tell,
+func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *kb.Site, run *kb.SiteRun, tell func(any)) *Run {
+	r := &Run{cfg: cfg, scope: journal.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, all: run.All, tell: tell,
 		known: make(map[string]*kb.Document), ended: func() {}}
 	for d := range k.All {
 		if d.State != kb.StateDeleting && strings.HasPrefix(d.Origin, "http") {
@@ -83,98 +83,101 @@ func NewRun(ctx context.Context, deps *Config, id journal.Identity, k *kb.KB, s 
 	return r
 }
 
-// Start begins the run; the knowledge base hears how it ended, unless it stopped it.
+// Start starts the run in the background. It tells a [Result] at the end, unless it was canceled.
 func (r *Run) Start() {
 	r.ended = r.cfg.Runs.Begin(r.scope, "site/"+r.Site.ID)
 	go func() {
 		defer r.ended()
-		r.guard()
+		r.runAndRecover()
 		if r.ctx.Err() == nil {
-			r.tell(&Result{Run: r, Gone: r.gone, SiteResult: r.found})
+			r.tell(&Result{Run: r, Gone: r.gone, SiteResult: r.result})
 		}
 	}()
 }
 
-// guard makes a panic the error of the run.
-func (r *Run) guard() {
+// runAndRecover performs the sync, and records a panic as its error.
+func (r *Run) runAndRecover() {
 	defer func() {
 		if p := recover(); p != nil {
-			r.cfg.Logger.Error("a site's run crashed", "site", r.Site.ID, "reason", p, "stack", string(debug.Stack()))
+			r.cfg.Logger.Error("website sync panicked", "site", r.Site.ID, "reason", p, "stack", string(debug.Stack()))
 			r.gone = nil
-			r.found.Error = &kb.DocumentError{Reason: kb.ReasonCrashed, Stage: "list", Message: "the run failed unexpectedly"}
+			r.result.Error = &kb.DocumentError{Reason: kb.ReasonCrashed, Stage: "list", Message: "the sync failed unexpectedly; see the server log"}
 		}
 	}()
 	r.run()
 }
 
+// Progress returns how many pages the run has listed, and how many of them it has processed.
 func (r *Run) Progress() (listed, done int32) { return r.listed.Load(), r.done.Load() }
 
-// run does all of it.
+// run performs the sync.
 func (r *Run) run() {
 	list, err := r.cfg.Crawler.List(r.ctx, r.Site.Address, r.Site.Pages)
 	if err != nil {
 		e := ingest.DocumentError(err)
-		r.found.Error = &e
+		r.result.Error = &e
 		return
 	}
-	r.found.Notes, r.found.Forbidden = list.Notes, len(list.Forbidden)
-	r.follow(list)
-	pages := r.pages(list)
+	r.result.Notes, r.result.Forbidden = list.Notes, len(list.Forbidden)
+	r.followRedirects(list)
+	pages := r.pagesToSync(list)
 	r.listed.Store(int32(len(pages)))
-	r.each(pages, func(p site.Page) {
-		r.visit(list, p)
+	r.forEachPage(pages, func(p site.Page) {
+		r.syncPage(list, p)
 		r.done.Add(1)
 	})
-	if r.silent == nil { // else nobody said where they lead to
-		for _, d := range r.unlisted(list) {
+	if r.unreachable == nil { // otherwise their redirects are unknown, so they may only have moved
+		for _, d := range r.unlistedDocuments(list) {
 			r.gone = append(r.gone, d.ID)
 		}
 	}
-	r.found.Error = cmp.Or(r.silent, r.full)
+	r.result.Error = cmp.Or(r.unreachable, r.quotaErr)
 	if len(r.missing) > 0 {
-		r.found.Notes = append(r.found.Notes, fmt.Sprintf("%d listed without being there, such as %.500s", len(r.missing), slices.Min(r.missing)))
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d listed but not found, such as %.500s", len(r.missing), slices.Min(r.missing)))
 	}
 }
 
-// own reports whether the site brought a document.
-func (r *Run) own(d *kb.Document) bool { return d != nil && r.Site.ID != "" && d.Site == r.Site.ID }
+// ownsDocument reports whether this website added the document.
+func (r *Run) ownsDocument(d *kb.Document) bool {
+	return d != nil && r.Site.ID != "" && d.Site == r.Site.ID
+}
 
-// unlisted are the documents of the site whose page is not listed any more; none if the
-// listing may lack pages.
-func (r *Run) unlisted(list *site.Listing) (docs []*kb.Document) {
+// unlistedDocuments returns the website's documents whose pages are no longer listed. It returns none if
+// the listing is partial.
+func (r *Run) unlistedDocuments(list *site.Listing) (docs []*kb.Document) {
 	for address, d := range r.known {
-		if r.own(d) && !list.Partial && !list.Has(address) {
+		if r.ownsDocument(d) && !list.Partial && !list.Has(address) {
 			docs = append(docs, d)
 		}
 	}
 	return docs
 }
 
-// pages are those to be looked at: what is listed, and if that is not all, what the site
-// brought before.
-func (r *Run) pages(list *site.Listing) []site.Page {
+// pagesToSync returns the listed pages. If the listing is partial, it adds the pages of earlier syncs.
+func (r *Run) pagesToSync(list *site.Listing) []site.Page {
 	pages := slices.Clone(list.Pages)
 	for address, d := range r.known {
-		if r.own(d) && list.Partial && !list.Has(address) && list.Allows(address) {
+		if r.ownsDocument(d) && list.Partial && !list.Has(address) && list.Allows(address) {
 			pages = append(pages, site.Page{URL: address})
 		}
 	}
 	return pages
 }
 
-// each has the pages looked at, some at a time, until the site answers no more.
-func (r *Run) each(pages []site.Page, look func(site.Page)) {
+// forEachPage visits pages concurrently. It stops early if the website is unreachable or the run is
+// canceled.
+func (r *Run) forEachPage(pages []site.Page, visit func(site.Page)) {
 	work := make(chan site.Page)
 	var workers sync.WaitGroup
 	for range site.PerHost {
 		workers.Go(func() {
 			for p := range work {
-				look(p)
+				visit(p)
 			}
 		})
 	}
 	for _, p := range pages {
-		if r.isSilent() {
+		if r.isUnreachable() {
 			break
 		}
 		select {
@@ -188,21 +191,21 @@ func (r *Run) each(pages []site.Page, look func(site.Page)) {
 	workers.Wait()
 }
 
-// follow asks for the pages that are not listed any more. The document of one that leads to
-// a new page of the site goes there.
-func (r *Run) follow(list *site.Listing) {
+// followRedirects requests the pages that are no longer listed. If one redirects to a new listed page, its
+// document moves to that URL.
+func (r *Run) followRedirects(list *site.Listing) {
 	var pages []site.Page
-	for _, d := range r.unlisted(list) {
+	for _, d := range r.unlistedDocuments(list) {
 		if list.Allows(d.Origin) {
 			pages = append(pages, site.Page{URL: d.Origin})
 		}
 	}
-	moved := make(map[string]string) // by where they lead to
-	r.each(pages, func(p site.Page) {
+	moved := make(map[string]string) // new URL → old URL
+	r.forEachPage(pages, func(p site.Page) {
 		got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, fetch.Known{}, io.Discard)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.answered(err); err == nil && list.Has(got.FinalURL) && r.known[got.FinalURL] == nil {
+		if r.recordResponse(err); err == nil && list.Has(got.FinalURL) && r.known[got.FinalURL] == nil {
 			moved[got.FinalURL] = p.URL
 		}
 	})
@@ -214,7 +217,7 @@ func (r *Run) follow(list *site.Listing) {
 	}
 }
 
-// move gives a document the address that its page has by now.
+// move asks the knowledge base to change a document's origin to its page's new URL.
 func (r *Run) move(d *kb.Document, to string) error {
 	m := &nodev1.MoveDocument{DocumentId: d.ID, Origin: to, Site: r.Site.ID, SiteRun: r.Number}
 	if d.Name == pageName(d.Origin) {
@@ -228,34 +231,33 @@ func (r *Run) move(d *kb.Document, to string) error {
 	return err
 }
 
-// maxSilence is how many pages in a row may get no answer until the site is left alone.
-const maxSilence = 20
+// maxFailedInARow is the number of consecutive pages without a response after which a run gives up.
+const maxFailedInARow = 20
 
-// answered notes whether the site gave an answer; mu is held.
-func (r *Run) answered(err error) {
+// recordResponse counts consecutive pages without a response. The caller holds r.mu.
+func (r *Run) recordResponse(err error) {
 	e, failed := errors.AsType[*pipeline.Error](err)
-	if s, said := errors.AsType[*fetch.StatusError](err); !failed || !e.Retryable || said && !s.Later() {
-		r.unanswered = 0
+	if s, isStatus := errors.AsType[*fetch.StatusError](err); !failed || !e.Retryable || isStatus && !s.Later() {
+		r.failedInARow = 0
 		return
 	}
-	if r.unanswered++; r.unanswered == maxSilence {
-		r.silent = &kb.DocumentError{Reason: e.Reason, Stage: e.Stage, Retryable: true,
-			Message: fmt.Sprintf("the site did not answer for %d pages in a row, so the others were not asked for: %s", maxSilence, e.Message)}
+	if r.failedInARow++; r.failedInARow == maxFailedInARow {
+		r.unreachable = &kb.DocumentError{Reason: e.Reason, Stage: e.Stage, Retryable: true,
+			Message: fmt.Sprintf("the website did not respond for %d pages in a row, so the remaining pages were skipped: %s", maxFailedInARow, e.Message)}
 	}
 }
 
-func (r *Run) isSilent() bool {
+func (r *Run) isUnreachable() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.silent != nil
+	return r.unreachable != nil
 }
 
 func (r *Run) header(key string) *nodev1.Header {
 	return &nodev1.Header{Tenant: r.scope.Tenant, Principal: grain.System.Principal, Internal: true, Method: "site", IdempotencyKey: key}
 }
 
-// ask asks the knowledge base, again if it cannot answer now: it may be on its way to
-// another node.
+// ask calls the knowledge base, and retries with backoff because it may be moving to another node.
 func (r *Run) ask(parent context.Context, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 	const tries = 5
 	for n := 1; ; n++ {
