@@ -22,7 +22,7 @@ var ErrClosed = errors.New("parse pool is closed")
 type Pool struct {
 	cfg     Config
 	spawner *spawner
-	gate    *gate
+	limit   *workerLimit
 	ctx     context.Context
 	cancel  context.CancelFunc
 	jobIDs  atomic.Uint64
@@ -39,7 +39,7 @@ func NewPool(c Config) (*Pool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parse pool: %w", err)
 	}
-	p := &Pool{cfg: c, spawner: startSpawner(), gate: newGate(c.Size)}
+	p := &Pool{cfg: c, spawner: startSpawner(), limit: newWorkerLimit(c.Size)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p, nil
 }
@@ -47,7 +47,7 @@ func NewPool(c Config) (*Pool, error) {
 // Request is one source: the Size bytes of Data, which the worker takes into its memory,
 // or those of Scratch, of which it reads what it needs.
 type Request struct {
-	Tenant    string // whose turn it takes
+	Tenant    string // for the per-tenant limit on workers
 	Name      string
 	MediaType string
 	Data      io.ReaderAt
@@ -75,10 +75,11 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 		return nil, err
 	}
 	defer p.users.Done()
-	if err := p.wait(ctx, r.Tenant); err != nil {
+	release, err := p.acquire(ctx, r.Tenant)
+	if err != nil {
 		return nil, err
 	}
-	defer p.gate.leave(r.Tenant)
+	defer release()
 	span.Event("parser_taken") // the wait for it is over
 	out, used, err := p.attempt(ctx, r, false)
 	if used && pipeline.ReasonOf(err) == parse.ReasonCrashed {
@@ -87,19 +88,19 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 	return out, err
 }
 
-// wait waits for the tenant's turn.
-func (p *Pool) wait(ctx context.Context, tenant string) error {
+// acquire waits until the tenant may use a worker, ctx is done or the pool is closed.
+func (p *Pool) acquire(ctx context.Context, tenant string) (release func(), err error) {
 	waitCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	err := p.gate.enter(waitCtx, tenant)
+	release, err = p.limit.acquire(waitCtx, tenant)
 	switch {
 	case err == nil:
-		return nil
+		return release, nil
 	case p.ctx.Err() != nil:
-		return ErrClosed
+		return nil, ErrClosed
 	}
-	return fmt.Errorf("wait for a parse worker: %w", err)
+	return nil, fmt.Errorf("wait for a parse worker: %w", err)
 }
 
 // enter registers a user of the pool.
