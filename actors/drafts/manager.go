@@ -18,6 +18,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
@@ -30,7 +31,7 @@ import (
 type Config struct {
 	Shelf    journal.Shelf
 	Blobs    journal.BlobStore
-	Chunks   journal.ChunkStore
+	Chunks   storeio.ChunkLister
 	Pipeline *ingest.Pipeline // parses sources as it parses documents
 	Permits  *sched.PermitPool
 	// AskTenant calls a tenant's grain. It separates the tenant's refusal from a failure to reach it.
@@ -51,12 +52,12 @@ type Manager struct {
 	writeLock chan struct{} // holds a token while unlocked; a channel, so that waiting honors a context
 	store     draftStore    // guarded by writeLock, as are open and dirty
 	open      map[string]*kb.Draft
+	dirty     map[string]time.Time // drafts with unsaved readings, and since when
 
 	mu       sync.Mutex
 	readings map[string]*reading // sources being read, by draft and source
 	cache    chunkCache
-	dirty    map[string]time.Time // drafts with unsaved readings, and since when
-	garbage  []string             // blobs that no draft needs any more
+	garbage  []string // blobs that no draft needs any more
 }
 
 // NewManager returns the manager of a knowledge base's drafts. Call [Manager.Close] when the activation

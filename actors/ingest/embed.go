@@ -92,8 +92,9 @@ func (j *Job) index(ctx context.Context, report *IndexedReport, rows []journal.C
 
 // addOverhead counts the time since the last sample as overhead.
 func (j *Job) addOverhead() {
-	l := j.watch.takeSample()
-	j.overhead.wall, j.overhead.share = j.overhead.wall+l.wall, j.overhead.share+l.share
+	s := j.watch.takeSample()
+	j.overhead.wall += s.wall
+	j.overhead.share += s.share
 }
 
 func vectorsMissingError(embedded, all int) error {
@@ -228,9 +229,9 @@ func (j *Job) embedCoalesced(ctx context.Context, batches *embed.Batches, in []e
 
 func (j *Job) callEmbedder(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
 	start := time.Now()
-	within, span := tracing.Start(ctx, "embed")
+	spanCtx, span := tracing.Start(ctx, "embed")
 	span.Number("texts", len(in))
-	got, err := j.Model.Embedder.Passages(within, in)
+	got, err := j.Model.Embedder.Passages(spanCtx, in)
 	span.End(failureOf(ctx, err))
 	if err == nil {
 		j.Pipeline.ObserveStep(ctx, StepVectors, start)

@@ -94,20 +94,20 @@ func (j *Job) process(ctx context.Context) error {
 	j.began = time.Now()
 	j.watch = j.Pipeline.costs.newStopwatch()
 	defer j.watch.stop()
-	m, err := j.loadOrParse(ctx)
+	input, err := j.loadOrParse(ctx)
 	if err != nil {
 		return ignoreStopped(err)
 	}
-	if len(m.stored) == 0 {
-		m.stored, err = j.storeChunks(ctx, m.chunks, m.content)
+	if len(input.stored) == 0 {
+		input.stored, err = j.storeChunks(ctx, input.chunks, input.content)
 		if err == nil || errors.Is(err, errStopped) {
-			j.recordCost(phaseKeywords, len(m.chunks), len(m.chunks), j.watch.takeSample())
+			j.recordCost(phaseKeywords, len(input.chunks), len(input.chunks), j.watch.takeSample())
 		}
 		if err != nil {
 			return ignoreStopped(err)
 		}
 	}
-	return j.embedAndIndex(ctx, m.stored, m.content)
+	return j.embedAndIndex(ctx, input.stored, input.content)
 }
 
 func ignoreStopped(err error) error {

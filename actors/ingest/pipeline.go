@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -57,10 +58,20 @@ type BlobStore interface {
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
 }
 
+// ChunkStore is the part of [journal.ChunkStore] that runs use.
+type ChunkStore interface {
+	storeio.ChunkLister
+	PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error
+	CountChunks(ctx context.Context, s journal.Scope, attempt, model string) (chunks, embedded int, err error)
+	PutVectors(ctx context.Context, f journal.Fence, s journal.Scope, model string, v []journal.Vectors) error
+	VectorsByHash(ctx context.Context, s journal.Scope, model string, hashes []string) (map[string]journal.Vectors, error)
+	DeleteAttempts(ctx context.Context, s journal.Scope, attempts []string) (int, error)
+}
+
 // Config is what the runs of a node share.
 type Config struct {
 	Blobs   BlobStore
-	Chunks  journal.ChunkStore
+	Chunks  ChunkStore
 	Vectors journal.VectorStore // external vector store; nil: none
 	Parser  Parser
 	Fetcher Fetcher

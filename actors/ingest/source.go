@@ -22,7 +22,7 @@ type runInput struct {
 }
 
 // loadOrParse loads the chunks of an earlier run, or else fetches, parses and chunks the source.
-func (j *Job) loadOrParse(ctx context.Context) (m runInput, err error) {
+func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 	start := time.Now()
 	ctx, span := j.startStageSpan(ctx, spanSource)
 	span.Event("source_validation_started")
@@ -39,21 +39,21 @@ func (j *Job) loadOrParse(ctx context.Context) (m runInput, err error) {
 	source := j.Doc.Source
 	if source.Blob == "" || j.Doc.Refetch {
 		if source, err = j.fetch(ctx); err != nil {
-			return m, err
+			return input, err
 		}
 	}
 	j.watch.start()
 	if j.Doc.Chunked > 0 {
-		m.stored, err = j.storedChunks(ctx)
-		if err != nil || len(m.stored) == j.Doc.Chunked {
-			m.content = j.Doc.Content
-			return m, err
+		input.stored, err = j.storedChunks(ctx)
+		if err != nil || len(input.stored) == j.Doc.Chunked {
+			input.content = j.Doc.Content
+			return input, err
 		}
-		m.stored = nil // the stored chunks do not match the journal: rebuild them
+		input.stored = nil // the stored chunks do not match the journal: rebuild them
 	}
 	parsed, chunks, err := j.parse(ctx, source)
 	if err != nil {
-		return m, err
+		return input, err
 	}
 	j.watch.takeSample() // discard the sample: estimates measure parsing for each source
 	return runInput{chunks: chunks, content: ContentOf(parsed)}, nil

@@ -23,10 +23,10 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 		return nil
 	}
 	q.counted = true
-	within, cancel := context.WithTimeout(ctx, rateLimitTimeout)
+	takeCtx, cancel := context.WithTimeout(ctx, rateLimitTimeout)
 	defer cancel()
 	start := time.Now()
-	_, err := q.searcher.Meters.Take(within, q.scope.Tenant, kb.MeterVectors)
+	_, err := q.searcher.Meters.Take(takeCtx, q.scope.Tenant, kb.MeterVectors)
 	if err == nil {
 		return nil
 	}

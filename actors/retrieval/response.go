@@ -33,7 +33,8 @@ type appliedConfig struct {
 func (q *Query) appliedConfig() *granaryv1.EffectiveConfig {
 	a := q.index.applied.Load()
 	if a == nil || a.config != q.config || a.configVersion != q.configVersion || a.tenantVersion != q.tenantVersion {
-		a = &appliedConfig{q.config, q.configVersion, q.tenantVersion, wire.EffectiveProto(q.config, q.configVersion, q.tenantVersion)}
+		a = &appliedConfig{config: q.config, configVersion: q.configVersion, tenantVersion: q.tenantVersion,
+			proto: wire.EffectiveProto(q.config, q.configVersion, q.tenantVersion)}
 		q.index.applied.Store(a)
 	}
 	return a.proto

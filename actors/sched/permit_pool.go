@@ -69,7 +69,7 @@ const (
 type PoolConfig struct {
 	// Lease asks a tenant for permits and reports those in use.
 	Lease func(ctx context.Context, tenant string, q *nodev1.LeasePlaces) (*nodev1.PlaceLease, error)
-	// SingleNode names this process if the node shares its store with no other, whose fences name no incarnation.
+	// SingleNode identifies this process if it runs without a cluster. Fences then name no incarnation.
 	SingleNode string
 	Logger     *slog.Logger
 }

@@ -104,7 +104,7 @@ func TestIdleTimeIsNotBanked(t *testing.T) {
 				if among != "tenants" {
 					back.tenant, back.kb = "busy", "other"
 				}
-				serve(s, 10*time.Second, 1, []load{back, busy}) // both leave with some debt
+				serve(s, 10*time.Second, 1, []load{back, busy}) // both end with some debt
 				serve(s, 10*time.Minute, 2, []load{busy})
 				got := serve(s, 10*time.Second, 3, []load{back, busy})
 				if j := jain(got); j < 0.99 {

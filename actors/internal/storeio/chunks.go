@@ -10,7 +10,7 @@ import (
 )
 
 // ReadChunks reads all chunks of an attempt.
-func ReadChunks(ctx context.Context, store journal.ChunkStore, scope journal.Scope, attempt string) ([]journal.Chunk, error) {
+func ReadChunks(ctx context.Context, store ChunkLister, scope journal.Scope, attempt string) ([]journal.Chunk, error) {
 	var all []journal.Chunk
 	for after := -1; ; {
 		page, err := store.Chunks(ctx, scope, attempt, after, 1000)

@@ -29,6 +29,7 @@
 //     TIMEOUT; every other job goes on;
 //   - what a worker answers is not believed: sizes are capped before they are
 //     read and the result must pass parse.Check;
+//   - with several workers no tenant holds all of them;
 //   - after Close no worker and no goroutine is left.
 //
 // A worker's life: lazily started → idle ⇄ busy (one job at a time) → stopped
