@@ -35,7 +35,7 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case !ok:
-		kbErr = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "cannot check the tenant's rate limit; try again").After(time.Second)
+		kbErr = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's limits cannot be read now; try again.").After(time.Second)
 	}
 	if q.config.Mode == kb.ModeVector {
 		return kbErr
