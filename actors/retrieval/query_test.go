@@ -214,7 +214,8 @@ func TestDeletedOrReplacedDocumentIsNeverShown_INV8(t *testing.T) {
 			f := newFixture(t)
 			f.enableResultCache()
 			f.expect("valve", keyword, "valve", "pump")
-			if f.expect("valve", keyword, "valve", "pump") != f.expect("valve", keyword, "valve", "pump") {
+			second := f.expect("valve", keyword, "valve", "pump")
+			if third := f.expect("valve", keyword, "valve", "pump"); third != second {
 				t.Fatal("the response was not cached")
 			}
 			change(f)
