@@ -13,62 +13,64 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// Origin is who caused a decision.
+// Origin identifies the caller that caused a decision.
 type Origin struct {
 	Principal string
 	requestID string
 	remote    string
 }
 
-// OriginOf reads who asks from a call's header.
+// OriginOf returns the origin of a call.
 func OriginOf(h *nodev1.Header) Origin {
 	return Origin{Principal: h.GetPrincipal(), requestID: h.GetRequestId(), remote: h.GetRemote()}
 }
 
+// System is the origin of decisions that a grain makes by itself.
 var System = Origin{Principal: "system"}
 
-// Write is one decision on its way to the journal.
+// A Write is one decision that waits for its commit.
 type Write struct {
 	Events        []journal.Event
 	idem          *journal.Idempotency
-	claim         []string          // blobs
-	SetCounters   []journal.Counter // set with the events, or alone
-	ClearCounters []string          // names of counters that go
-	files         []journal.File    // of the tenant, set
-	unfiled       []string          // ids of those that go
-	Receipts      []journal.Receipt // of what the events say is erased
+	claim         []string          // blobs that the events reference
+	SetCounters   []journal.Counter // committed with the events, or alone
+	ClearCounters []string          // names of the counters to delete
+	files         []journal.File    // file rows to insert
+	droppedFiles  []string          // IDs of the file rows to delete
+	Receipts      []journal.Receipt // erasure receipts of the events
 	Wakeups       []journal.Wakeup
 	Effects       []Effect
-	InitialLoad   time.Duration // what a knowledge base took to be of use, if this is when it is
+	InitialLoad   time.Duration // set if this write makes a new knowledge base usable: the time that took
 	Usage         []journal.DayUsage
-	Span          tracing.Span      // of the call that asked for it
-	Done          func(err error)   // on the mailbox: after the commit, or with why there is none
-	based         []func(err error) // the same, of others whose answer is based on this decision
+	Span          tracing.Span      // of the requesting call
+	Done          func(err error)   // called on the mailbox with the outcome of the commit
+	dependents    []func(err error) // like Done, for replies that depend on this decision
 
-	// Of a write that a call asked for: tells its caller what a doubt came to,
-	// and what is recorded under its key if that cannot be known otherwise.
+	// Answer is set if a call requested the write. It receives the outcome of an in-doubt commit. If
+	// recovery finds the write's idempotency record, replay receives that instead.
 	Answer func(err error)
 	replay func(journal.Idempotency)
 }
 
-// Finish tells a write, and those based on it, what became of it.
-func (w *Write) Finish(err, based error) {
+// Finish reports the outcome to the write, and dependentErr to the replies that depend on it.
+func (w *Write) Finish(err, dependentErr error) {
 	if w.Done != nil {
 		w.Done(err)
 	}
-	for _, f := range w.based {
-		f(based)
+	for _, f := range w.dependents {
+		f(dependentErr)
 	}
-	w.based = nil
+	w.dependents = nil
 }
 
-// Effect is what one event did to one document (nil where there was none).
+// An Effect is the change that one event made to one document. Before or After is nil if the document did
+// not exist.
 type Effect struct {
 	Event         kb.Event
 	Before, After *kb.Document
 }
 
-// DocumentID is the document that was changed, "" for none.
+// DocumentID returns the ID of the changed document, or "" if there is none.
 func (e Effect) DocumentID() string {
 	switch {
 	case e.After != nil:
@@ -81,14 +83,14 @@ func (e Effect) DocumentID() string {
 
 type committedMsg struct {
 	fence journal.Fence
-	owned bool // fence is valid: it was before, or this commit acquired
+	owned bool // fence is valid, possibly acquired by this commit
 	proof lease
 	err   error
 }
 
-// Enqueue encodes decided events, applies them to the state, and queues their
-// commit. The caller may set done and idem before it calls flush. Nothing happens to events
-// that the format in force does not have: [kb.ReasonUpgradeUnfinished].
+// Enqueue encodes events, applies them to the state and queues their commit. The caller completes the
+// write and then calls [Core.Flush]. Events that the current stored format lacks are rejected with
+// [kb.ReasonUpgradeUnfinished], and nothing changes.
 func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) {
 	if c.broken != nil {
 		return nil, c.broken
@@ -108,10 +110,10 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 		hash = journal.Link(hash, c.id, e)
 		e.Hash = hash
 		if err := s.ApplyEvent(e, ev); err != nil {
-			// The rules decided what the state refuses: a defect, and the state
-			// may be half changed. This activation must not go on.
+			// The state rejected what the rules decided. That is a bug, and the state may be half updated,
+			// so the activation must end.
 			c.broken = InternalError()
-			c.Log().Error("decision refused by the state, the activation ends", "error", err)
+			c.Log().Error("event cannot be applied to the state; ending the activation", "error", err)
 			c.Tell(&brokenMsg{})
 			return nil, c.broken
 		}
@@ -123,7 +125,7 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 		case *kb.FileAdded:
 			w.files = append(w.files, journal.File{ID: ev.ID, Expires: ev.ExpireAt, Data: data})
 		case *kb.FileDeleteRequested:
-			w.unfiled = append(w.unfiled, ev.ID)
+			w.droppedFiles = append(w.droppedFiles, ev.ID)
 		}
 	}
 	c.head, c.hash = c.head+int64(len(events)), hash
@@ -131,10 +133,12 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 	return w, nil
 }
 
-// EnqueueCounters queues the commit of counters that no event goes with; with events they are
-// put into what enqueue returns. Only done is told: in doubt it hears what all others do,
-// since a head that does not move proves nothing, and the next load shows what the
-// counters are. So a call that only counts must be one that may be repeated.
+// EnqueueCounters queues a commit of counters without events. To commit counters with events, add them to
+// the write that [Core.Enqueue] returns.
+//
+// The outcome of such a commit cannot be recovered if it is in doubt, because it does not move the head.
+// Done then gets the activation's error, and the next load reads the counters. A call that changes only
+// counters must therefore be idempotent.
 func (c *Core) EnqueueCounters(set []journal.Counter, clear ...string) (*Write, error) {
 	if c.broken != nil {
 		return nil, c.broken
@@ -144,12 +148,12 @@ func (c *Core) EnqueueCounters(set []journal.Counter, clear ...string) (*Write, 
 	return w, nil
 }
 
-// claimedBlob is the blob an event makes the grain's own.
+// claimedBlob returns the blob that an event makes the grain own, or "".
 func claimedBlob(e kb.Event) string {
 	switch e := e.(type) {
 	case *kb.DocumentAdded:
 		if e.Source.File != "" {
-			return "" // the tenant has it
+			return "" // the tenant owns the blobs of files
 		}
 		return e.Source.Blob
 	case *kb.FileAdded:
@@ -160,7 +164,7 @@ func claimedBlob(e kb.Event) string {
 	return ""
 }
 
-// Flush starts a commit of what is queued unless one is in flight.
+// Flush starts a commit of the queued writes, unless one is in flight.
 func (c *Core) Flush() {
 	if c.broken != nil || len(c.inflight) > 0 || len(c.queue) == 0 {
 		return
@@ -172,17 +176,17 @@ func (c *Core) Flush() {
 	}
 	c.inflight, c.queue = c.queue[:n:n], c.queue[n:]
 	b := journal.Batch{Head: c.committed}
-	var of tracing.Span // the trace that shows the commit: that of the first call in it
+	var span tracing.Span // the commit appears in the trace of its first traced call
 	for _, w := range c.inflight {
-		if !of.Recorded() {
-			of = w.Span
+		if !span.Recorded() {
+			span = w.Span
 		}
 		b.Events = append(b.Events, w.Events...)
 		b.ClaimBlobs = append(b.ClaimBlobs, w.claim...)
-		b.SetCounters = append(without(b.SetCounters, w.ClearCounters), w.SetCounters...) // what is removed goes first
+		b.SetCounters = append(without(b.SetCounters, w.ClearCounters), w.SetCounters...) // the store deletes first, then sets
 		b.ClearCounters = append(b.ClearCounters, w.ClearCounters...)
 		b.SetFiles = append(b.SetFiles, w.files...)
-		b.DropFiles = append(b.DropFiles, w.unfiled...)
+		b.DropFiles = append(b.DropFiles, w.droppedFiles...)
 		b.AddReceipts = append(b.AddReceipts, w.Receipts...)
 		b.Usage = journal.AddUsage(b.Usage, w.Usage...)
 		b.SetWakeups = append(b.SetWakeups, w.Wakeups...)
@@ -190,26 +194,28 @@ func (c *Core) Flush() {
 			b.Idempotency = append(b.Idempotency, *w.idem)
 		}
 		for _, e := range w.Effects {
-			deadLetter(&b, e, w.Events[0].Time) // all have the same
+			updateDeadLetters(&b, e, w.Events[0].Time) // the events of a write share one time
 		}
 	}
-	// What is cut off may owe work that the state, which has it all, does not.
+	// The state already includes the writes that did not fit. It may show no pending work although this
+	// batch alone leaves some.
 	c.setWakeup(&b, c.grain.HasPendingWork() || len(c.queue) > 0 && c.id.Kind == KindKB)
-	ctx := of.In(context.Background())
-	if c.unhurried(b) {
+	ctx := span.In(context.Background())
+	if c.isBatchable(b) {
 		ctx = journal.Unhurried(ctx)
 	}
 	go c.commit(ctx, c.fence, c.owned, b)
 }
 
-// unhurried tells that a batch has only steps of a backlog, and that no answer waits for it yet.
-func (c *Core) unhurried(b journal.Batch) bool {
+// isBatchable reports whether a batch holds only background steps of a backlog, and no reply waits for it
+// yet.
+func (c *Core) isBatchable(b journal.Batch) bool {
 	g, ok := c.grain.(backlogger)
 	return ok && len(c.queue) == 0 && !slices.ContainsFunc(b.Events, func(e journal.Event) bool { return e.Principal != System.Principal }) &&
-		!slices.ContainsFunc(c.inflight, func(w *Write) bool { return len(w.based) > 0 }) && g.Backlogged()
+		!slices.ContainsFunc(c.inflight, func(w *Write) bool { return len(w.dependents) > 0 }) && g.Backlogged()
 }
 
-// without gives those of a list that are not named.
+// without removes the named counters from list.
 func without(list []journal.Counter, names []string) []journal.Counter {
 	if len(names) == 0 {
 		return list
@@ -217,7 +223,7 @@ func without(list []journal.Counter, names []string) []journal.Counter {
 	return slices.DeleteFunc(list, func(c journal.Counter) bool { return slices.Contains(names, c.Name) })
 }
 
-// commit runs on a goroutine of its own.
+// commit appends a batch. It runs on its own goroutine.
 func (c *Core) commit(ctx context.Context, fence journal.Fence, owned bool, b journal.Batch) {
 	m := &committedMsg{fence: fence, owned: owned}
 	if !owned {
@@ -233,7 +239,7 @@ func (c *Core) commit(ctx context.Context, fence journal.Fence, owned bool, b jo
 	c.Tell(m)
 }
 
-// acquireFor takes over a name that nobody had written to when it was loaded.
+// acquireFor acquires a grain that had never been written to when it was loaded.
 func (c *Core) acquireFor(m *committedMsg, head int64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), CommitTimeout)
 	defer cancel()
@@ -244,16 +250,15 @@ func (c *Core) acquireFor(m *committedMsg, head int64) error {
 	case err != nil:
 		return fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
 	case got.head != head:
-		c.giveBack(got.fence)
-		return journal.ErrFenced // somebody wrote to it meanwhile
+		c.releaseOnce(got.fence)
+		return journal.ErrFenced // another activation wrote meanwhile
 	}
 	m.fence, m.owned = got.fence, true
 	return nil
 }
 
-// settle takes a commit's outcome. On success it returns the writes whose
-// effects are due; on failure the activation is over and everyone was told, but
-// for those in doubt.
+// settle applies the outcome of a commit. On success it returns the committed writes. On failure it ends
+// the activation and fails all writes, except those in doubt.
 func (c *Core) settle(m *committedMsg) []*Write {
 	if m.owned {
 		c.fence, c.owned = m.fence, true
@@ -267,11 +272,11 @@ func (c *Core) settle(m *committedMsg) []*Write {
 		}
 		return done
 	}
-	c.Log().Error("commit failed, the activation ends", "error", m.err, "head", c.committed)
+	c.Log().Error("commit failed; ending the activation", "error", m.err, "head", c.committed)
 	if c.broken == nil {
-		c.broken = MovedError() // to all who were not part of it
+		c.broken = MovedError() // the error for calls outside this commit
 	}
-	c.refuseKeyed()
+	c.failKeyed()
 	if errors.Is(m.err, journal.ErrInDoubt) {
 		return nil
 	}
@@ -284,8 +289,7 @@ func (c *Core) settle(m *committedMsg) []*Write {
 	return nil
 }
 
-// failUnsent tells those whose decision was never sent to the store, and those
-// who wait to read, that this activation cannot answer.
+// failUnsent fails the writes that were never sent to the store, and the waiting reads.
 func (c *Core) failUnsent() {
 	queue := c.queue
 	c.queue = nil
@@ -295,12 +299,11 @@ func (c *Core) failUnsent() {
 	c.failReads(c.broken)
 }
 
-// AllCommitted reports whether nothing is on its way to the journal.
+// AllCommitted reports whether no write is queued or in flight.
 func (c *Core) AllCommitted() bool { return len(c.queue) == 0 && len(c.inflight) == 0 }
 
-// AfterCommitted runs f when all that is decided by now is committed: at once when it
-// is, else with the outcome of the last commit it waits for. What waits changes
-// nothing by itself, so that an error is one of a call that was not applied.
+// AfterCommitted calls f once everything decided so far is committed, immediately if it already is. The
+// waiting call has changed nothing itself, so an error passed to f means "not applied".
 func (c *Core) AfterCommitted(f func(error)) {
 	if c.AllCommitted() {
 		f(c.broken)
@@ -311,8 +314,9 @@ func (c *Core) AfterCommitted(f func(error)) {
 		last = c.queue
 	}
 	w := last[len(last)-1]
-	w.based = append(w.based, f)
+	w.dependents = append(w.dependents, f)
 }
 
-// backlogger is a grain whose own commits may wait briefly for others while it works off a backlog.
+// A backlogger is a grain whose background commits may wait briefly, to be batched with others, while it
+// has a backlog.
 type backlogger interface{ Backlogged() bool }

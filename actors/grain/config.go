@@ -20,31 +20,29 @@ const (
 	KindKB     = "kb"
 )
 
-// Asker reaches other grains, wherever they live. Errors are *kb.Error or the
-// context's.
+// An Asker calls other grains, on any node. Its errors are *kb.Error or the context's.
 type Asker interface {
 	Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error)
 }
 
-// Ownership is what this node knows of its right to the grains it hosts. It is
-// asked on every call: it reads memory and never blocks.
+// Ownership is this node's knowledge of which grains it may host. It is consulted on every call, so its
+// methods must read memory only and never block.
 type Ownership interface {
-	// Claim is by what right this node may take a grain over; ok is false while
-	// the view this node knows places it elsewhere, or the node gives up what it has.
+	// Claim returns the node's right to acquire a grain. ok is false if the node's cluster view places the
+	// grain elsewhere, or the node is draining.
 	Claim(id journal.Identity) (c journal.Claim, ok bool)
-	// Lease tells the term of the node's lease, and whether it can be relied on
-	// now. A statement that was sent and answered in one term, with ok both
-	// times, proves the fence it used until that term ends.
+	// Lease returns the term of the node's lease and whether the lease is valid now. A statement that is
+	// sent and answered within one term, with ok both times, proves its fence until the term ends.
 	Lease() (term uint64, ok bool)
-	// Lone tells that no other node shares the store, now or later.
+	// Lone reports whether this node is the only one that will ever use the store.
 	Lone() bool
-	// Outdated reports that the store knows a newer view than this node.
+	// Outdated signals that the store has a newer cluster view than this node.
 	Outdated()
 }
 
 // Config is what the lifecycle of every grain on a node needs.
 type Config struct {
-	Node     string // name of this node, for people
+	Node     string // display name of this node
 	Store    journal.Store
 	Counters journal.CounterStore
 	Asker    Asker
@@ -64,19 +62,19 @@ type Config struct {
 }
 
 // BrokenChains counts the loads that failed because a journal's hash chain did not verify.
-func (d *Config) BrokenChains() int64 { return d.brokenChains.Load() }
+func (c *Config) BrokenChains() int64 { return c.brokenChains.Load() }
 
 // Upgraded reports whether the newest stored format may be written. A grain postpones the
 // decisions that it makes by itself until then.
-func (d *Config) Upgraded() bool { return d.Format() == kb.FormatNewest }
+func (c *Config) Upgraded() bool { return c.Format() == kb.FormatNewest }
 
 // VerifyFence returns [journal.ErrFenced] if another activation has taken the grain over. A single
 // node does not ask the store.
-func (d *Config) VerifyFence(ctx context.Context, fence journal.Fence) error {
-	if d.SingleNode {
+func (c *Config) VerifyFence(ctx context.Context, fence journal.Fence) error {
+	if c.SingleNode {
 		return nil
 	}
-	return d.Store.Verify(ctx, fence)
+	return c.Store.Verify(ctx, fence)
 }
 
 // InternalHeader returns the header of a call that the server makes by itself.
@@ -90,19 +88,19 @@ const AskTimeout = 10 * time.Second
 // RecountTimeout bounds a recount of usage, in the tenant and in each knowledge base.
 const RecountTimeout = 25 * time.Second
 
-// AskTenant asks a tenant's grain in the name of the server. What the tenant refuses is told
-// apart from that it cannot be asked.
-func (d *Config) AskTenant(ctx context.Context, tenant string, m *nodev1.TenantCall) (reply *nodev1.TenantReply, refusal, err error) {
+// AskTenant makes an internal call to a tenant's grain. refusal is the tenant's rejection; err means that
+// the call did not get through.
+func (c *Config) AskTenant(ctx context.Context, tenant string, m *nodev1.TenantCall) (reply *nodev1.TenantReply, refusal, err error) {
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
 	m.Header = InternalHeader(tenant)
-	r, err := d.Asker.Ask(ctx, KindTenant, tenant, tenant, m)
+	r, err := c.Asker.Ask(ctx, KindTenant, tenant, tenant, m)
 	if err != nil {
 		return nil, nil, err
 	}
 	reply, ok := r.(*nodev1.TenantReply)
 	if !ok {
-		return nil, nil, kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "unexpected answer of the tenant")
+		return nil, nil, kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "unexpected reply from the tenant")
 	}
 	if e := reply.GetError(); e != nil {
 		return nil, wire.ErrorOf(e), nil

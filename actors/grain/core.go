@@ -12,19 +12,20 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Call is a request as the cluster hands it over.
+// A Call is a request that the cluster delivers to a grain.
 type Call interface {
 	Request() proto.Message
 	Context() context.Context
 	Reply(proto.Message, error)
 }
 
+// Limits of an activation.
 const (
-	MaxWaiting     = 1024            // calls kept while the grain loads, and reads while the store is asked
-	MaxBatchEvents = 256             // events of one commit
-	CommitTimeout  = 5 * time.Second // a commit that began runs this long, whoever gave up meanwhile
+	MaxWaiting     = 1024            // calls queued during a load, and reads queued for verification
+	MaxBatchEvents = 256             // events per commit
+	CommitTimeout  = 5 * time.Second // a started commit runs this long, even if its callers give up
 	loadTimeout    = 30 * time.Second
-	EventPage      = 2000 // events read at a time in a replay
+	EventPage      = 2000 // events per read during a replay
 )
 
 type phase uint8
@@ -32,56 +33,54 @@ type phase uint8
 const (
 	phaseLoading phase = iota
 	phaseActive
-	phaseDoubting // finds out what became of a commit
+	phaseRecovering // resolving an in-doubt commit
 	phaseLeaving
 )
 
-// State is what a grain's journal folds into.
+// State is the fold of a grain's journal.
 type State interface {
 	ApplyEvent(e journal.Event, ev kb.Event) error
 	// NeedsCounters reports whether a load must also read the grain's counters.
 	NeedsCounters() bool
 }
 
-// Behavior is the half of a virtual actor that knows its rules. core calls it on the
-// mailbox unless it says otherwise.
+// Behavior is the domain-specific half of a grain. [Core] calls it on the mailbox, except where noted.
 type Behavior interface {
-	// Restore makes the state of a snapshot, or that of a name nobody ever wrote to. It
-	// runs on the loading goroutine.
+	// Restore decodes a snapshot, or returns the initial state if it is empty. It runs on the loading
+	// goroutine.
 	Restore(snapshot []byte) (State, error)
-	// Adopt begins an activation with what was loaded.
+	// Adopt starts an activation with the loaded state.
 	Adopt(s State, counters []journal.Counter)
-	// Resume takes up what an earlier activation left.
+	// Resume restarts the work that an earlier activation left unfinished.
 	Resume(ctx actor.Context)
-	// Handle carries out a call.
+	// Handle serves a call.
 	Handle(c Call)
-	// Refusal is the answer to a call that the rules refuse.
+	// Refusal wraps a domain error in the grain's reply message.
 	Refusal(err error) proto.Message
-	// AfterCommit tells who waits for decisions, and does what they ask for.
+	// AfterCommit finishes committed writes and runs their effects.
 	AfterCommit(ctx actor.Context, done []*Write)
-	// ReceiveOwn takes a message that is not one of the life cycle.
+	// ReceiveOwn handles every message that is not part of the lifecycle.
 	ReceiveOwn(ctx actor.Context)
 
-	// HasPendingWork reports whether there is work that must not be forgotten; NextDue is when a
-	// grain that owes nothing will, the zero time: never.
+	// HasPendingWork reports whether there is work that needs a wake-up row now. Otherwise NextDue returns
+	// when there will be, or the zero time for never.
 	HasPendingWork() bool
 	NextDue() time.Time
-	// Freeze gives what encodes the state for a snapshot; nil: it needs none.
+	// Freeze returns a function that encodes the current state on any goroutine, or nil if no snapshot is
+	// needed.
 	Freeze() func() ([]byte, error)
 
-	// Passivate leaves if the grain is idle.
+	// Passivate calls [Core.Leave] if the grain is idle.
 	Passivate()
-	// Drain ends what is under way in an orderly way, and then leaves.
+	// Drain stops work in progress gracefully and then calls [Core.Leave].
 	Drain(ctx actor.Context)
-	// Abandon ends all at once that is outside the mailbox, and answers the calls whose
-	// decision is not on its way.
+	// Abandon cancels all background work immediately, and fails the calls that have no queued write.
 	Abandon(ctx actor.Context)
 }
 
-// Core is the event-sourced half of a grain: it loads the state, appends
-// decisions one commit at a time, and hands the grain over on leaving. All
-// methods run on the grain's mailbox unless they say otherwise. Only the methods
-// of core, in the files core*.go, write its fields.
+// Core is the event-sourced half of a grain. It loads the state, appends decisions one commit at a time,
+// and releases the grain when the activation ends. Its methods run on the grain's mailbox, except where
+// noted.
 type Core struct {
 	grain Behavior
 	cfg   *Config
@@ -89,30 +88,31 @@ type Core struct {
 	root  *actor.RootContext
 	self  *actor.PID
 
-	phase    phase
-	owned    bool // fence is valid; a grain never written to owns nothing yet
-	wakeSet  bool // a wake-up row exists
-	wakeTold bool // only by the word of the waker
-	stopping bool // drain asked for
+	phase         phase
+	owned         bool // fence is valid; false for a grain that was never written to
+	wakeSet       bool // a wake-up row exists
+	wakeUncertain bool // only the waker says so
+	stopping      bool // a drain was requested
 
-	fence     journal.Fence
-	proof     lease  // the term of the lease for which fence is known to be the current one
-	head      int64  // last decided sequence number
-	committed int64  // last committed one
-	hash      []byte // of the event at head
-	queue     []*Write
-	inflight  []*Write // of the commit under way, or of the one in doubt
-	waiting   []Call
-	reads     *readers // nil when no read waits for the store
-	keyed     map[journal.IdempotencyKey]*usedKey
-	snapshot  int64     // sequence number of the stored snapshot
-	wakeDue   time.Time // when it is due if it stands for work to come; zero: the work is there
-	broken    error     // why this activation ended; nothing more is decided
-	giveUp    func()    // ends what runs to load, to find out about a doubt, or to release
-	overdue   *time.Timer
+	fence       journal.Fence
+	proof       lease  // the lease term for which fence is known to be current
+	head        int64  // last decided sequence number
+	committed   int64  // last committed sequence number
+	hash        []byte // of the event at head
+	queue       []*Write
+	inflight    []*Write // writes of the commit in flight or in doubt
+	waiting     []Call
+	reads       *pendingReads // nil if no read waits for verification
+	keyed       map[journal.IdempotencyKey]*usedKey
+	snapshot    int64     // sequence number of the stored snapshot
+	wakeDue     time.Time // due time of a row for future work; zero for pending work
+	broken      error     // why this activation ended; no decision follows
+	cancelPhase func()    // cancels the running load, recovery or release
+	drainTimer  *time.Timer
 }
 
-func (c *Core) Init(d *Config, id journal.Identity, g Behavior) { c.cfg, c.id, c.grain = d, id, g }
+// Init binds the core to its grain. Call it once, before the actor starts.
+func (c *Core) Init(cfg *Config, id journal.Identity, g Behavior) { c.cfg, c.id, c.grain = cfg, id, g }
 
 // Receive implements actor.Actor.
 func (c *Core) Receive(ctx actor.Context) {
@@ -123,23 +123,23 @@ func (c *Core) Receive(ctx actor.Context) {
 	case Call:
 		c.serveOrPark(m)
 	case *loadedMsg:
-		c.loaded(ctx, m)
+		c.onLoaded(ctx, m)
 	case *committedMsg:
-		c.settled(ctx, m)
+		c.onCommitted(ctx, m)
 	case *verifiedMsg:
-		if !c.verified(m) {
+		if !c.onVerified(m) {
 			c.LoseOwnership(ctx)
 		}
-	case *foundKeyMsg:
-		c.foundKey(ctx, m)
-	case *answeredKeyMsg:
-		c.answeredKey(m)
+	case *keyFoundMsg:
+		c.onKeyFound(ctx, m)
+	case *keyAnsweredMsg:
+		c.onKeyAnswered(m)
 	default:
 		c.receiveEnd(ctx)
 	}
 }
 
-// serveOrPark carries a call out, or keeps it until the grain is active.
+// serveOrPark serves a call, or queues it until the grain is active.
 func (c *Core) serveOrPark(cl Call) {
 	switch {
 	case c.phase == phaseActive || c.stopping:
@@ -151,39 +151,39 @@ func (c *Core) serveOrPark(cl Call) {
 	}
 }
 
-// loaded begins an activation with what load read.
-func (c *Core) loaded(ctx actor.Context, m *loadedMsg) {
+// onLoaded starts the activation, or stops the actor if the load failed.
+func (c *Core) onLoaded(ctx actor.Context, m *loadedMsg) {
 	if m.err != nil {
-		c.notLoaded(m.err)
+		c.failLoad(m.err)
 		c.failWaiting(c.broken)
 		ctx.Stop(c.self)
 		return
 	}
 	c.fence, c.owned, c.proof, c.head, c.committed = m.fence, m.owned, m.proof, m.head, m.head
-	c.hash, c.snapshot, c.giveUp = m.hash, m.snapshot, nil
+	c.hash, c.snapshot, c.cancelPhase = m.hash, m.snapshot, nil
 	c.grain.Adopt(m.state, m.counters)
-	// A row that is there stays until this activation knows better.
-	c.wakeSet, c.wakeDue = c.wakeup(c.grain.HasPendingWork())
+	// An existing wake-up row stays until a commit of this activation changes it.
+	c.wakeSet, c.wakeDue = c.wantedWakeup(c.grain.HasPendingWork())
 	c.activate(ctx)
 }
 
-// activate goes on with what is left to do, and serves the calls that waited.
+// activate resumes pending work and serves the queued calls.
 func (c *Core) activate(ctx actor.Context) {
 	c.phase = phaseActive
 	c.grain.Resume(ctx)
 	waiting := c.waiting
 	c.waiting = nil
 	for _, cl := range waiting {
-		// One that gave up may have asked again elsewhere meanwhile, and must not be
-		// served behind it.
+		// A caller that gave up may have retried elsewhere. Its old call must not be applied after the
+		// retry.
 		if !ReplyIfExpired(cl) {
 			c.grain.Handle(cl)
 		}
 	}
 }
 
-// settled continues after a commit.
-func (c *Core) settled(ctx actor.Context, m *committedMsg) {
+// onCommitted continues after a commit.
+func (c *Core) onCommitted(ctx actor.Context, m *committedMsg) {
 	done := c.settle(m)
 	switch {
 	case m.err != nil && len(c.inflight) > 0:
@@ -193,8 +193,8 @@ func (c *Core) settled(ctx actor.Context, m *committedMsg) {
 	case m.err != nil:
 		ctx.Stop(c.self)
 	case c.broken != nil:
-		// It came to its end while the commit was under way. What is committed is.
-		c.refuseKeyed()
+		// The activation ended while the commit was in flight. The commit still counts.
+		c.failKeyed()
 		for _, w := range done {
 			w.Finish(nil, nil)
 		}
@@ -204,27 +204,28 @@ func (c *Core) settled(ctx actor.Context, m *committedMsg) {
 	}
 }
 
-// CanDecide reports whether this activation takes decisions.
+// CanDecide reports whether this activation accepts new decisions.
 func (c *Core) CanDecide() bool { return c.phase == phaseActive && c.broken == nil && !c.stopping }
 
-// Idle reports whether no answer waits for the journal or the store.
+// Idle reports whether the grain is active and no reply waits for the store.
 func (c *Core) Idle() bool {
 	return c.phase == phaseActive && c.broken == nil && c.reads == nil && len(c.keyed) == 0 && c.AllCommitted()
 }
 
-// Tell sends the grain a message from any goroutine. A timer may outlive the grain, and the node:
-// its message is dropped, since protoactor would start a goroutine for the dead letter.
+// Tell sends the grain a message from any goroutine. It drops messages to a stopped actor, such as those
+// of a late timer, because protoactor would start a goroutine for the dead letter.
 func (c *Core) Tell(msg any) {
 	if _, alive := c.root.ActorSystem().ProcessRegistry.GetLocal(c.self.GetId()); alive {
 		c.root.Send(c.self, msg)
 	}
 }
 
+// Log returns a logger with the grain's identity.
 func (c *Core) Log() *slog.Logger {
 	return c.cfg.Logger.With("grain", c.id.String())
 }
 
-// ReplyIfExpired answers a call that nobody waits for any more.
+// ReplyIfExpired fails a call whose context has ended, and reports whether it did.
 func ReplyIfExpired(c Call) bool {
 	err := c.Context().Err()
 	if err != nil {
@@ -233,7 +234,7 @@ func ReplyIfExpired(c Call) bool {
 	return err != nil
 }
 
-// OrReply passes an error on to the caller, and else goes on.
+// OrReply returns a callback that fails c on an error, and otherwise calls f.
 func OrReply(c Call, f func()) func(error) {
 	return func(err error) {
 		if err != nil {
@@ -244,16 +245,16 @@ func OrReply(c Call, f func()) func(error) {
 	}
 }
 
-// GrowStack gives a new goroutine the stack that a search or a run needs, while there is nothing on it. To
-// move it from deep inside a call of the embedding service takes a fiftieth of a search.
+// GrowStack grows a new goroutine's stack to the size that a search or a run needs, while the stack is
+// still empty. Growing it deep inside a call to the embedding service costs 2% of a search.
 //
 //go:noinline
 func GrowStack(at int) byte {
-	var room [12 << 10]byte
-	return room[at]
+	var frame [12 << 10]byte
+	return frame[at]
 }
 
-// StateHash names the state of a knowledge base as committed; "" while there is more to commit.
+// StateHash returns a hash that identifies the committed state, or "" while events are uncommitted.
 func (c *Core) StateHash() string {
 	if c.head != c.committed {
 		return ""

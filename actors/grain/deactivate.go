@@ -9,28 +9,28 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// How an activation ends.
+// The messages that end an activation.
 type (
-	savedMsg    struct{ seq int64 } // the snapshot of a leaving grain
+	savedMsg    struct{ seq int64 } // the final snapshot was saved, or failed
 	releasedMsg struct{}
-	// FenceLost: somebody found that a fence is not the current one any more.
+	// FenceLost reports that a statement found a fence to be stale.
 	FenceLost struct{ Fence journal.Fence }
-	// brokenMsg: the activation ended itself; broken says why.
+	// brokenMsg says that the activation ended itself; Core.broken has the cause.
 	brokenMsg struct{}
-	// overdueMsg: the drain has had its time.
-	overdueMsg struct{}
+	// drainTimeoutMsg says that a drain exceeded DrainTimeout.
+	drainTimeoutMsg struct{}
 )
 
 const (
-	// DrainTimeout bounds a drain: what is not done by then is cut off.
-	DrainTimeout   = 9 * time.Second
-	HandOffSave    = 3 * time.Second // a snapshot that takes longer is not worth the wait of the next owner
-	worthSnapshot  = 200             // events that are worth one at a hand-over
-	releaseTimeout = 3 * time.Second
-	releaseAgain   = 150 * time.Millisecond
+	// DrainTimeout bounds a drain. Work that is unfinished by then is aborted.
+	DrainTimeout      = 9 * time.Second
+	HandOffSave       = 3 * time.Second // bounds the snapshot at a hand-off, for which the next owner waits
+	minHandOffEvents  = 200             // fewer new events do not justify a snapshot at a hand-off
+	releaseTimeout    = 3 * time.Second
+	releaseRetryDelay = 150 * time.Millisecond
 )
 
-// receiveEnd takes the messages by which an activation ends.
+// receiveEnd handles the messages that end an activation, and passes all others to the grain.
 func (c *Core) receiveEnd(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *FenceLost:
@@ -38,19 +38,19 @@ func (c *Core) receiveEnd(ctx actor.Context) {
 			c.LoseOwnership(ctx)
 		}
 	case *brokenMsg:
-		c.cutOff(ctx)
+		c.abort(ctx)
 	case *resolvedMsg:
-		c.resolved(m)
-		c.released(ctx)
+		c.onResolved(m)
+		c.onReleased(ctx)
 	case *savedMsg:
-		c.saved(ctx, m)
+		c.onSaved(ctx, m)
 	case *releasedMsg:
-		c.released(ctx)
-	case *overdueMsg:
-		c.Log().Warn("the drain took too long and is cut off")
+		c.onReleased(ctx)
+	case *drainTimeoutMsg:
+		c.Log().Warn("drain timed out; stopping the grain")
 		ctx.Stop(c.self)
 	case *actor.Stopping:
-		c.stopped(ctx)
+		c.onStopping(ctx)
 	case interface{ PassivateRequested() }:
 		c.grain.Passivate()
 	case interface{ DrainRequested() }:
@@ -60,32 +60,33 @@ func (c *Core) receiveEnd(ctx actor.Context) {
 	}
 }
 
-// drain ends the activation in an orderly way, whatever it is doing.
+// drain ends the activation gracefully, from any phase.
 func (c *Core) drain(ctx actor.Context) {
 	if c.stopping {
 		return
 	}
 	c.stopping = true
-	c.overdue = time.AfterFunc(DrainTimeout, func() { c.Tell(&overdueMsg{}) })
+	c.drainTimer = time.AfterFunc(DrainTimeout, func() { c.Tell(&drainTimeoutMsg{}) })
 	c.failWaiting(MovedError())
 	switch {
 	case c.phase == phaseLoading:
-		c.giveUp()
-		ctx.Stop(c.self) // what the load still acquires it gives back
+		c.cancelPhase()
+		ctx.Stop(c.self) // the load releases whatever it still acquires
 	case c.phase == phaseActive && c.broken == nil:
 		c.failReads(MovedError())
-		c.refuseKeyed()
+		c.failKeyed()
 		c.grain.Drain(ctx)
 	}
-	// Else it ends by itself, and does not stay for those who called meanwhile.
+	// In the other phases the activation is already ending. With stopping set, it does not restart for new
+	// calls.
 }
 
-// Drained reports whether a drain has nothing on its way to the journal any more.
+// Drained reports whether the grain is draining and has nothing left to commit.
 func (c *Core) Drained() bool {
 	return c.stopping && c.phase == phaseActive && c.broken == nil && c.AllCommitted()
 }
 
-// Leave stores a snapshot if one pays, and releases the grain.
+// Leave saves a snapshot if that is worthwhile, and releases the grain.
 func (c *Core) Leave() {
 	c.phase = phaseLeaving
 	behind, timeout := c.committed-c.snapshot, loadTimeout
@@ -93,7 +94,7 @@ func (c *Core) Leave() {
 		timeout = HandOffSave
 	}
 	var encode func() ([]byte, error)
-	if c.owned && behind > 0 && (behind >= worthSnapshot || !c.stopping || c.cfg.SingleNode) {
+	if c.owned && behind > 0 && (behind >= minHandOffEvents || !c.stopping || c.cfg.SingleNode) {
 		encode = c.grain.Freeze()
 	}
 	if encode == nil {
@@ -107,8 +108,8 @@ func (c *Core) Leave() {
 	}()
 }
 
-// saved goes on leaving, unless somebody called meanwhile.
-func (c *Core) saved(ctx actor.Context, m *savedMsg) {
+// onSaved releases the grain, or reactivates it if a call arrived meanwhile.
+func (c *Core) onSaved(ctx actor.Context, m *savedMsg) {
 	c.snapshot = m.seq
 	if len(c.waiting) == 0 || c.stopping || c.broken != nil {
 		c.release()
@@ -117,11 +118,11 @@ func (c *Core) saved(ctx actor.Context, m *savedMsg) {
 	c.activate(ctx)
 }
 
-// release gives the grain up on a goroutine of its own. It insists for a while:
-// the next owner waits for it.
+// release gives up ownership in the background. It retries for a while, because the next owner waits for
+// the release.
 func (c *Core) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
-	c.giveUp = cancel
+	c.cancelPhase = cancel
 	fence, owned := c.fence, c.owned
 	go func() {
 		defer cancel()
@@ -130,8 +131,8 @@ func (c *Core) release() {
 			if err == nil {
 				break
 			}
-			if Sleep(ctx, releaseAgain) != nil {
-				c.Log().Warn("not released", "error", err)
+			if Sleep(ctx, releaseRetryDelay) != nil {
+				c.Log().Warn("grain release failed; the next owner will be delayed", "error", err)
 				break
 			}
 		}
@@ -139,8 +140,8 @@ func (c *Core) release() {
 	}()
 }
 
-// released ends the actor; calls that came after the release load the grain again.
-func (c *Core) released(ctx actor.Context) {
+// onReleased stops the actor, or loads the grain again if calls arrived meanwhile.
+func (c *Core) onReleased(ctx actor.Context) {
 	if len(c.waiting) == 0 || c.stopping {
 		ctx.Stop(c.self)
 		return
@@ -150,7 +151,7 @@ func (c *Core) released(ctx actor.Context) {
 	c.load()
 }
 
-// restart forgets the activation that was released, but not who waits.
+// restart resets the state of the released activation. Queued calls are kept.
 func (c *Core) restart() {
 	c.phase, c.fence, c.owned, c.proof, c.head, c.committed = phaseLoading, journal.Fence{}, false, lease{}, 0, 0
 	c.hash = nil
@@ -158,36 +159,36 @@ func (c *Core) restart() {
 	c.wakeDue = time.Time{}
 }
 
-// abandonWork ends all that this activation has outside its mailbox.
+// abandonWork cancels all background work of this activation.
 func (c *Core) abandonWork(ctx actor.Context) {
 	if c.broken == nil {
 		c.broken = MovedError()
 	}
 	c.failReads(c.broken)
-	c.refuseKeyed()
+	c.failKeyed()
 	c.grain.Abandon(ctx)
 }
 
-// stopped ends what runs outside the mailbox and tells everyone who still waits:
-// nobody knows what becomes of a commit under way.
-func (c *Core) stopped(ctx actor.Context) {
+// onStopping cancels background work and fails every waiting call. A commit in flight is reported as in
+// doubt.
+func (c *Core) onStopping(ctx actor.Context) {
 	c.abandonWork(ctx)
-	if c.giveUp != nil {
-		c.giveUp()
+	if c.cancelPhase != nil {
+		c.cancelPhase()
 	}
-	if c.overdue != nil {
-		c.overdue.Stop()
+	if c.drainTimer != nil {
+		c.drainTimer.Stop()
 	}
 	c.failUnsent()
 	c.failWaiting(c.broken)
 	inflight := c.inflight
 	c.inflight = nil
 	for _, w := range inflight {
-		w.Finish(doubtError(), c.broken)
+		w.Finish(inDoubtError(), c.broken)
 	}
 }
 
-// failWaiting answers the calls that wait for the grain to be active.
+// failWaiting fails the calls that wait for the grain to become active.
 func (c *Core) failWaiting(err error) {
 	waiting := c.waiting
 	c.waiting = nil
@@ -196,18 +197,18 @@ func (c *Core) failWaiting(err error) {
 	}
 }
 
-// LoseOwnership ends the activation of a grain that somebody else has taken over.
+// LoseOwnership ends the activation because another one has taken the grain over.
 func (c *Core) LoseOwnership(ctx actor.Context) {
 	if c.broken != nil || c.phase != phaseActive {
-		return // it ends anyway
+		return // the activation is already ending
 	}
-	c.Log().Info("the grain was taken over, the activation ends", "epoch", c.fence.Epoch)
+	c.Log().Info("grain was taken over; ending the activation", "epoch", c.fence.Epoch)
 	c.broken = MovedError()
-	c.cutOff(ctx)
+	c.abort(ctx)
 }
 
-// cutOff ends a broken activation, once the commit under way has its answer.
-func (c *Core) cutOff(ctx actor.Context) {
+// abort stops a broken activation. If a commit is in flight, the actor stops when its outcome arrives.
+func (c *Core) abort(ctx actor.Context) {
 	if len(c.inflight) == 0 {
 		ctx.Stop(c.self)
 		return

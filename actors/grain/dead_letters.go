@@ -7,9 +7,9 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// deadLetter adds to b what an event means for the list of work that was given
-// up. The last event of a batch about a document counts.
-func deadLetter(b *journal.Batch, e Effect, at time.Time) {
+// updateDeadLetters adds an effect's change of the dead letter list to b. For each document, the last
+// event of the batch wins.
+func updateDeadLetters(b *journal.Batch, e Effect, at time.Time) {
 	was, is := e.Before.GivenUp(), e.After.GivenUp()
 	if !was && !is {
 		return

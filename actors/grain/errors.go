@@ -11,10 +11,10 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// ErrorCodec carries what grains answer as errors from node to node.
+// ErrorCodec encodes the errors of grains for transport between nodes.
 type ErrorCodec struct{}
 
-// Encode gives nil for what is no *kb.Error.
+// Encode returns the wire form of a *kb.Error, and nil for any other error.
 func (ErrorCodec) Encode(err error) *nodev1.Error {
 	if _, ok := errors.AsType[*kb.Error](err); !ok {
 		return nil
@@ -22,52 +22,53 @@ func (ErrorCodec) Encode(err error) *nodev1.Error {
 	return wire.ErrorProto(err)
 }
 
-// Decode gives the *kb.Error that was encoded.
+// Decode returns the *kb.Error that was encoded.
 func (ErrorCodec) Decode(e *nodev1.Error) error { return wire.ErrorOf(e) }
 
-// BusyError refuses a call because too many wait.
+// BusyError rejects a call because the grain's queue is full.
 func BusyError() error {
-	return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "too many requests for this object at once").After(100 * time.Millisecond)
+	return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "too many concurrent requests for this resource; try again").After(100 * time.Millisecond)
 }
 
-// unapplied is the error of a call that changed nothing and never will. It may
-// be sent again, to whoever owns the grain now.
-type unapplied struct{ err *kb.Error }
+// unappliedError is the error of a call that changed nothing and never will. The call may be retried on
+// the grain's current owner.
+type unappliedError struct{ err *kb.Error }
 
-func (e *unapplied) Error() string { return e.err.Error() }
+func (e *unappliedError) Error() string { return e.err.Error() }
 
-func (e *unapplied) Unwrap() error { return e.err }
+func (e *unappliedError) Unwrap() error { return e.err }
 
-// NotApplied tells package cluster, which finds this method by an interface of
-// its own, that the call may be repeated.
-func (e *unapplied) NotApplied() bool { return true }
+// NotApplied marks the call as safe to retry. Package cluster detects this method through an interface of
+// its own.
+func (e *unappliedError) NotApplied() bool { return true }
 
 // TryAgain returns an UNAVAILABLE error for a call that changed nothing, so that the cluster repeats it.
 func TryAgain(after time.Duration, why string) error {
-	return &unapplied{kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s; try again", why).After(after)}
+	return &unappliedError{kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s; try again", why).After(after)}
 }
 
+// IsUnapplied reports whether err says that the call changed nothing and may be retried.
 func IsUnapplied(err error) bool {
-	_, ok := errors.AsType[*unapplied](err)
+	_, ok := errors.AsType[*unappliedError](err)
 	return ok
 }
 
-// MovedError sends a call to the next owner.
+// MovedError makes the cluster retry a call on the grain's next owner.
 func MovedError() error {
-	return TryAgain(50*time.Millisecond, "the object is being moved")
+	return TryAgain(50*time.Millisecond, "the resource is moving to another node")
 }
 
-// doubtError tells the caller of a write that nobody knows what became of it.
-func doubtError() error {
+// inDoubtError tells the caller that the outcome of its write is unknown.
+func inDoubtError() error {
 	return kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt,
-		"the outcome is not known yet; repeat the request with the same idempotency key").After(500 * time.Millisecond)
+		"the outcome of the write is unknown; retry the request with the same idempotency key").After(500 * time.Millisecond)
 }
 
+// InternalError hides the details of a bug from the client. The caller logs them.
 func InternalError() error { return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "internal error") }
 
-// commitError says to the caller of a write what is known of its commit that
-// failed. One that the store did not take is not sent again: it would only be
-// refused again, after another load.
+// commitError converts a failed commit into the caller's error. A commit that the store rejected is not
+// retried automatically: it would fail again, after another load.
 func commitError(err error) error {
 	if isMoved(err) {
 		return MovedError()
@@ -75,10 +76,10 @@ func commitError(err error) error {
 	if errors.Is(err, journal.ErrFull) {
 		return kb.StoreFullError()
 	}
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store cannot be reached; nothing was changed").After(time.Second)
+	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store is unavailable and nothing was changed; try again").After(time.Second)
 }
 
-// loadError says to the caller why a grain could not load.
+// loadError converts a failed load into the caller's error.
 func loadError(err error) error {
 	switch {
 	case isMoved(err):
@@ -86,21 +87,21 @@ func loadError(err error) error {
 	case errors.Is(err, journal.ErrFull):
 		return kb.StoreFullError()
 	case errors.Is(err, journal.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store cannot be reached").After(time.Second)
+		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store is unavailable; try again").After(time.Second)
 	}
-	return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "the object cannot be loaded; an operator must look at the log")
+	return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "the resource cannot be loaded; ask an operator to check the server log")
 }
 
-// ErrChanged: what a read found in memory is gone from the store, replaced or
-// erased since, here or by the next owner.
-var ErrChanged = errors.New("actors: what is read was replaced meanwhile")
+// ErrChanged means that data which a read found in memory is no longer in the store. This activation or
+// the next has replaced or erased it.
+var ErrChanged = errors.New("grain: the data changed during the read")
 
-// ChangedError has the read done again.
+// ChangedError makes the cluster retry a read that failed with [ErrChanged].
 func ChangedError() error {
-	return TryAgain(50*time.Millisecond, "what is read was replaced meanwhile")
+	return TryAgain(50*time.Millisecond, "the data changed during the read")
 }
 
-// ReadError says that the store did not answer what a read needs.
+// ReadError reports that a read from the store failed.
 func ReadError() error {
 	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store cannot be read; try again").After(time.Second)
 }

@@ -16,56 +16,57 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// idempotencyTTL is how long a keyed request is remembered.
+// idempotencyTTL is how long an idempotency key is remembered.
 const idempotencyTTL = 72 * time.Hour
 
-// keyedCall is a change that carries an idempotency key. It is answered once; then
-// those that came later under its key try in turn.
+// A keyedCall is a write with an idempotency key. Once it is answered, later calls with the same key are
+// served in order.
 type keyedCall struct {
 	Call
-	core *Core
-	key  journal.IdempotencyKey
-	hash string // of what is asked
-	told atomic.Bool
-	gone atomic.Bool // the activation does not wait for the answer any more
+	core     *Core
+	key      journal.IdempotencyKey
+	hash     string // of the request
+	replied  atomic.Bool
+	detached atomic.Bool // the activation no longer waits for the reply
 }
 
-// Reply implements call, on any goroutine.
+// Reply implements [Call]. It is safe on any goroutine.
 func (k *keyedCall) Reply(m proto.Message, err error) {
-	if k.told.Swap(true) {
+	if k.replied.Swap(true) {
 		return
 	}
 	k.Call.Reply(m, err)
-	if !k.gone.Load() {
-		k.core.Tell(&answeredKeyMsg{k})
+	if !k.detached.Load() {
+		k.core.Tell(&keyAnsweredMsg{k})
 	}
 }
 
-// usedKey is an idempotency key in use.
+// usedKey is an idempotency key whose call is in progress.
 type usedKey struct {
 	owner   *keyedCall
-	queued  bool   // what becomes of the owner is its commit's to tell
-	waiting []Call // came later
+	queued  bool   // the owner's write is queued, so its commit will reply
+	waiting []Call // later calls with the same key
 }
 
 type (
-	answeredKeyMsg struct{ call *keyedCall }
-	foundKeyMsg    struct {
+	keyAnsweredMsg struct{ call *keyedCall }
+	keyFoundMsg    struct {
 		call  *keyedCall
 		serve func(Call)
-		fence journal.Fence // it was looked up under
+		fence journal.Fence // used for the lookup
 		rec   journal.Idempotency
 		ok    bool
 		err   error
 	}
 )
 
+// IdempotencyKey returns the key of a call, scoped to its principal and method.
 func IdempotencyKey(h *nodev1.Header) journal.IdempotencyKey {
 	return journal.IdempotencyKey{Principal: h.GetPrincipal(), Method: h.GetMethod(), Key: h.GetIdempotencyKey()}
 }
 
-// ServeOnce has serve carry a change out. One that has a key, and was applied under it, is
-// answered as it was. hash identifies what is asked.
+// ServeOnce passes a write to serve, unless it was already applied under its idempotency key. In that case
+// it replays the recorded reply. hash identifies the request.
 func (c *Core) ServeOnce(cl Call, h *nodev1.Header, hash func() string, serve func(Call)) {
 	if h.GetIdempotencyKey() == "" || c.broken != nil {
 		serve(cl)
@@ -81,7 +82,7 @@ func (c *Core) ServeOnce(cl Call, h *nodev1.Header, hash func() string, serve fu
 		c.keyed = make(map[journal.IdempotencyKey]*usedKey)
 	}
 	c.keyed[key] = &usedKey{owner: k}
-	if !c.owned { // nobody ever wrote, so there is no record
+	if !c.owned { // a grain that was never written to has no records
 		serve(k)
 		return
 	}
@@ -90,28 +91,28 @@ func (c *Core) ServeOnce(cl Call, h *nodev1.Header, hash func() string, serve fu
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(cl.Context()), CommitTimeout)
 		defer cancel()
 		rec, ok, err := c.cfg.Store.FindIdempotency(ctx, fence, key)
-		c.Tell(&foundKeyMsg{call: k, serve: serve, fence: fence, rec: rec, ok: ok, err: err})
+		c.Tell(&keyFoundMsg{call: k, serve: serve, fence: fence, rec: rec, ok: ok, err: err})
 	}()
 }
 
-func (c *Core) foundKey(ctx actor.Context, m *foundKeyMsg) {
+func (c *Core) onKeyFound(ctx actor.Context, m *keyFoundMsg) {
 	switch {
-	case m.call.told.Load():
+	case m.call.replied.Load():
 	case !c.CanDecide() || m.fence != c.fence:
-		m.call.Reply(nil, MovedError()) // nothing of it was decided
+		m.call.Reply(nil, MovedError()) // nothing was decided yet
 	case errors.Is(m.err, journal.ErrFenced):
 		m.call.Reply(nil, MovedError())
 		c.LoseOwnership(ctx)
 	case m.err != nil:
 		m.call.Reply(nil, commitError(m.err))
 	case m.ok:
-		m.call.Reply(c.recorded(m.rec, m.call.hash), nil)
+		m.call.Reply(c.recordedReply(m.rec, m.call.hash), nil)
 	default:
 		m.serve(m.call)
 	}
 }
 
-// RecordReply puts the answer of a keyed call into the commit of its events.
+// RecordReply adds the reply of a call with an idempotency key to the commit of its events.
 func (c *Core) RecordReply(w *Write, cl Call, reply proto.Message) {
 	k, ok := cl.(*keyedCall)
 	if !ok {
@@ -123,11 +124,11 @@ func (c *Core) RecordReply(w *Write, cl Call, reply proto.Message) {
 	if data, err := proto.Marshal(reply); err == nil {
 		w.idem = &journal.Idempotency{IdempotencyKey: k.key, RequestHash: k.hash, Response: data, Expires: c.cfg.Now().Add(idempotencyTTL)}
 	}
-	w.replay = func(rec journal.Idempotency) { k.Reply(c.recorded(rec, k.hash), nil) }
+	w.replay = func(rec journal.Idempotency) { k.Reply(c.recordedReply(rec, k.hash), nil) }
 }
 
-// answeredKey lets those that waited for a key try in turn.
-func (c *Core) answeredKey(m *answeredKeyMsg) {
+// onKeyAnswered serves the calls that waited for a key.
+func (c *Core) onKeyAnswered(m *keyAnsweredMsg) {
 	u := c.keyed[m.call.key]
 	if u == nil || u.owner != m.call {
 		return
@@ -138,12 +139,12 @@ func (c *Core) answeredKey(m *answeredKeyMsg) {
 	}
 }
 
-// refuseKeyed tells those under keys whose decision is not on its way that there is none.
-func (c *Core) refuseKeyed() {
+// failKeyed fails the calls with an idempotency key that have no queued write.
+func (c *Core) failKeyed() {
 	keyed := c.keyed
 	c.keyed = nil
 	for _, u := range keyed {
-		u.owner.gone.Store(true)
+		u.owner.detached.Store(true)
 		if !u.queued {
 			u.owner.Reply(nil, MovedError())
 		}
@@ -153,8 +154,8 @@ func (c *Core) refuseKeyed() {
 	}
 }
 
-// recorded is the answer to a request that was applied before.
-func (c *Core) recorded(rec journal.Idempotency, hash string) proto.Message {
+// recordedReply returns the reply to a request that was already applied.
+func (c *Core) recordedReply(rec journal.Idempotency, hash string) proto.Message {
 	if rec.RequestHash != hash {
 		return c.grain.Refusal(kb.Errorf(kb.CodeInvalidArgument, kb.ReasonIdempotencyMisuse, "the idempotency key was used for a different request"))
 	}
@@ -166,7 +167,7 @@ func (c *Core) recorded(rec journal.Idempotency, hash string) proto.Message {
 	return r
 }
 
-// MessageHash identifies a message.
+// MessageHash returns the SHA-256 of a message's deterministic encoding, in hex.
 func MessageHash(m proto.Message) string {
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {

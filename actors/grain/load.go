@@ -10,35 +10,35 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// loadedMsg is what load read.
+// loadedMsg is the result of a load.
 type loadedMsg struct {
 	acquired
 	state    State
-	counters []journal.Counter // of a tenant, and of a knowledge base that ends without use
+	counters []journal.Counter // read only if the state needs them
 	owned    bool
 	snapshot int64
 	hash     []byte // of the event at head
 	err      error
 }
 
-// LongLoad says that the grain is this node's, and that its state may take a while to read.
+// LongLoad tells the cluster that this node owns the grain, and that loading its state may take a while.
 type LongLoad struct{}
 
 // longJournal is the default of [Config.LongJournal].
 const longJournal = 2000
 
-// load reads the grain's state on a goroutine of its own.
+// load reads the grain's state in the background.
 func (c *Core) load() {
 	ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
-	c.giveUp = cancel
+	c.cancelPhase = cancel
 	go func() {
 		defer cancel()
 		m := c.read(ctx)
-		if m.err == nil && m.owned && (ctx.Err() != nil || !c.placed()) {
+		if m.err == nil && m.owned && (ctx.Err() != nil || !c.isPlacedHere()) {
 			m.err = errMoved
 		}
 		if m.err != nil && m.owned {
-			c.giveBack(m.fence)
+			c.releaseOnce(m.fence)
 		}
 		c.Tell(m)
 	}()
@@ -46,12 +46,12 @@ func (c *Core) load() {
 
 func (c *Core) read(ctx context.Context) *loadedMsg {
 	m := &loadedMsg{}
-	if !c.placed() {
+	if !c.isPlacedHere() {
 		m.err = errMoved
 		return m
 	}
 	if _, err := c.cfg.Store.Owner(ctx, c.id); errors.Is(err, journal.ErrNotFound) {
-		// Nobody ever wrote to this name: asking for it must not create a row.
+		// The grain was never written to. A read must not create its owner row.
 		m.state, m.err = c.grain.Restore(nil)
 		return m
 	} else if err != nil {
@@ -69,19 +69,19 @@ func (c *Core) read(ctx context.Context) *loadedMsg {
 		m.counters, m.err = c.cfg.Counters.Counters(ctx, c.id)
 	}
 	if m.err != nil {
-		m.err = c.blame(ctx, m.fence, m.err)
+		m.err = c.attributeLoadError(ctx, m.fence, m.err)
 	}
 	return m
 }
 
-// fold makes the state of the snapshot and the events up to the acquired head.
+// fold builds the state from the snapshot and the events up to the acquired head.
 func (c *Core) fold(ctx context.Context, m *loadedMsg) error {
 	snap, err := c.cfg.Store.LoadSnapshot(ctx, c.id)
 	if err != nil && !errors.Is(err, journal.ErrNotFound) {
 		return err
 	}
 	if snap.Seq > m.head {
-		return fmt.Errorf("%w: snapshot of %s is of %d, its head is %d", journal.ErrCorrupt, c.id, snap.Seq, m.head)
+		return fmt.Errorf("%w: snapshot of %s is at %d, beyond its head %d", journal.ErrCorrupt, c.id, snap.Seq, m.head)
 	}
 	if m.state, err = c.grain.Restore(snap.State); err != nil {
 		return err
@@ -93,17 +93,17 @@ func (c *Core) fold(ctx context.Context, m *loadedMsg) error {
 	return err
 }
 
-// blame tells whether a load failed because the grain was taken over meanwhile: a
-// successor may have erased what was being read, and only one can have written
-// a snapshot beyond the acquired head.
-func (c *Core) blame(ctx context.Context, f journal.Fence, err error) error {
+// attributeLoadError returns [journal.ErrFenced] if the grain was taken over during a failed load, and
+// otherwise err. A successor may have erased the events being read, or saved a snapshot beyond the
+// acquired head.
+func (c *Core) attributeLoadError(ctx context.Context, f journal.Fence, err error) error {
 	if errors.Is(c.cfg.VerifyFence(ctx, f), journal.ErrFenced) {
 		return journal.ErrFenced
 	}
 	return err
 }
 
-// replay folds the events after the chain's last up to head, and checks their links.
+// replay applies the events from the end of chain up to head, and verifies their hash chain.
 func (c *Core) replay(ctx context.Context, s State, chain *journal.Chain, head int64) error {
 	for chain.Seq < head {
 		seq := chain.Seq
@@ -112,11 +112,11 @@ func (c *Core) replay(ctx context.Context, s State, chain *journal.Chain, head i
 			return err
 		}
 		if len(page) == 0 {
-			return fmt.Errorf("%w: journal of %s ends at %d, its head is %d", journal.ErrCorrupt, c.id, seq, head)
+			return fmt.Errorf("%w: journal of %s ends at %d, before its head %d", journal.ErrCorrupt, c.id, seq, head)
 		}
 		for _, e := range page {
 			if e.Seq > head {
-				return fmt.Errorf("%w: journal of %s goes on at %d, its head is %d", journal.ErrCorrupt, c.id, e.Seq, head)
+				return fmt.Errorf("%w: journal of %s continues at %d, beyond its head %d", journal.ErrCorrupt, c.id, e.Seq, head)
 			}
 			if err := chain.Follow(c.id, e); err != nil {
 				return err
@@ -133,16 +133,16 @@ func (c *Core) replay(ctx context.Context, s State, chain *journal.Chain, head i
 	return nil
 }
 
-// notLoaded says why there will be no activation.
-func (c *Core) notLoaded(err error) {
+// failLoad records and logs why the load failed.
+func (c *Core) failLoad(err error) {
 	c.broken = loadError(err)
 	if isMoved(err) {
-		c.Log().Info("not loaded, the grain is another node's", "error", err)
+		c.Log().Info("load canceled; the grain belongs to another node", "error", err)
 		return
 	}
 	if errors.Is(err, journal.ErrChain) {
 		c.cfg.brokenChains.Add(1)
-		c.Log().Error("the journal was changed by somebody else, the grain serves nobody until that is mended", "error", err)
+		c.Log().Error("journal hash chain is broken; the grain is unavailable until it is repaired", "error", err)
 		return
 	}
 	c.Log().Error("load failed", "error", err)

@@ -7,15 +7,14 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// readers are reads that memory alone may not answer: they wait until the store
-// has said that this activation is still the owner. One question answers all
-// that came before it was asked.
-type readers struct {
-	waiting []func(error) // came since the question under way was asked
-	asking  []func(error)
+// pendingReads are the reads that wait for the store to confirm that this activation is still the owner.
+// One verification covers all reads that arrived before it was sent.
+type pendingReads struct {
+	waiting   []func(error) // arrived after the verification in flight was sent
+	verifying []func(error)
 }
 
-// verifiedMsg is the store's answer.
+// verifiedMsg is the result of a verification.
 type verifiedMsg struct {
 	fence journal.Fence
 	owned bool
@@ -23,38 +22,39 @@ type verifiedMsg struct {
 	err   error
 }
 
-// HasReadLease reports whether reads may be answered from memory. It allows what
-// [granary.dev/granary/cluster/protocol.MayRead] does.
+// HasReadLease reports whether reads may be answered from memory, by the rule of
+// [granary.dev/granary/cluster/protocol.MayRead].
 //
-// A name nobody ever wrote to has no fence that could be proven: where other
-// nodes share the store, one of them may write to it at any time.
+// In a cluster, a grain that was never written to has no read lease: it has no fence to prove, and another
+// node may write to it at any time.
 func (c *Core) HasReadLease() bool {
 	if c.cfg.SingleNode {
 		return true
 	}
-	if !c.owned || !c.proof.ok || !c.placed() {
+	if !c.owned || !c.proof.ok || !c.isPlacedHere() {
 		return false
 	}
 	now := c.cfg.lease()
 	return now.ok && now.term == c.proof.term
 }
 
-// trust takes a proof; one that failed takes nothing away from what is known.
+// trust records a valid proof. An invalid one leaves the current proof in place.
 func (c *Core) trust(proof lease) {
 	if proof.ok {
 		c.proof = proof
 	}
 }
 
-// WithReadLease runs f when what is in memory may be answered: at once, or after the
-// store was asked, with an error if it is not.
+// WithReadLease calls f once the state in memory is known to be current: immediately, or after the store
+// has verified ownership. If that fails, f gets the error.
 func (c *Core) WithReadLease(f func(error)) {
 	if c.broken != nil || c.HasReadLease() {
 		f(c.broken)
 		return
 	}
 	if !c.owned && !c.AllCommitted() {
-		// The commit under way acquires; a row in the store could be its own.
+		// The commit in flight acquires the grain, so an owner row in the store could be this
+		// activation's.
 		c.AfterCommitted(func(err error) {
 			if err != nil {
 				f(err)
@@ -65,31 +65,31 @@ func (c *Core) WithReadLease(f func(error)) {
 		return
 	}
 	if c.reads == nil {
-		c.reads = &readers{}
+		c.reads = &pendingReads{}
 	}
 	if len(c.reads.waiting) >= MaxWaiting {
 		f(BusyError())
 		return
 	}
 	c.reads.waiting = append(c.reads.waiting, f)
-	c.ask()
+	c.startVerify()
 }
 
-// ask asks the store for those who wait, unless a question is under way.
-func (c *Core) ask() {
+// startVerify starts a verification for the waiting reads, unless one is in flight.
+func (c *Core) startVerify() {
 	r := c.reads
 	switch {
-	case r == nil || r.asking != nil:
+	case r == nil || r.verifying != nil:
 		return
 	case len(r.waiting) == 0:
 		c.reads = nil
 		return
 	}
-	r.asking, r.waiting = r.waiting, nil
+	r.verifying, r.waiting = r.waiting, nil
 	go c.verify(c.fence, c.owned)
 }
 
-// verify runs on a goroutine of its own.
+// verify checks ownership with the store. It runs on its own goroutine.
 func (c *Core) verify(fence journal.Fence, owned bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), CommitTimeout)
 	defer cancel()
@@ -102,7 +102,7 @@ func (c *Core) verify(fence journal.Fence, owned bool) {
 		_, m.err = c.cfg.Store.Owner(ctx, c.id)
 		switch {
 		case m.err == nil:
-			m.err = journal.ErrFenced // somebody wrote to it
+			m.err = journal.ErrFenced // another activation has written to the grain
 		case errors.Is(m.err, journal.ErrNotFound):
 			m.err = nil
 		}
@@ -110,34 +110,33 @@ func (c *Core) verify(fence journal.Fence, owned bool) {
 	c.Tell(m)
 }
 
-// verified answers the reads that waited. It reports false if this activation
-// is not the owner any more.
-func (c *Core) verified(m *verifiedMsg) bool {
+// onVerified serves the waiting reads. It returns false if this activation is no longer the owner.
+func (c *Core) onVerified(m *verifiedMsg) bool {
 	r := c.reads
 	if r == nil {
-		return true // the activation has ended, and they were told
+		return true // the activation has ended and failed the reads
 	}
-	asking := r.asking
-	r.asking = nil
+	verifying := r.verifying
+	r.verifying = nil
 	switch {
 	case c.owned != m.owned || c.fence != m.fence || !m.owned && !c.AllCommitted():
-		// A commit acquired the grain meanwhile, or is about to.
-		for _, f := range asking {
+		// A commit has acquired the grain meanwhile, or is about to.
+		for _, f := range verifying {
 			c.WithReadLease(f)
 		}
 	case errors.Is(m.err, journal.ErrFenced):
-		r.waiting = append(asking, r.waiting...)
+		r.waiting = append(verifying, r.waiting...)
 		return false
 	case m.err != nil:
-		c.Log().Warn("the owner of the grain cannot be verified", "error", m.err)
-		for _, f := range asking {
+		c.Log().Warn("grain ownership check failed", "error", m.err)
+		for _, f := range verifying {
 			f(ReadError())
 		}
 	default:
 		if m.owned {
 			c.trust(m.proof)
 		}
-		for _, f := range asking {
+		for _, f := range verifying {
 			f(nil)
 		}
 	}
@@ -148,18 +147,18 @@ func (c *Core) verified(m *verifiedMsg) bool {
 			f(nil)
 		}
 	}
-	c.ask()
+	c.startVerify()
 	return true
 }
 
-// failReads answers the reads that wait with an error.
+// failReads fails the reads that wait for verification.
 func (c *Core) failReads(err error) {
 	r := c.reads
 	if r == nil {
 		return
 	}
 	c.reads = nil
-	for _, f := range append(r.asking, r.waiting...) {
+	for _, f := range append(r.verifying, r.waiting...) {
 		f(err)
 	}
 }

@@ -8,17 +8,16 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// What becomes of a commit without an answer. The grain is acquired again: from
-// then on what is not in the journal can never come, and what is there was
-// applied.
+// A commit without an answer is in doubt. Recovery acquires the grain again, which fences the commit:
+// whatever is not in the journal by then can never be applied.
 
 const (
-	doubtTimeout = 5 * time.Second // the callers wait this long at most
-	doubtAgain   = 150 * time.Millisecond
+	recoveryTimeout    = 5 * time.Second // bounds the callers' wait
+	recoveryRetryDelay = 150 * time.Millisecond
 )
 
-// verdict is what a doubt came to: applied (nil), not applied, still not known,
-// or a record under the write's key.
+// A verdict is the outcome of an in-doubt write. err is nil if the write was applied; otherwise it says
+// "not applied" or "unknown". recorded is set if its idempotency record was found.
 type verdict struct {
 	err      error
 	recorded *journal.Idempotency
@@ -26,56 +25,55 @@ type verdict struct {
 
 type resolvedMsg struct{ verdicts []verdict }
 
-// recoverCommit judges the writes in flight, on a goroutine of its own, and leaves the
-// grain released. Those that nobody called for need no verdict: the next load
-// shows what they came to.
+// recoverCommit resolves the writes in flight in the background, and leaves the grain released. Writes
+// without a caller need no verdict: the next load shows their outcome.
 func (c *Core) recoverCommit() {
-	c.phase = phaseDoubting
+	c.phase = phaseRecovering
 	for _, w := range c.inflight {
 		if w.Answer == nil {
 			w.Finish(c.broken, c.broken)
 			w.Done = nil
 		}
-		for _, f := range w.based {
+		for _, f := range w.dependents {
 			f(c.broken)
 		}
-		w.based = nil
+		w.dependents = nil
 	}
 	fence, head, writes := c.fence, c.committed, c.inflight
-	ctx, cancel := context.WithTimeout(context.Background(), doubtTimeout)
-	c.giveUp = cancel
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	c.cancelPhase = cancel
 	go func() {
 		defer cancel()
 		m := &resolvedMsg{verdicts: make([]verdict, len(writes))}
 		for i := range m.verdicts {
-			m.verdicts[i].err = doubtError()
+			m.verdicts[i].err = inDoubtError()
 		}
 		got, err := c.acquireWithRetry(ctx)
 		if err == nil {
-			c.judge(ctx, m.verdicts, fence, head, got, writes)
-			c.giveBack(got.fence)
+			c.resolveWrites(ctx, m.verdicts, fence, head, got, writes)
+			c.releaseOnce(got.fence)
 		} else {
-			c.Log().Warn("what became of a commit is not known", "error", err, "head", head)
+			c.Log().Warn("outcome of an in-doubt commit is unknown", "error", err, "head", head)
 		}
 		c.Tell(m)
 	}()
 }
 
-// acquireWithRetry acquires although the store may just be coming back.
+// acquireWithRetry acquires the grain, and retries while the store is unavailable.
 func (c *Core) acquireWithRetry(ctx context.Context) (acquired, error) {
 	for {
 		got, err := c.acquire(ctx)
 		if err == nil || isMoved(err) {
 			return got, err
 		}
-		if Sleep(ctx, doubtAgain) != nil {
+		if Sleep(ctx, recoveryRetryDelay) != nil {
 			return got, err
 		}
 	}
 }
 
-// judge compares the head that was acquired with the one before the batch.
-func (c *Core) judge(ctx context.Context, out []verdict, fence journal.Fence, head int64, got acquired, writes []*Write) {
+// resolveWrites compares the acquired head with the head before the batch, and fills out.
+func (c *Core) resolveWrites(ctx context.Context, out []verdict, fence journal.Fence, head int64, got acquired, writes []*Write) {
 	n := 0
 	for _, w := range writes {
 		n += len(w.Events)
@@ -88,39 +86,39 @@ func (c *Core) judge(ctx context.Context, out []verdict, fence journal.Fence, he
 			}
 		}
 	case got.fence.Epoch == fence.Epoch+1 && got.head == head+int64(n):
-		// Nobody was in between: it is this batch that moved the head.
+		// No other activation came between, so this batch moved the head.
 		for i := range out {
 			out[i].err = nil
 		}
 	default:
 		for i, w := range writes {
 			if w.idem != nil {
-				out[i] = c.lookUp(ctx, got.fence, head, w.idem.IdempotencyKey)
+				out[i] = c.resolveByKey(ctx, got.fence, head, w.idem.IdempotencyKey)
 			}
 		}
 	}
 }
 
-// lookUp judges a write by its key, when others have written since.
-func (c *Core) lookUp(ctx context.Context, f journal.Fence, head int64, key journal.IdempotencyKey) verdict {
+// resolveByKey resolves a write by its idempotency key, for when another activation has written since.
+func (c *Core) resolveByKey(ctx context.Context, f journal.Fence, head int64, key journal.IdempotencyKey) verdict {
 	rec, ok, err := c.cfg.Store.FindIdempotency(ctx, f, key)
 	switch {
 	case err != nil:
-		return verdict{err: doubtError()}
+		return verdict{err: inDoubtError()}
 	case ok:
 		return verdict{recorded: &rec}
 	}
-	// Not there is an answer only while the journal is: an erasure took the
-	// records of what was applied before it.
+	// A missing record proves "not applied" only if the journal still exists. An erasure also removes the
+	// records of applied writes.
 	page, err := c.cfg.Store.Events(ctx, c.id, head, 1)
 	if err != nil || len(page) == 0 || page[0].Seq != head+1 {
-		return verdict{err: doubtError()}
+		return verdict{err: inDoubtError()}
 	}
 	return verdict{err: MovedError()}
 }
 
-// resolved tells the callers in doubt.
-func (c *Core) resolved(m *resolvedMsg) {
+// onResolved sends the verdicts to the callers.
+func (c *Core) onResolved(m *resolvedMsg) {
 	writes := c.inflight
 	c.inflight = nil
 	for i, w := range writes {
@@ -134,8 +132,8 @@ func (c *Core) resolved(m *resolvedMsg) {
 	}
 }
 
-// isMoved reports whether an error says that another node has the grain, or
-// that nobody waits for it here any more.
+// isMoved reports whether an error means that another node owns the grain, or that this node gave up on
+// it.
 func isMoved(err error) bool {
 	return errors.Is(err, errMoved) || errors.Is(err, journal.ErrFenced) || errors.Is(err, context.Canceled)
 }

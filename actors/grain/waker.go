@@ -12,52 +12,52 @@ import (
 )
 
 const (
-	wakeScan    = time.Second      // between two looks at the due wake-ups
-	wakeAgain   = 10 * time.Second // a grain that was woken is left alone this long
-	wakeOverdue = 30 * time.Second // rows of other nodes that are later than this are sent to their owners
-	wakeLimit   = 500              // grains woken in one look
-	wakeAtOnce  = 16               // asked at a time: one that does not answer holds up no other
-	wakeFuture  = 24 * time.Hour   // an eager look takes rows up to this far ahead
-	wakeMost    = 1 << 17          // rows read in one look
+	scanInterval       = time.Second      // interval between scans
+	wakeInterval       = 10 * time.Second // minimum time between wake-ups of one grain
+	wakeOverdue        = 30 * time.Second // rows of other nodes that are this late are forwarded to their owners
+	wakeLimit          = 500              // grains woken per scan
+	maxConcurrentWakes = 16               // so that one slow grain does not block the others
+	eagerHorizon       = 24 * time.Hour   // how far ahead an eager scan reads
+	maxScanRows        = 1 << 17          // rows read per scan
 )
 
-// Waker makes unfinished work go on without a client's call: it looks for due
-// wake-ups and sends them to their grains, which activates them. Rows of grains
-// that the node's view places elsewhere are their owners' business; only when
-// long overdue are they sent there, in case nobody else does.
+// The Waker resumes unfinished work without a client's call. It scans for due wake-up rows and sends each
+// to its grain, which activates the grain. Rows of grains placed on other nodes are left to those nodes,
+// unless they are long overdue.
 //
-// The first look takes all rows of this node, also those due later, since
-// whoever wrote them may be the process that died. The look after [Waker.Kick]
-// does so with the rows that were not this node's at the one before.
+// The first scan is eager: it also takes this node's rows that are due later, because the process that
+// wrote them may have died. The scan after [Waker.Kick] does the same for rows that have become this
+// node's.
 type Waker struct {
-	cfg    *Config
-	known  map[journal.Identity]known // of the rows that were there at the last look
-	behind bool                       // an eager look is not done yet
-	kick   chan struct{}
-	eager  atomic.Bool // begin an eager look
+	cfg        *Config
+	known      map[journal.Identity]wakeState // rows seen in the last scan
+	catchingUp bool                           // an eager scan is unfinished
+	kick       chan struct{}
+	eager      atomic.Bool // the next scan starts an eager scan
 }
 
-// known is what the waker knows of a grain with a row.
-type known struct {
-	woken time.Time // when it was woken last
-	own   bool      // it was this node's then, and looked after
+// wakeState is the waker's record of a grain with a wake-up row.
+type wakeState struct {
+	woken time.Time // time of the last wake-up
+	own   bool      // the grain was placed here at the last scan, and was handled
 }
 
-func NewWaker(d *Config) *Waker {
-	w := &Waker{cfg: d, known: make(map[journal.Identity]known), kick: make(chan struct{}, 1)}
+// NewWaker returns a waker whose first scan is eager.
+func NewWaker(cfg *Config) *Waker {
+	w := &Waker{cfg: cfg, known: make(map[journal.Identity]wakeState), kick: make(chan struct{}, 1)}
 	w.eager.Store(true)
 	return w
 }
 
-// Kick says that the node may own grains it did not own before: their work goes
-// on at once. From any goroutine; it never blocks.
+// Kick signals that the node may own new grains, so that their work resumes immediately. It is safe on any
+// goroutine and never blocks.
 func (w *Waker) Kick() {
 	w.eager.Store(true)
-	w.soon()
+	w.scanNow()
 }
 
-// soon has the next look come at once.
-func (w *Waker) soon() {
+// scanNow triggers the next scan immediately.
+func (w *Waker) scanNow() {
 	select {
 	case w.kick <- struct{}{}:
 	default:
@@ -66,7 +66,7 @@ func (w *Waker) soon() {
 
 // Run scans until ctx ends.
 func (w *Waker) Run(ctx context.Context) {
-	t := time.NewTicker(wakeScan)
+	t := time.NewTicker(scanInterval)
 	defer t.Stop()
 	for {
 		w.scan(ctx)
@@ -79,77 +79,77 @@ func (w *Waker) Run(ctx context.Context) {
 	}
 }
 
-// scan wakes what is due.
+// scan wakes the grains that are due.
 func (w *Waker) scan(ctx context.Context) {
 	now := w.cfg.Now()
-	w.behind = w.eager.Swap(false) || w.behind
+	w.catchingUp = w.eager.Swap(false) || w.catchingUp
 	until := now
-	if w.behind {
-		until = now.Add(wakeFuture)
+	if w.catchingUp {
+		until = now.Add(eagerHorizon)
 	}
 	rows, err := w.read(ctx, until)
 	if err != nil {
 		if ctx.Err() == nil {
-			w.cfg.Logger.Warn("wake-ups not read", "error", err)
+			w.cfg.Logger.Warn("reading wake-ups failed", "error", err)
 		}
 		return
 	}
 	w.wakeAll(ctx, w.choose(rows, now))
 }
 
-// read gives the rows due at a time, all of them: those of other nodes, and those
-// that stay because their work does, must hide none of this node's.
+// read returns all rows that are due by until. Rows of other nodes and of long-running work must not crowd
+// out this node's.
 func (w *Waker) read(ctx context.Context, until time.Time) ([]journal.DueWakeup, error) {
 	for limit := wakeLimit + len(w.known); ; limit *= 2 {
 		rows, err := w.cfg.Store.DueWakeups(ctx, until, limit)
-		if err != nil || len(rows) < limit || limit >= wakeMost {
+		if err != nil || len(rows) < limit || limit >= maxScanRows {
 			return rows, err
 		}
 	}
 }
 
-// choose picks whom to wake, who waited longest first.
+// choose selects the grains to wake, least recently woken first.
 func (w *Waker) choose(rows []journal.DueWakeup, now time.Time) []journal.DueWakeup {
 	var todo []journal.DueWakeup
-	there := make(map[journal.Identity]known, len(rows))
+	seen := make(map[journal.Identity]wakeState, len(rows))
 	for _, r := range rows {
-		if _, twice := there[r.Identity]; twice {
+		if _, twice := seen[r.Identity]; twice {
 			continue
 		}
 		k := w.known[r.Identity]
 		_, own := w.cfg.Owner.Claim(r.Identity)
-		come := w.behind && own && !k.own
-		again := now.Sub(k.woken) >= wakeAgain && (own || now.Sub(r.Due) >= wakeOverdue)
-		if come || again {
+		gained := w.catchingUp && own && !k.own
+		repeat := now.Sub(k.woken) >= wakeInterval && (own || now.Sub(r.Due) >= wakeOverdue)
+		if gained || repeat {
 			todo = append(todo, r)
 		}
-		there[r.Identity] = known{k.woken, own && !come}
+		seen[r.Identity] = wakeState{k.woken, own && !gained}
 	}
-	w.known = there
+	w.known = seen
 	slices.SortStableFunc(todo, func(a, b journal.DueWakeup) int {
-		return there[a.Identity].woken.Compare(there[b.Identity].woken)
+		return seen[a.Identity].woken.Compare(seen[b.Identity].woken)
 	})
-	if w.behind = w.behind && len(todo) > wakeLimit; w.behind {
-		w.soon()
+	if w.catchingUp = w.catchingUp && len(todo) > wakeLimit; w.catchingUp {
+		w.scanNow()
 	}
 	todo = todo[:min(len(todo), wakeLimit)]
 	for _, r := range todo {
 		_, own := w.cfg.Owner.Claim(r.Identity)
-		there[r.Identity] = known{now, own}
+		seen[r.Identity] = wakeState{now, own}
 	}
 	return todo
 }
 
-// wakeAll wakes some at a time and returns when all have answered.
+// wakeAll wakes grains with bounded concurrency and waits for their replies.
 func (w *Waker) wakeAll(ctx context.Context, rows []journal.DueWakeup) {
-	room := make(chan struct{}, wakeAtOnce)
+	sem := make(chan struct{}, maxConcurrentWakes)
 	var all sync.WaitGroup
 	for _, r := range rows {
-		room <- struct{}{}
+		sem <- struct{}{}
 		all.Go(func() {
-			defer func() { <-room }()
+			defer func() { <-sem }()
 			if err := w.wake(ctx, r); err != nil && ctx.Err() == nil {
-				w.cfg.Logger.Warn("not woken yet", "grain", r.Identity.String(), "error", err)
+				w.cfg.Logger.Warn("wake-up failed; will retry", "grain", r.Identity.String(), "error", err)
 			}
 		})
 	}

@@ -6,42 +6,43 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// setWakeup keeps the row in step: for work that is there, or else for the next
-// that time brings.
-func (c *Core) setWakeup(b *journal.Batch, owes bool) {
-	set, due := c.wakeup(owes)
-	if set == c.wakeSet && due.Equal(c.wakeDue) && !c.wakeTold {
+// setWakeup adds the change of the wake-up row to b: a row for pending work, a row for future work, or
+// none.
+func (c *Core) setWakeup(b *journal.Batch, pending bool) {
+	set, due := c.wantedWakeup(pending)
+	if set == c.wakeSet && due.Equal(c.wakeDue) && !c.wakeUncertain {
 		return
 	}
 	switch {
 	case !set:
 		b.ClearWakeups = []string{WakeWork}
-	case owes:
+	case pending:
 		b.SetWakeups = append(b.SetWakeups, journal.Wakeup{Key: WakeWork, Due: c.cfg.Now().Add(WakeAfter)})
 	default:
 		b.SetWakeups = append(b.SetWakeups, journal.Wakeup{Key: WakeWork, Due: due})
 	}
-	c.wakeSet, c.wakeDue, c.wakeTold = set, due, false
+	c.wakeSet, c.wakeDue, c.wakeUncertain = set, due, false
 }
 
+// The wake-up row of pending work.
 const (
-	WakeWork  = "work"           // one row per grain: it knows its own work
-	WakeAfter = 20 * time.Second // the owner acts at once; the row is for when it cannot
+	WakeWork  = "work"           // key of a grain's single row; the grain knows what work it has
+	WakeAfter = 20 * time.Second // the owner works immediately; the row is the fallback
 )
 
-// wakeup tells whether a row is to stand, and when it is due if it does for work to come.
-func (c *Core) wakeup(owes bool) (set bool, due time.Time) {
-	if !owes {
+// wantedWakeup reports whether a wake-up row is needed and, for future work, when it is due.
+func (c *Core) wantedWakeup(pending bool) (set bool, due time.Time) {
+	if !pending {
 		due = c.grain.NextDue()
 	}
-	return owes || !due.IsZero(), due
+	return pending || !due.IsZero(), due
 }
 
-// MarkWakeupUnknown notes that there may be a row that this activation did not know of. It may also be one that
-// was removed since the waker looked, so the next commit writes the row or removes it in any case.
-func (c *Core) MarkWakeupUnknown() { c.wakeSet, c.wakeDue, c.wakeTold = true, time.Time{}, true }
+// MarkWakeupUnknown records that a row may exist which this activation did not know of. The row may also
+// have been deleted since the waker's scan, so the next commit always writes or deletes it.
+func (c *Core) MarkWakeupUnknown() { c.wakeSet, c.wakeDue, c.wakeUncertain = true, time.Time{}, true }
 
-// DropWakeup takes the row of work away that is done, unless the next commit does.
+// DropWakeup deletes the wake-up row of finished work, unless a queued commit will.
 func (c *Core) DropWakeup() {
 	if c.phase != phaseActive || !c.owned || !c.wakeSet || !c.wakeDue.IsZero() || !c.AllCommitted() || c.grain.HasPendingWork() {
 		return

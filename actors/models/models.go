@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// Embedder makes vectors. Errors are *pipeline.Error.
+// An Embedder computes embeddings. Its errors are *pipeline.Error.
 type Embedder interface {
 	Model() string
 	Dims() int
@@ -17,21 +17,20 @@ type Embedder interface {
 	Query(ctx context.Context, in embed.Input) ([]pipeline.QueryVector, error)
 }
 
-// Rescorer is a stronger model than the [Embedder], for one language. It costs several times as
-// much, so it embeds passages while nobody else needs the processors, and searches use it
-// for their best candidates, as far as it has come.
+// A Rescorer is a rescoring model: stronger than the [Embedder], for one language, and several times as
+// expensive. It embeds passages while the CPUs are idle. Searches rescore those top candidates that it has
+// already embedded.
 //
-// Its vectors are in the index and nowhere else: they go with the documents, and with the
-// index into its snapshot.
+// Its vectors are stored only in the index and its snapshot, and are deleted with their documents.
 type Rescorer interface {
 	Model() string
-	Reads(in embed.Input) bool   // passages
-	Answers(in embed.Input) bool // questions
+	Reads(in embed.Input) bool   // whether it supports a passage
+	Answers(in embed.Input) bool // whether it supports a query
 	Passage(ctx context.Context, text string) ([]float32, error)
 	Query(ctx context.Context, text string) ([]float32, error)
 }
 
-// Model is an embedding model and what comes with it.
+// Model is an embedding model with its rescorer and its health check.
 type Model struct {
 	Embedder Embedder
 	Rescorer Rescorer // rescores the best candidates; nil: none

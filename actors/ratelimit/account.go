@@ -8,30 +8,30 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Account is one meter of one tenant at this node. It is all that a request with a token
-// looks at: one cache line, apart from the rest, so that those of many tenants lie close
-// together. Who comes often keeps it, and needs no look-up, until it has [Account.Ended].
-// Times are h.now's. It is safe for concurrent use.
+// An Account holds this node's tokens for one meter of one tenant. It is all that the fast path reads, and
+// fits in one cache line; the rest is allocated separately, so the accounts of many tenants stay dense. A
+// frequent caller may keep an account until [Account.Ended], which saves the lookup. Times are those of
+// Holder.now. An Account is safe for concurrent use.
 type Account struct {
-	left      atomic.Int64 // tokens to spend; only added to under rest.mu
-	ends      atomic.Int64 // when their window does; 0: the tenant was never heard of; ended
-	seen      atomic.Int64 // when a request came last, within [seenStep]
-	low       atomic.Int64 // at so few the next block is fetched; -1: not ahead
-	base      atomic.Int64 // the limit, as the tenant said last
-	remaining atomic.Int64 // what the tenant had left then
+	left      atomic.Int64 // unspent tokens; increased only under bucket.mu
+	ends      atomic.Int64 // end of their window; 0 before the first lease; or ended
+	seen      atomic.Int64 // time of the last request, accurate to seenStep
+	low       atomic.Int64 // prefetch threshold; -1: no prefetch
+	base      atomic.Int64 // the limit, as of the last lease
+	remaining atomic.Int64 // the tenant's remaining tokens, as of the last lease
 	h         *Holder
-	rest      *bucket
+	bucket    *bucket
 }
 
-// ended is in ends when nobody will put tokens here any more.
+// ended is the value of Account.ends after eviction.
 const ended = -1
 
-// seenStep is how exactly it is known when a request came last: not each one writes it.
+// seenStep is the resolution of Account.seen, so that most requests need not write it.
 const seenStep = 10 * time.Millisecond
 
 func newAccount(h *Holder, tenant string, m kb.Meter) *Account {
 	a := &Account{h: h}
-	a.rest = &bucket{Account: a, tenant: tenant, meter: m}
+	a.bucket = &bucket{Account: a, tenant: tenant, meter: m}
 	a.low.Store(-1)
 	return a
 }
@@ -42,18 +42,18 @@ func (a *Account) Take(ctx context.Context) (kb.TokenState, error) {
 	if left, ok := a.spend(now); ok {
 		return a.state(now, left), nil
 	}
-	return a.h.slow(ctx, a.rest, false)
+	return a.h.takeSlow(ctx, a.bucket, false)
 }
 
-// Ended reports whether the account was forgotten, since nobody used it for long. It still
-// counts, by way of the tenant's next one, which the holder finds faster.
+// Ended reports whether the account was evicted for being idle. It still works by forwarding to its
+// successor, but [Holder.Account] is faster.
 func (a *Account) Ended() bool { return a.ends.Load() == ended }
 
-// spend is the quick way of a request; left is what remains.
+// spend is the fast path of a request. It returns the tokens left.
 func (a *Account) spend(now int64) (left int64, ok bool) {
 	a.touch(now)
 	if left, ok = a.take(now); ok && left <= a.low.Load() {
-		a.h.prefetch(a.rest)
+		a.h.prefetch(a.bucket)
 	}
 	return left, ok
 }
@@ -64,7 +64,7 @@ func (a *Account) touch(now int64) {
 	}
 }
 
-// take spends a token if there is one; left is what remains.
+// take spends a token if there is one, and returns the tokens left.
 func (a *Account) take(now int64) (left int64, ok bool) {
 	if now >= a.ends.Load() {
 		return 0, false
@@ -80,12 +80,12 @@ func (a *Account) take(now int64) (left int64, ok bool) {
 	}
 }
 
-// spareable reports whether there is more than what waiting work leaves to others.
-func (a *Account) spareable() bool {
+// hasHeadroom reports whether more tokens remain than background work must leave for requests.
+func (a *Account) hasHeadroom() bool {
 	return a.remaining.Load()+a.left.Load() > a.base.Load()/kb.SearchShare
 }
 
-// state is what is known when left tokens are.
+// state returns the rate limit state to report, given the local tokens left.
 func (a *Account) state(now, left int64) kb.TokenState {
 	return kb.TokenState{Base: a.base.Load(), Remaining: a.remaining.Load() + max(0, left), Reset: time.Duration(max(0, a.ends.Load()-now))}
 }

@@ -20,7 +20,7 @@ func (generous) Lease(_ context.Context, _ string, _ kb.Meter, _ string, q kb.To
 }
 
 // BenchmarkTake is P8: the check of a call at the gateway, with 100,000 tenants, by an
-// account that is kept and by the tenant's name, beside a plain map with an atomic counter.
+// account that is kept and by the tenant's name, compared with a plain map with an atomic counter.
 func BenchmarkTake(b *testing.B) {
 	const n = 100_000
 	names := make([]string, n)
@@ -79,7 +79,7 @@ func BenchmarkTake(b *testing.B) {
 	})
 }
 
-// BenchmarkMemory tells the bytes a tenant takes at a gateway.
+// BenchmarkMemory reports the bytes a tenant takes at a gateway.
 func BenchmarkMemory(b *testing.B) {
 	const n = 100_000
 	for b.Loop() {

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// bucket is what else there is of an account.
+// bucket is the slow-path state of an account.
 type bucket struct {
 	*Account
 
@@ -16,44 +16,44 @@ type bucket struct {
 	meter  kb.Meter
 
 	mu      sync.Mutex
-	flight  *flight // the request under way; nil when none is
-	waiting int64   // who waits for it
+	flight  *flight // the lease request in flight, or nil
+	waiting int64   // requests that wait for it
 
-	lessor          string
-	window, held    int64 // leased, of this window
-	block           int64 // size of the last lease
-	leasedAt        int64
-	refused, refuse limit // for requests; for work that waits
+	lessor                       string
+	window, held                 int64 // the current window, and the tokens leased in it
+	block                        int64 // size of the last lease
+	leasedAt                     int64
+	rejected, rejectedBackground rejection // cached rejections
 
-	away    bool  // the tenant did not answer last time
-	askAt   int64 // when it is asked again
-	credit  int64 // spent without a token, ever
-	charged int64 // of it
-	owing   int64 // of it in the window that ends at creditEnds
-	credEnd int64
+	unreachable  bool  // the last lease request failed
+	retryAt      int64 // when to retry it
+	credit       int64 // total tokens spent on credit
+	charged      int64 // the part of credit that the tenant has charged
+	windowCredit int64 // the part of credit in the window that ends at creditEnds
+	creditEnds   int64
 }
 
-// limit is a refusal.
-type limit struct {
-	until int64 // no need to ask again before
-	retry int64 // when to come back
+// A rejection is a cached "limit reached" answer.
+type rejection struct {
+	until int64 // valid until this time
+	retry int64 // when the client should retry
 }
 
-// request makes the next message to the tenant; mu is held.
+// request builds the next lease request. The caller holds mu.
 func (b *bucket) request(id string, seq, want int64, background bool) kb.TokenRequest {
 	return kb.TokenRequest{Holder: id, Seq: seq, Window: b.window, Held: b.held, Used: b.held - b.left.Load(),
 		Want: want, Background: background, Credit: b.credit, Charged: b.charged}
 }
 
-// giveBack gives up what is not spent; mu is held.
-func (b *bucket) giveBack() {
+// dropUnspent gives up the unspent tokens. The caller holds mu.
+func (b *bucket) dropUnspent() {
 	b.held -= max(0, b.left.Swap(0))
 	b.low.Store(-1)
 }
 
-// want is the size of block to ask for: twice the last while blocks are used up quickly,
-// and few where requests are; mu is held.
-func (b *bucket) want(now int64) int64 {
+// nextBlockSize returns how many tokens to request. The size doubles while blocks are spent quickly, and
+// shrinks when requests are rare. The caller holds mu.
+func (b *bucket) nextBlockSize(now int64) int64 {
 	n := max(1, b.block/4)
 	switch since := time.Duration(now - b.leasedAt); {
 	case b.block == 0:
@@ -66,10 +66,10 @@ func (b *bucket) want(now int64) int64 {
 	return max(n, b.waiting)
 }
 
-// leased takes an answer to what was sent at that time; mu is held.
-func (b *bucket) leased(a kb.TokenLease, lessor string, sent, now int64) (granted int64) {
-	b.lessor, b.away, b.charged = lessor, false, max(b.charged, a.Charged)
-	// First: whoever finds a token finds what is known of it.
+// applyLease applies the answer to a lease request that was sent at time sent. The caller holds mu.
+func (b *bucket) applyLease(a kb.TokenLease, lessor string, sent, now int64) (granted int64) {
+	b.lessor, b.unreachable, b.charged = lessor, false, max(b.charged, a.Charged)
+	// Store these first, so that a request which finds a token also sees its limit.
 	b.base.Store(a.Base)
 	b.remaining.Store(a.Remaining)
 	if a.Window != b.window {
@@ -84,40 +84,40 @@ func (b *bucket) leased(a kb.TokenLease, lessor string, sent, now int64) (grante
 	if granted > 0 {
 		b.block, b.leasedAt = granted, now
 		b.low.Store(-1)
-		if granted >= aheadFrom {
+		if granted >= minPrefetchBlock {
 			b.low.Store(granted / 2)
 		}
-		b.refuse, b.refused = limit{}, limit{}
+		b.rejectedBackground, b.rejected = rejection{}, rejection{}
 	}
 	return granted
 }
 
-// aheadFrom is the size of block from which on the next is fetched ahead: smaller ones
-// are of tenants with few requests, or few tokens left.
-const aheadFrom = 4
+// minPrefetchBlock is the smallest block that enables prefetching. Smaller blocks mean few requests or few
+// remaining tokens.
+const minPrefetchBlock = 4
 
-// onCredit lets a request go on without a token; mu is held.
-func (b *bucket) onCredit(now int64) bool {
-	base, room := b.base.Load(), b.remaining.Load()
-	if now >= b.ends.Load() { // a window nothing is known of
-		room = base
+// spendOnCredit admits a request without a token if credit is left. The caller holds mu.
+func (b *bucket) spendOnCredit(now int64) bool {
+	base, remaining := b.base.Load(), b.remaining.Load()
+	if now >= b.ends.Load() { // no lease was received for this window
+		remaining = base
 	}
-	if now >= b.credEnd { // another window
-		b.owing, b.credEnd = 0, max(now, b.ends.Load())
-		if b.credEnd == now {
-			b.credEnd = now + int64(b.meter.Period())
+	if now >= b.creditEnds { // a new window
+		b.windowCredit, b.creditEnds = 0, max(now, b.ends.Load())
+		if b.creditEnds == now {
+			b.creditEnds = now + int64(b.meter.Period())
 		}
 	}
-	if b.owing >= min((base+creditShare-1)/creditShare, room/creditRoom) {
+	if b.windowCredit >= min((base+creditShare-1)/creditShare, remaining/creditRoom) {
 		return false
 	}
-	b.owing++
+	b.windowCredit++
 	b.credit++
 	return true
 }
 
-// refusal is the error of a request that finds no token.
-func (b *bucket) refusal(l limit, now int64) *kb.Error {
+// limitError returns the error of a request that exceeds the rate limit.
+func (b *bucket) limitError(l rejection, now int64) *kb.Error {
 	base, what := b.base.Load(), "API calls an hour"
 	if b.meter == kb.MeterVectors {
 		what = "vector operations a minute"
@@ -127,6 +127,6 @@ func (b *bucket) refusal(l limit, now int64) *kb.Error {
 		After(max(time.Second, time.Duration(math.Ceil(time.Duration(l.retry-now).Seconds()))*time.Second))
 }
 
-func unavailable() *kb.Error {
+func unavailableError() *kb.Error {
 	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's limits cannot be read now; try again.").After(time.Second)
 }

@@ -1,26 +1,31 @@
-// Package ratelimit is a node's side of the limits that are counted in windows of time: API
-// calls an hour, vector operations a minute. The tenant's grain is the authority (kb.Rate);
-// it leases tokens to nodes in blocks, and what is here spends them. So a check costs a few
-// atomic operations and no hop, and the limit is exact all the same: a token is granted
-// once, out of what the grain has made durable, and spent once.
+// Package ratelimit enforces a tenant's rate limits on one node: API calls per hour and vector
+// operations per minute.
 //
-//	Take ── a token is left ──────────────────────────────► go on
-//	  └─── none ─► ask the tenant, once for all who wait ─► go on | the limit is reached
-//	                              └─ nobody answers ──────► on credit | UNAVAILABLE
+// # Authority
 //
-// What always holds:
+// The tenant's grain owns the limits (kb.Rate) and leases tokens to nodes in blocks. This package
+// spends them, so a check costs a few atomic operations and no network hop. The limit is still
+// exact: a token is granted once, from a durable reservation, and spent once.
 //
-//   - A node spends no more tokens of a window than it was leased. It lowers what it holds
-//     before it tells the tenant so, never after.
-//   - Tokens end with their window. Its end is counted from when the lease was asked for, on
-//     this node's monotonic clock: clocks need not agree.
-//   - Half of a block ahead the next one is fetched; blocks grow with use and shrink near the
-//     limit, to single tokens. What nobody has used for [idleReturn] is given back.
-//   - Refusals are local for [refuseFor], so that a client that hammers at the limit costs
-//     the tenant two messages a second and node.
+//	Take ─┬─ local token ────────────────────────────▶ admitted
+//	      └─ none ─▶ one lease request for all ─┬────▶ admitted, or limit reached
+//	                                            └─ no answer ─▶ on credit, or UNAVAILABLE
 //
-// When the tenant cannot be reached (its node died, the store is away) a bounded number of
-// requests goes on without a token: a part of what the tenant had left when it was last heard
-// of, see [Holder.Take]. They are charged when it is back, from the next window if this one
-// has no room. Where nothing was left, or the tenant was never heard of, nothing goes on.
+// # Invariants
+//
+//   - A node spends no more tokens of a window than it leased. It gives tokens up locally
+//     before it reports that to the tenant.
+//   - Tokens expire with their window. The end is measured on this node's monotonic clock from
+//     when the lease was requested, so clocks need not agree.
+//   - The next block is prefetched when half of the current one is spent. Blocks grow with use,
+//     and shrink to single tokens near the limit. Tokens unused for [idleReturn] are returned.
+//   - Rejections are cached for [rejectionTTL]. A client that keeps calling at the limit costs
+//     the tenant two messages per second and node.
+//
+// # When the tenant is unavailable
+//
+// If the tenant's node has died or the store is down, a bounded number of requests is admitted
+// on credit: a fraction of the tokens that the tenant last had left. They are charged when the
+// tenant is back, to the next window if the current one is full. There is no credit if no
+// tokens were left, or if the tenant has never answered.
 package ratelimit

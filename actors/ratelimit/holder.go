@@ -10,45 +10,45 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Lessor reaches the tenant that owns the tokens. lessor names the activation that
-// answered last, "" before any did; the answer names the one that answers.
+// A Lessor leases tokens from a tenant's grain. The argument lessor identifies the activation that
+// answered last, or is empty. The returned string identifies the one that answers now.
 type Lessor interface {
 	Lease(ctx context.Context, tenant string, m kb.Meter, lessor string, q kb.TokenRequest) (kb.TokenLease, string, error)
 }
 
 const (
 	shards = 64
-	// askTime is how long the tenant is waited for: a node that died is replaced sooner.
-	askTime = 4 * time.Second
-	// retryPause is the time between two tries to reach a tenant that does not answer.
-	retryPause = time.Second
-	// refuseFor is how long a refusal stands without asking again.
-	refuseFor = 500 * time.Millisecond
-	// idleReturn: tokens nobody used for so long go back, others may need them.
+	// leaseTimeout bounds a lease request. A dead node is replaced in less time.
+	leaseTimeout = 4 * time.Second
+	// retryDelay is the time between attempts to reach an unavailable tenant.
+	retryDelay = time.Second
+	// rejectionTTL is how long a rejection is cached.
+	rejectionTTL = 500 * time.Millisecond
+	// idleReturn is the idle time after which tokens are returned for other nodes to use.
 	idleReturn = 3 * time.Second
-	// idleDrop: what is known of a tenant that long idle is forgotten.
+	// idleDrop is the idle time after which an account is evicted.
 	idleDrop = 2 * time.Minute
-	// mostTenants: above it tenants are forgotten as soon as they are idle for a moment.
-	mostTenants = 200_000
+	// maxAccounts is the number of accounts above which crowdedDrop replaces idleDrop.
+	maxAccounts = 200_000
 	crowdedDrop = time.Second
-	// creditShare: on credit goes at most this part of the limit.
+	// creditShare limits credit to 1/creditShare of the rate limit.
 	creditShare = 20
-	// creditRoom: and this part of what was left to all nodes when last heard.
+	// creditRoom limits credit to 1/creditRoom of the tenant's last known remaining tokens.
 	creditRoom = 4
 )
 
-// Holder holds the tokens leased to one node. It is safe for concurrent use. Make it with
-// [New], and keep [Holder.Run] running beside it.
+// A Holder holds the tokens leased to one node. It is safe for concurrent use. Create it with [New], and
+// run [Holder.Run] in the background.
 type Holder struct {
-	id     string
-	lessor Lessor
-	began  time.Time // of the monotonic clock
-	seed   maphash.Seed
-	seq    atomic.Int64
-	meters [2][shards]shard
-	count  atomic.Int64
-	credit atomic.Int64
-	flying sync.WaitGroup
+	id       string
+	lessor   Lessor
+	began    time.Time // origin of the monotonic clock
+	seed     maphash.Seed
+	seq      atomic.Int64
+	meters   [2][shards]shard
+	count    atomic.Int64
+	credit   atomic.Int64
+	inflight sync.WaitGroup
 }
 
 type shard struct {
@@ -56,28 +56,29 @@ type shard struct {
 	accounts map[string]*Account
 }
 
-// New makes a holder. id names this life of the node, and no other.
+// New returns a holder. id must be unique to this incarnation of the node.
 func New(id string, lessor Lessor) *Holder {
 	return &Holder{id: id, lessor: lessor, began: time.Now(), seed: maphash.MakeSeed()}
 }
 
-// Credited is how many requests ever went on without a token, since a tenant could not be reached.
+// Credited returns how many requests were admitted without a token because their tenant was unavailable.
 func (h *Holder) Credited() int64 { return h.credit.Load() }
 
-// Tenants is of how many meters of tenants something is known.
+// Tenants returns the number of accounts, one for each tenant and meter in use.
 func (h *Holder) Tenants() int64 { return h.count.Load() }
 
 func (h *Holder) now() int64 { return int64(time.Since(h.began)) }
 
-// Take spends a token. The error is a *kb.Error or ctx's: the meter's reason when the limit
-// is reached, with the time to come back; UNAVAILABLE when the tenant does not answer and
-// what may go on without it has. It waits for the tenant only when no token is left.
+// Take spends a token. It waits for the tenant's grain only if no local token is left. The error is that
+// of ctx or a *kb.Error: the meter's reason with a retry delay if the limit is reached, or UNAVAILABLE if
+// the tenant is unreachable and the credit is used up.
 func (h *Holder) Take(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error) {
 	return h.Account(tenant, m).Take(ctx)
 }
 
-// Wait spends a token of work that can wait: it leaves a part of each window to requests,
-// and waits where Take refuses. waits is told until when, and nil's time when it goes on.
+// Wait spends a token for background work. It leaves a share of each window to requests, and blocks where
+// Take would fail. It calls waits with the expected end of each wait, and with the zero time when the wait
+// is over.
 func (h *Holder) Wait(ctx context.Context, tenant string, m kb.Meter, waits func(until time.Time)) error {
 	for waited := false; ; waited = true {
 		err := h.takeWaiting(ctx, tenant, m)
@@ -90,10 +91,10 @@ func (h *Holder) Wait(ctx context.Context, tenant string, m kb.Meter, waits func
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		pause := retryAfter(err)
-		waits(time.Now().Add(pause))
-		// Another tier or more room count soon; who waits looks again before it must.
-		t := time.NewTimer(min(pause, mostWait))
+		delay := retryAfter(err)
+		waits(time.Now().Add(delay))
+		// Check again early, so that a raised limit takes effect soon.
+		t := time.NewTimer(min(delay, maxWait))
 		select {
 		case <-t.C:
 		case <-ctx.Done():
@@ -103,18 +104,18 @@ func (h *Holder) Wait(ctx context.Context, tenant string, m kb.Meter, waits func
 	}
 }
 
-// mostWait bounds how long waiting work does not look whether there is room.
-const mostWait = 5 * time.Second
+// maxWait is the longest time between two attempts of background work.
+const maxWait = 5 * time.Second
 
 func (h *Holder) takeWaiting(ctx context.Context, tenant string, m kb.Meter) error {
 	a, now := h.Account(tenant, m), h.now()
 	a.touch(now)
-	if a.spareable() {
+	if a.hasHeadroom() {
 		if _, ok := a.spend(now); ok {
 			return nil
 		}
 	}
-	_, err := h.slow(ctx, a.rest, true)
+	_, err := h.takeSlow(ctx, a.bucket, true)
 	return err
 }
 
@@ -126,8 +127,7 @@ func (h *Holder) shard(tenant string, m kb.Meter) *shard {
 	return &h.meters[meter][maphash.String(h.seed, tenant)%shards]
 }
 
-// Account finds the account of a tenant, and opens it if there is none. It holds no tokens
-// before somebody takes the first.
+// Account returns a tenant's account, creating it if necessary. A new account leases tokens on first use.
 func (h *Holder) Account(tenant string, m kb.Meter) *Account {
 	s := h.shard(tenant, m)
 	s.mu.RLock()

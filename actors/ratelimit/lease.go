@@ -9,80 +9,80 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// flight is one request to the tenant, for all who wait.
+// A flight is one lease request, shared by all waiting callers.
 type flight struct {
 	done chan struct{}
 	err  error // valid when done is closed
 }
 
-// slow finds out whether there is a token for a request that found none.
-func (h *Holder) slow(ctx context.Context, b *bucket, background bool) (kb.TokenState, error) {
-	var missed *flight // one that did not reach the tenant
+// takeSlow is the slow path of a request that found no local token.
+func (h *Holder) takeSlow(ctx context.Context, b *bucket, background bool) (kb.TokenState, error) {
+	var failed *flight // a flight that failed
 	for {
-		f, done, err := h.step(b, background, missed)
+		f, done, err := h.tryTake(b, background, failed)
 		if done {
 			return b.state(h.now(), b.left.Load()), err
 		}
-		if f == nil { // it was swept meanwhile
-			b = h.Account(b.tenant, b.meter).rest
+		if f == nil { // the account was evicted meanwhile
+			b = h.Account(b.tenant, b.meter).bucket
 			b.touch(h.now())
 			continue
 		}
 		select {
 		case <-f.done:
 			if f.err != nil {
-				missed = f
+				failed = f
 			}
 		case <-ctx.Done():
-			h.leave(b, f)
+			h.stopWaiting(b, f)
 			return b.state(h.now(), b.left.Load()), ctx.Err()
 		}
 	}
 }
 
-// step looks once, under the bucket's lock: there is an outcome, or a flight to wait for.
-func (h *Holder) step(b *bucket, background bool, missed *flight) (f *flight, done bool, err error) {
+// tryTake makes one attempt under the bucket's lock. It returns an outcome, or a flight to wait for.
+func (h *Holder) tryTake(b *bucket, background bool, failed *flight) (f *flight, done bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.Ended() {
 		return nil, false, nil
 	}
 	now := h.now()
-	if !background || b.spareable() {
+	if !background || b.hasHeadroom() {
 		if _, ok := b.take(now); ok {
 			return nil, true, nil
 		}
 	}
-	l := b.refused
+	l := b.rejected
 	if background {
-		l = b.refuse
+		l = b.rejectedBackground
 	}
 	if now < l.until {
-		return nil, true, b.refusal(l, now)
+		return nil, true, b.limitError(l, now)
 	}
-	if b.away {
-		// The tenant was not reached: go on without it as far as that may be, and look for
-		// it meanwhile. Work that can wait does.
-		if b.flight == nil && now >= b.askAt {
-			h.fly(b, b.want(now), background)
+	if b.unreachable {
+		// The tenant is unavailable. Requests continue on credit while the lease is retried; background
+		// work waits.
+		if b.flight == nil && now >= b.retryAt {
+			h.startLease(b, b.nextBlockSize(now), background)
 		}
 		switch {
-		case !background && b.onCredit(now):
+		case !background && b.spendOnCredit(now):
 			h.credit.Add(1)
 			return nil, true, nil
-		case b.flight == nil || missed != nil:
-			return nil, true, unavailable()
+		case b.flight == nil || failed != nil:
+			return nil, true, unavailableError()
 		}
 	}
 	if b.flight == nil {
-		h.fly(b, b.want(now), background)
+		h.startLease(b, b.nextBlockSize(now), background)
 	}
 	b.waiting++
 	return b.flight, false, nil
 }
 
-// leave is a request that waits no longer.
-func (h *Holder) leave(b *bucket, f *flight) {
+// stopWaiting removes a canceled request from a flight.
+func (h *Holder) stopWaiting(b *bucket, f *flight) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.flight == f {
@@ -90,7 +90,7 @@ func (h *Holder) leave(b *bucket, f *flight) {
 	}
 }
 
-// prefetch asks for the next block while there are tokens left.
+// prefetch requests the next block before the tokens run out.
 func (h *Holder) prefetch(b *bucket) {
 	low := b.low.Load()
 	if low < 0 || !b.low.CompareAndSwap(low, -1) {
@@ -98,54 +98,54 @@ func (h *Holder) prefetch(b *bucket) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.flight == nil && !b.Ended() && !b.away {
-		h.fly(b, b.want(h.now()), false)
+	if b.flight == nil && !b.Ended() && !b.unreachable {
+		h.startLease(b, b.nextBlockSize(h.now()), false)
 	}
 }
 
-// fly asks the tenant on a goroutine of its own; the bucket's lock is held. One request
-// is under way at a time, so that the tenant's answers can be taken in order.
-func (h *Holder) fly(b *bucket, want int64, background bool) {
+// startLease sends a lease request in the background. The caller holds the bucket's lock. Only one request
+// is in flight at a time, so answers are applied in order.
+func (h *Holder) startLease(b *bucket, want int64, background bool) {
 	f := &flight{done: make(chan struct{})}
 	b.flight, b.waiting = f, 0
 	q, lessor, sent := b.request(h.id, h.seq.Add(1), want, background), b.lessor, h.now()
-	h.flying.Add(1)
+	h.inflight.Add(1)
 	go func() {
-		defer h.flying.Done()
-		ctx, cancel := context.WithTimeout(context.Background(), askTime)
+		defer h.inflight.Done()
+		ctx, cancel := context.WithTimeout(context.Background(), leaseTimeout)
 		defer cancel()
 		a, from, err := h.lessor.Lease(ctx, b.tenant, b.meter, lessor, q)
-		h.land(b, f, q, a, from, sent, err)
+		h.finishLease(b, f, q, a, from, sent, err)
 	}()
 }
 
-// land takes the answer.
-func (h *Holder) land(b *bucket, f *flight, q kb.TokenRequest, a kb.TokenLease, from string, sent int64, err error) {
+// finishLease applies the result of a flight.
+func (h *Holder) finishLease(b *bucket, f *flight, q kb.TokenRequest, a kb.TokenLease, from string, sent int64, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := h.now()
 	b.flight = nil
 	if f.err = err; err != nil {
-		b.away, b.askAt = true, now+int64(retryPause)
+		b.unreachable, b.retryAt = true, now+int64(retryDelay)
 		close(f.done)
 		return
 	}
-	if granted := b.leased(a, from, sent, now); granted == 0 && q.Want > 0 {
-		l := limit{until: now + min(int64(a.RetryAfter), int64(refuseFor)), retry: now + int64(a.RetryAfter)}
-		b.refuse = l
+	if granted := b.applyLease(a, from, sent, now); granted == 0 && q.Want > 0 {
+		l := rejection{until: now + min(int64(a.RetryAfter), int64(rejectionTTL)), retry: now + int64(a.RetryAfter)}
+		b.rejectedBackground = l
 		if !q.Background {
-			b.refused = l
+			b.rejected = l
 		}
 	}
 	close(f.done)
 }
 
-// retryAfter is when to come back after an error.
+// retryAfter returns the delay that an error asks for, or retryDelay.
 func retryAfter(err error) time.Duration {
 	if e, ok := errors.AsType[*kb.Error](err); ok && e.RetryAfter > 0 {
 		return e.RetryAfter
 	}
-	return retryPause
+	return retryDelay
 }
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }

@@ -29,7 +29,7 @@ func TestB4_WithoutTheTenantABoundedNumberGoesOnAndIsCharged(t *testing.T) {
 		if _, err := h.Take(t.Context(), acme, kb.MeterCalls); err != nil {
 			t.Fatal(err)
 		}
-		o.set(func() { o.away = true })
+		o.set(func() { o.unavailable = true })
 		n, err := spend(t, h, kb.MeterCalls)
 		if e, ok := errors.AsType[*kb.Error](err); !ok || e.Code != kb.CodeUnavailable || e.RetryAfter == 0 {
 			t.Fatalf("refused with %v", err)
@@ -42,7 +42,7 @@ func TestB4_WithoutTheTenantABoundedNumberGoesOnAndIsCharged(t *testing.T) {
 		if n, _ := spend(t, h, kb.MeterCalls); n != 0 {
 			t.Fatalf("%d more", n)
 		}
-		o.set(func() { o.away = false })
+		o.set(func() { o.unavailable = false })
 		time.Sleep(2 * time.Second)
 		if _, err := h.Take(t.Context(), acme, kb.MeterCalls); err != nil { // may ask in vain, and looks
 			time.Sleep(2 * time.Second)
@@ -64,7 +64,7 @@ func TestB4_WhereNothingWasLeftNothingGoesOnCredit(t *testing.T) {
 		if n, err := spend(t, h, kb.MeterCalls); n != 100 || !refused(err, kb.MeterCalls) {
 			t.Fatal(n, err)
 		}
-		o.set(func() { o.away = true })
+		o.set(func() { o.unavailable = true })
 		time.Sleep(time.Second)
 		if n, err := spend(t, h, kb.MeterCalls); n != 0 || h.Credited() != 0 {
 			t.Fatal(n, err)

@@ -25,17 +25,17 @@ const acme = "acme"
 // owner is the tenant's side: the rules of kb.Rate, with commits that take time, and an
 // owner that crashes, moves and cannot be reached.
 type owner struct {
-	mu      sync.Mutex
-	base    int64
-	delay   func() time.Duration // of each way of a message, and of a commit
-	rates   map[string]*kb.Rate  // of the owner that lives
-	kept    map[string]*kb.RateRecord
-	boot    int
-	skew    time.Duration
-	away    bool
-	lose    func() bool // an answer
-	asked   atomic.Int64
-	commits atomic.Int64
+	mu          sync.Mutex
+	base        int64
+	delay       func() time.Duration // of each way of a message, and of a commit
+	rates       map[string]*kb.Rate  // of the owner that lives
+	kept        map[string]*kb.RateRecord
+	boot        int
+	skew        time.Duration
+	unavailable bool
+	lose        func() bool // an answer
+	asked       atomic.Int64
+	commits     atomic.Int64
 }
 
 func newOwner(base int64) *owner {
@@ -43,7 +43,7 @@ func newOwner(base int64) *owner {
 		kept: map[string]*kb.RateRecord{}, lose: func() bool { return false }}
 }
 
-var errAway = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "away")
+var errUnavailable = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "unavailable")
 
 func (o *owner) Lease(ctx context.Context, tenant string, m kb.Meter, lessor string, q kb.TokenRequest) (kb.TokenLease, string, error) {
 	o.asked.Add(1)
@@ -53,9 +53,9 @@ func (o *owner) Lease(ctx context.Context, tenant string, m kb.Meter, lessor str
 	key := tenant + "/" + string(m)
 	for {
 		o.mu.Lock()
-		if o.away {
+		if o.unavailable {
 			o.mu.Unlock()
-			return kb.TokenLease{}, "", errAway
+			return kb.TokenLease{}, "", errUnavailable
 		}
 		boot := o.boot
 		r := o.rates[key]
@@ -70,7 +70,7 @@ func (o *owner) Lease(ctx context.Context, tenant string, m kb.Meter, lessor str
 		o.mu.Unlock()
 		if rec == nil {
 			if err := o.sleep(ctx); err != nil || o.lose() {
-				return kb.TokenLease{}, "", errors.Join(err, errAway)
+				return kb.TokenLease{}, "", errors.Join(err, errUnavailable)
 			}
 			return a, fmt.Sprint(boot), nil
 		}
@@ -87,8 +87,8 @@ func (o *owner) commit(ctx context.Context, key string, boot int, rec kb.RateRec
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.boot != boot || o.away {
-		return errAway
+	if o.boot != boot || o.unavailable {
+		return errUnavailable
 	}
 	o.commits.Add(1)
 	if old := o.kept[key]; old == nil || old.Window != rec.Window || old.Reserved < rec.Reserved {

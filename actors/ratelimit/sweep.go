@@ -6,12 +6,12 @@ import (
 )
 
 const (
-	sweepEvery = 250 * time.Millisecond // a part of the tenants each time
+	sweepEvery = 250 * time.Millisecond // each sweep covers 1/sweepParts of the shards
 	sweepParts = 4
-	closers    = 32 // requests at a time that give tokens back at the end
+	closers    = 32 // concurrent requests that return tokens in Close
 )
 
-// Run gives back tokens nobody uses and forgets idle tenants, until ctx ends.
+// Run returns unused tokens and evicts idle accounts until ctx ends.
 func (h *Holder) Run(ctx context.Context) {
 	t := time.NewTicker(sweepEvery)
 	defer t.Stop()
@@ -28,7 +28,7 @@ func (h *Holder) Run(ctx context.Context) {
 func (h *Holder) sweep(part int) {
 	now := h.now()
 	drop := int64(idleDrop)
-	if h.count.Load() > mostTenants {
+	if h.count.Load() > maxAccounts {
 		drop = int64(crowdedDrop)
 	}
 	for m := range h.meters {
@@ -45,14 +45,14 @@ func (h *Holder) sweepShard(s *shard, now, drop int64) {
 		since := now - a.seen.Load()
 		switch {
 		case since >= drop:
-			gone = append(gone, a.rest)
+			gone = append(gone, a.bucket)
 		case since >= int64(idleReturn) && a.left.Load() > 0:
-			idle = append(idle, a.rest)
+			idle = append(idle, a.bucket)
 		}
 	}
 	s.mu.RUnlock()
 	for _, b := range idle {
-		h.giveBack(b)
+		h.returnTokens(b)
 	}
 	if len(gone) == 0 {
 		return
@@ -60,39 +60,39 @@ func (h *Holder) sweepShard(s *shard, now, drop int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, b := range gone {
-		if h.forget(b, now, drop) {
+		if h.evict(b, now, drop) {
 			delete(s.accounts, b.tenant)
 			h.count.Add(-1)
 		}
 	}
 }
 
-// giveBack returns what nobody spends.
-func (h *Holder) giveBack(b *bucket) {
+// returnTokens returns a bucket's unspent tokens to the tenant.
+func (h *Holder) returnTokens(b *bucket) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.flight != nil || b.Ended() || b.away {
+	if b.flight != nil || b.Ended() || b.unreachable {
 		return
 	}
 	over := h.now() >= b.ends.Load()
-	if b.giveBack(); !over { // those of a window that is over are of no use to anybody
-		h.fly(b, 0, false)
+	if b.dropUnspent(); !over { // tokens of a past window are worthless
+		h.startLease(b, 0, false)
 	}
 }
 
-// forget ends a bucket that holds nothing and owes nothing, so that the next one of this
-// tenant begins where the tenant believes this one ended.
-func (h *Holder) forget(b *bucket, now, drop int64) bool {
+// evict ends a bucket that has no tokens and no uncharged credit, so that its successor starts from the
+// state that the tenant has recorded.
+func (h *Holder) evict(b *bucket, now, drop int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	owes := b.credit > b.charged
-	if b.flight != nil || now-b.seen.Load() < drop || owes && now-b.seen.Load() < int64(time.Hour) {
+	uncharged := b.credit > b.charged
+	if b.flight != nil || now-b.seen.Load() < drop || uncharged && now-b.seen.Load() < int64(time.Hour) {
 		return false
 	}
 	if b.left.Load() > 0 && now < b.ends.Load() {
-		if !b.away {
-			b.giveBack()
-			h.fly(b, 0, false)
+		if !b.unreachable {
+			b.dropUnspent()
+			h.startLease(b, 0, false)
 		}
 		return false
 	}
@@ -101,8 +101,8 @@ func (h *Holder) forget(b *bucket, now, drop int64) bool {
 	return true
 }
 
-// Close gives back what is not spent, as far as ctx allows, and waits for what is under
-// way. Nobody may spend any more.
+// Close returns the unspent tokens and waits for requests in flight, until ctx ends. No token may be spent
+// afterwards.
 func (h *Holder) Close(ctx context.Context) {
 	var list []*bucket
 	for m := range h.meters {
@@ -110,43 +110,43 @@ func (h *Holder) Close(ctx context.Context) {
 			s := &h.meters[m][i]
 			s.mu.RLock()
 			for _, a := range s.accounts {
-				if a.left.Load() > 0 || a.rest.asking() {
-					list = append(list, a.rest)
+				if a.left.Load() > 0 || a.bucket.isLeasing() {
+					list = append(list, a.bucket)
 				}
 			}
 			s.mu.RUnlock()
 		}
 	}
-	places := make(chan struct{}, closers)
+	sem := make(chan struct{}, closers)
 	for _, b := range list {
 		select {
-		case places <- struct{}{}:
+		case sem <- struct{}{}:
 		case <-ctx.Done():
 			h.wait(ctx)
 			return
 		}
-		h.flying.Add(1)
+		h.inflight.Add(1)
 		go func() {
-			defer h.flying.Done()
-			h.empty(b)
-			<-places
+			defer h.inflight.Done()
+			h.drain(b)
+			<-sem
 		}()
 	}
 	h.wait(ctx)
 }
 
-// asking reports whether a request to the tenant is under way.
-func (b *bucket) asking() bool {
+// isLeasing reports whether a lease request is in flight.
+func (b *bucket) isLeasing() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.flight != nil
 }
 
-// empty gives back what a bucket holds, behind the request under way.
-func (h *Holder) empty(b *bucket) {
+// drain returns a bucket's tokens, after any request in flight.
+func (h *Holder) drain(b *bucket) {
 	for range 2 {
-		if !b.asking() {
-			h.giveBack(b)
+		if !b.isLeasing() {
+			h.returnTokens(b)
 		}
 		b.mu.Lock()
 		f := b.flight
@@ -158,11 +158,11 @@ func (h *Holder) empty(b *bucket) {
 	}
 }
 
-// wait waits for the requests under way; each ends by itself within [askTime].
+// wait waits for the requests in flight. Each ends within leaseTimeout.
 func (h *Holder) wait(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
-		h.flying.Wait()
+		h.inflight.Wait()
 		close(done)
 	}()
 	select {

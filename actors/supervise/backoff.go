@@ -16,38 +16,36 @@ const (
 	DefaultResetAfter = 10 * time.Minute
 )
 
-// Backoff is a protoactor supervisor strategy: the delay before restart n is
-// Initial × Factorⁿ⁻¹, at most Max, less a random part of up to Jitter of it.
-// Set the fields before its first use and do not change them. Use it for one
-// parent: as the HandleFailure of the parent actor or of its props.
+// Backoff is a protoactor supervisor strategy with exponential backoff. The delay before restart n is
+// Initial × Factorⁿ⁻¹, capped at Max, minus a random fraction of up to Jitter. Do not change the fields
+// after the first use. A Backoff serves one parent, as the HandleFailure of the actor or of its props.
 type Backoff struct {
-	Initial    time.Duration // delay before the first restart, before jitter: 1 s
-	Max        time.Duration // longest delay: 5 min
-	Factor     float64       // growth per failure, at least 1: 2
-	Jitter     float64       // random share of the delay, 0 (none) to 1 (anything from 0 to the delay)
-	ResetAfter time.Duration // time without a failure after which the count starts again: 10 min
-	MaxRetries int           // restarts before the child is given up; 0 stops it at its first failure
+	Initial    time.Duration // delay before the first restart, without jitter; default 1 s
+	Max        time.Duration // longest delay; default 5 min
+	Factor     float64       // growth per failure, at least 1; default 2
+	Jitter     float64       // random fraction of the delay, from 0 (none) to 1 (full jitter)
+	ResetAfter time.Duration // time without a failure that resets the count; default 10 min
+	MaxRetries int           // restarts before the child is stopped; 0 stops it at its first failure
 
-	// OnRetry hears of a failure that will be retried, on the parent's
-	// goroutine: the failure's number (1 is the first) and the delay.
+	// OnRetry is called on the parent's goroutine for a failure that will be retried. Failures are
+	// numbered from 1.
 	OnRetry func(child *actor.PID, failure int, delay time.Duration, reason any)
-	// OnGiveUp hears, on the parent's goroutine, that the child is stopped for
-	// good. The parent gets *actor.Terminated too, once the child has ended.
+	// OnGiveUp is called on the parent's goroutine when a child is stopped permanently. The parent also
+	// receives *actor.Terminated once the child has ended.
 	OnGiveUp func(child *actor.PID, reason any)
 
 	mu      sync.Mutex
 	closed  bool
-	pending map[string]*time.Timer // by child's id
+	pending map[string]*time.Timer // by child ID
 }
 
 var _ actor.SupervisorStrategy = (*Backoff)(nil)
 
-// HandleFailure is protoactor's: child failed and its mailbox is suspended.
+// HandleFailure implements actor.SupervisorStrategy. The child's mailbox is suspended when it is called.
 func (b *Backoff) HandleFailure(_ *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID,
 	rs *actor.RestartStatistics, reason, _ any,
 ) {
-	// The failures are kept in the child's own statistics, so nothing is left
-	// here when it ends.
+	// The child's own statistics count the failures, so no state remains here when it ends.
 	if last := rs.FailureCount(); last > 0 && rs.NumberOfFailures(b.resetAfter()+b.delay(last)) == 0 {
 		rs.Reset()
 	}
@@ -58,8 +56,8 @@ func (b *Backoff) HandleFailure(_ *actor.ActorSystem, supervisor actor.Superviso
 		return
 	}
 	delay := b.jittered(b.delay(failure))
-	if !b.later(delay, supervisor, child) {
-		supervisor.StopChildren(child) // closed: the parent is on its way out
+	if !b.scheduleRestart(delay, supervisor, child) {
+		supervisor.StopChildren(child) // closed: the parent is stopping
 		return
 	}
 	if b.OnRetry != nil {
@@ -67,8 +65,8 @@ func (b *Backoff) HandleFailure(_ *actor.ActorSystem, supervisor actor.Superviso
 	}
 }
 
-// Cancel gives up the pending restart of a child and reports whether there was
-// one. The child stays suspended: stop it.
+// Cancel cancels a child's pending restart and reports whether there was one. The child stays suspended,
+// so the caller must stop it.
 func (b *Backoff) Cancel(child *actor.PID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,8 +78,8 @@ func (b *Backoff) Cancel(child *actor.PID) bool {
 	return ok
 }
 
-// Close gives up all pending restarts; children that fail from now on are
-// stopped. The parent calls it when it stops. It may be called many times.
+// Close cancels all pending restarts. Children that fail afterwards are stopped. The parent calls Close
+// when it stops; it is idempotent.
 func (b *Backoff) Close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -99,8 +97,8 @@ func (b *Backoff) giveUp(supervisor actor.Supervisor, child *actor.PID, reason a
 	}
 }
 
-// later restarts the child after delay, and reports false once closed.
-func (b *Backoff) later(delay time.Duration, supervisor actor.Supervisor, child *actor.PID) bool {
+// scheduleRestart restarts the child after delay. It returns false after Close.
+func (b *Backoff) scheduleRestart(delay time.Duration, supervisor actor.Supervisor, child *actor.PID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
@@ -113,33 +111,33 @@ func (b *Backoff) later(delay time.Duration, supervisor actor.Supervisor, child 
 	var t *time.Timer
 	t = time.AfterFunc(delay, func() {
 		b.mu.Lock()
-		due := b.pending[id] == t // else cancelled while it fired
+		due := b.pending[id] == t // false if canceled while the timer fired
 		if due {
 			delete(b.pending, id)
 		}
 		b.mu.Unlock()
 		if due {
-			supervisor.RestartChildren(child) // sends a message, from any goroutine
+			supervisor.RestartChildren(child) // only sends a message, so any goroutine may call it
 		}
 	})
 	b.pending[id] = t
 	return true
 }
 
-// delay is the delay after a failure, before jitter.
+// delay returns the delay after the nth failure, without jitter.
 func (b *Backoff) delay(failure int) time.Duration {
-	d, most := orDefault(b.Initial, DefaultInitial), orDefault(b.Max, DefaultMax)
+	d, limit := orDefault(b.Initial, DefaultInitial), orDefault(b.Max, DefaultMax)
 	factor := b.Factor
 	if factor < 1 {
 		factor = DefaultFactor
 	}
 	grown := float64(d)
 	for range failure - 1 {
-		if grown *= factor; grown >= float64(most) {
-			return most
+		if grown *= factor; grown >= float64(limit) {
+			return limit
 		}
 	}
-	return min(time.Duration(grown), most)
+	return min(time.Duration(grown), limit)
 }
 
 func (b *Backoff) jittered(d time.Duration) time.Duration {

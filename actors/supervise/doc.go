@@ -1,17 +1,18 @@
-// Package supervise decides what becomes of a grain's child that failed: it is
-// restarted after a growing, random delay, and stopped after the last try.
+// Package supervise restarts the failed children of a grain with exponential backoff and
+// jitter, and stops a child after its last retry.
 //
-// Authority: a [Backoff] belongs to one parent, which decides about its own
-// children only. Whether a child's work is worth another try is the parent's
-// business; here only time and number count.
+// # Authority
 //
-// Invariants
-//   - The parent is never blocked: a delay is a timer, and the child's mailbox
-//     is suspended meanwhile.
-//   - A child is restarted at most MaxRetries times between two stretches of
-//     ResetAfter without a failure; the failure after that stops it.
-//   - After Close no timer is left and no child is restarted.
+// A [Backoff] belongs to one parent and supervises only that parent's children. It considers
+// only the time and the number of failures. The parent decides whether the work is worth a retry.
 //
-// protoactor's own "exponential" strategy grows linearly, jitters by
-// nanoseconds, never gives up and cannot be cancelled.
+// # Invariants
+//
+//   - The parent never blocks. A delay is a timer, during which the child's mailbox is suspended.
+//   - A child is restarted at most MaxRetries times, and its next failure stops it. The count
+//     resets after ResetAfter without a failure.
+//   - After Close no timer remains and no child is restarted.
+//
+// protoactor's own "exponential" strategy does not fit: it grows linearly, jitters by
+// nanoseconds, never gives up and cannot be canceled.
 package supervise

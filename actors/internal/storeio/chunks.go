@@ -25,17 +25,19 @@ func ReadChunks(ctx context.Context, store ChunkLister, scope journal.Scope, att
 	}
 }
 
-// SegmentDoc is one version of a document as the index wants it.
+// SegmentDoc converts a document version into its index form.
 func SegmentDoc(d *kb.Document, version int64, attempt string, c kb.Content, chunks []pipeline.Chunk, e []pipeline.Embedding) search.SegmentDoc {
 	return search.SegmentDoc{ID: d.ID, Version: version, Attempt: attempt, Name: d.Name, Title: c.Title,
 		MediaType: c.MediaType, Language: c.Language, Created: d.Created, Metadata: d.Metadata, Types: d.Types, Chunks: chunks, Embeddings: e}
 }
 
+// PipelineChunk converts a stored chunk.
 func PipelineChunk(c journal.Chunk) pipeline.Chunk {
 	return pipeline.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Page: c.Page,
 		Headings: c.Headings, Language: c.Language, Kind: pipeline.BlockKind(c.Kind)}
 }
 
+// PipelineChunks converts stored chunks.
 func PipelineChunks(rows []journal.Chunk) []pipeline.Chunk {
 	out := make([]pipeline.Chunk, len(rows))
 	for i, r := range rows {
@@ -44,7 +46,7 @@ func PipelineChunks(rows []journal.Chunk) []pipeline.Chunk {
 	return out
 }
 
-// ReadAttemptEmbeddings reads the vectors of an attempt from the store of the chunks.
+// ReadAttemptEmbeddings reads the vectors of an attempt from the chunk store.
 func ReadAttemptEmbeddings(ctx context.Context, store journal.ChunkStore, scope journal.Scope, attempt, model string) ([]pipeline.Embedding, error) {
 	rows, err := ReadChunks(ctx, store, scope, attempt)
 	if err != nil {
@@ -70,9 +72,10 @@ func ReadEmbeddings(ctx context.Context, store journal.ChunkStore, scope journal
 	return out, nil
 }
 
-// ErrNoVectorStore: the server has no settings for the store that has the vectors.
+// ErrNoVectorStore means that the vectors are in an external store which this server is not configured
+// for.
 var ErrNoVectorStore = &journal.VectorStoreError{Reason: journal.ReasonVectorsUnavailable,
-	Message: "The vectors are in Qdrant, and this server is not told where that is. An operator must set qdrant.url."}
+	Message: "The vectors are in Qdrant, but this server has no Qdrant address. An operator must set qdrant.url."}
 
 // RequireVectorStore returns the external vector store, or an error if none is configured.
 func RequireVectorStore(configured journal.VectorStore) (journal.VectorStore, error) {

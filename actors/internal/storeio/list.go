@@ -7,10 +7,10 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// PageSize is how many blobs are listed at a time.
+// PageSize is the page size for listing blobs and files.
 const PageSize = 1000
 
-// ListAll reads a list to its end, from page to page.
+// ListAll reads all pages of a list.
 func ListAll(read func(after string) ([]string, error)) (all []string, err error) {
 	for after := ""; ; after = all[len(all)-1] {
 		page, err := read(after)
@@ -21,8 +21,8 @@ func ListAll(read func(after string) ([]string, error)) (all []string, err error
 	}
 }
 
-// RevisionBefore finds the last event of a journal, up to head, before the first one of a time
-// or later.
+// RevisionBefore returns the sequence number, at most head, that precedes the first event at or after a
+// time.
 func RevisionBefore(ctx context.Context, store journal.Store, id journal.Identity, at time.Time, head int64) (int64, error) {
 	low, high := int64(0), head
 	for low < high {

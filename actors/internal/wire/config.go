@@ -7,6 +7,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
+// ConvertInt converts an optional integer. Nil stays nil.
 func ConvertInt[F, T ~int | ~int32](p *F) *T {
 	if p == nil {
 		return nil
@@ -31,7 +32,7 @@ func enumProto[F ~uint8, T ~int32](p *F) *T {
 	return &v
 }
 
-// ChunkingOf are settings in words, made of tokens where there are only these.
+// ChunkingOf converts chunking settings. Sizes that are given only in tokens are converted to words.
 func ChunkingOf(c *granaryv1.ChunkingConfig) kb.ChunkingConfig {
 	if c == nil {
 		return kb.ChunkingConfig{}
@@ -39,29 +40,30 @@ func ChunkingOf(c *granaryv1.ChunkingConfig) kb.ChunkingConfig {
 	out := kb.ChunkingConfig{TargetWords: ConvertInt[int32, int](c.TargetWords), MaxWords: ConvertInt[int32, int](c.MaxWords),
 		OverlapSentences: ConvertInt[int32, int](c.OverlapSentences)}
 	if size := wordsOf(c.GetMaxTokens()); size > 0 && out.MaxWords == nil {
-		size = min(size, mostWords)
+		size = min(size, maxChunkWords)
 		out.MaxWords = &size
 	}
 	if out.TargetWords == nil && c.GetMaxTokens() > 0 {
-		target := *out.MaxWords * 4 / 5 // as the built-in settings have it
+		target := *out.MaxWords * 4 / 5 // the ratio of the built-in settings
 		out.TargetWords = &target
 	}
 	if out.OverlapSentences == nil && c.OverlapTokens != nil {
-		sentences := min((wordsOf(c.GetOverlapTokens())+sentenceWords/2)/sentenceWords, mostOverlap)
+		sentences := min((wordsOf(c.GetOverlapTokens())+sentenceWords/2)/sentenceWords, maxOverlap)
 		out.OverlapSentences = &sentences
 	}
 	return out
 }
 
 const (
-	sentenceWords = 20   // of a usual sentence
-	mostWords     = 2000 // of a chunk
-	mostOverlap   = 5    // sentences
+	sentenceWords = 20   // in a typical sentence
+	maxChunkWords = 2000 // per chunk
+	maxOverlap    = 5    // in sentences
 )
 
-// wordsOf is how many words so many tokens are, as a rule.
+// wordsOf estimates the number of words in a number of tokens.
 func wordsOf(tokens int32) int { return int(tokens) * 3 / 4 }
 
+// RetrievalOf converts retrieval settings from their API form.
 func RetrievalOf(r *granaryv1.RetrievalConfig) kb.RetrievalConfig {
 	if r == nil {
 		return kb.RetrievalConfig{}
@@ -71,6 +73,7 @@ func RetrievalOf(r *granaryv1.RetrievalConfig) kb.RetrievalConfig {
 		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity}
 }
 
+// ConfigOf converts a configuration from its API form.
 func ConfigOf(c *granaryv1.Config) kb.Config {
 	if c == nil {
 		return kb.Config{}
@@ -82,6 +85,7 @@ func ConfigOf(c *granaryv1.Config) kb.Config {
 	return out
 }
 
+// ConfigProto converts a configuration into its API form.
 func ConfigProto(c kb.Config) *granaryv1.Config {
 	return &granaryv1.Config{
 		Chunking: &granaryv1.ChunkingConfig{TargetWords: ConvertInt[int, int32](c.Chunking.TargetWords),
@@ -95,6 +99,7 @@ func ConfigProto(c kb.Config) *granaryv1.Config {
 	}
 }
 
+// EffectiveProto converts resolved settings, given the versions of the two layers they come from.
 func EffectiveProto(e kb.Effective, own, tenant int64) *granaryv1.EffectiveConfig {
 	out := &granaryv1.EffectiveConfig{ConfigVersion: own, TenantVersion: tenant,
 		Sources: make(map[string]granaryv1.ConfigLayer, len(e.Sources))}
@@ -110,21 +115,25 @@ func EffectiveProto(e kb.Effective, own, tenant int64) *granaryv1.EffectiveConfi
 	return out
 }
 
+// LimitsProto converts limits into their API form.
 func LimitsProto(l kb.Limits) *granaryv1.TenantLimits {
 	return &granaryv1.TenantLimits{ConcurrentProcessing: l.ConcurrentProcessing, DocumentsPerKnowledgeBase: l.DocumentsPerKB,
 		StorageBytes: l.StorageBytes, ApiCallsPerHour: l.APICallsPerHour, VectorOperationsPerMinute: l.VectorOperationsPerMinute, FileBytes: l.FileBytes}
 }
 
+// LimitsOf converts limits from their API form.
 func LimitsOf(l *granaryv1.TenantLimits) kb.Limits {
 	return kb.Limits{ConcurrentProcessing: l.GetConcurrentProcessing(), DocumentsPerKB: l.GetDocumentsPerKnowledgeBase(),
 		StorageBytes: l.GetStorageBytes(), APICallsPerHour: l.GetApiCallsPerHour(),
 		VectorOperationsPerMinute: l.GetVectorOperationsPerMinute(), FileBytes: l.GetFileBytes()}
 }
 
+// RetentionOf converts a retention policy from its API form.
 func RetentionOf(r *granaryv1.Retention) kb.Retention {
 	return kb.Retention{MaxAge: r.GetMaxAge().AsDuration(), From: kb.RetentionBasis(r.GetFrom())}
 }
 
+// RetentionProto converts a retention policy into its API form, which is nil for none.
 func RetentionProto(r kb.Retention) *granaryv1.Retention {
 	if r.MaxAge == 0 {
 		return nil

@@ -9,6 +9,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
+// DocumentErrorProto converts a document's error, with the time of its next retry. Nil stays nil.
 func DocumentErrorProto(e *kb.DocumentError, retry time.Time) *granaryv1.DocumentError {
 	if e == nil {
 		return nil
@@ -16,7 +17,7 @@ func DocumentErrorProto(e *kb.DocumentError, retry time.Time) *granaryv1.Documen
 	return &granaryv1.DocumentError{Reason: e.Reason, Message: e.Message, Stage: e.Stage, Retryable: e.Retryable, RetryTime: Timestamp(retry)}
 }
 
-// DocumentProto is a document as clients see it.
+// DocumentProto converts a document into its API form.
 func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 	out := &granaryv1.Document{
 		Name: DocumentName(kbID, d.ID), DisplayName: d.Name, Version: d.Version, State: granaryv1.DocumentState(d.State),
@@ -45,7 +46,7 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 	return out
 }
 
-// ChunkProto is a chunk of the version that searches see.
+// ChunkProto converts a chunk of the searchable version into its API form.
 func ChunkProto(c journal.Chunk, d *kb.Document) *granaryv1.Chunk {
 	return &granaryv1.Chunk{Ordinal: int32(c.Ordinal), Text: c.Text, Start: int64(c.Start), End: int64(c.End),
 		Page: int32(c.Page), Headings: c.Headings, Language: c.Language, Embedded: d.Live.Embedded}

@@ -9,11 +9,12 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
+// PermissionError rejects a caller that lacks a role.
 func PermissionError(need kb.Role) error {
-	return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This needs the role %s.", need).With("required_role", string(need))
+	return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This operation requires the role %s.", need).With("required_role", string(need))
 }
 
-// ErrorProto turns an error into its wire form; what is not ours becomes INTERNAL.
+// ErrorProto converts an error into its wire form. Anything but a *kb.Error becomes INTERNAL.
 func ErrorProto(err error) *nodev1.Error {
 	e, ok := errors.AsType[*kb.Error](err)
 	if !ok {
@@ -39,10 +40,12 @@ func ErrorOf(p *nodev1.Error) error {
 	return e
 }
 
+// ErrorReply returns a knowledge base's reply for a domain error.
 func ErrorReply(err error) *nodev1.KnowledgeBaseReply {
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: ErrorProto(err)}}
 }
 
+// DoneReply returns a knowledge base's empty reply.
 func DoneReply() *nodev1.KnowledgeBaseReply {
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}}
 }

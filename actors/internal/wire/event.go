@@ -9,106 +9,125 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// readyWith is the state of a version that is whole.
-func readyWith(chunks int) kb.DocumentState {
+// readyState returns the state of a fully indexed version.
+func readyState(chunks int) kb.DocumentState {
 	if chunks == 0 {
 		return kb.StateReadyEmpty
 	}
 	return kb.StateReady
 }
 
-// EventProto is a journal entry as clients see it.
+// EventProto converts a journal event into its API form.
 func EventProto(kbID string, seq int64, at time.Time, principal, requestID string, ev kb.Event) *granaryv1.Event {
 	out := &granaryv1.Event{Revision: seq, Time: Timestamp(at), Type: ev.Type(), Principal: principal, RequestId: requestID}
-	detail := func(kv ...string) {
-		out.Details = make(map[string]string, len(kv)/2)
-		for i := 0; i < len(kv); i += 2 {
-			if kv[i+1] != "" {
-				out.Details[kv[i]] = kv[i+1]
-			}
-		}
-	}
-	about := func(id string, version int64, s kb.DocumentState) {
-		out.Document, out.Version, out.State = DocumentName(kbID, id), version, granaryv1.DocumentState(s)
-	}
 	switch e := ev.(type) {
 	case *kb.Created:
-		detail("uid", e.UID, "display_name", e.DisplayName)
+		setDetails(out, "uid", e.UID, "display_name", e.DisplayName)
 	case *kb.Updated:
-		detail("display_name", e.DisplayName, "config_version", strconv.FormatInt(e.ConfigVersion, 10))
-	case *kb.DocumentAdded:
-		about(e.ID, e.Version, kb.StateQueued)
-		detail("display_name", e.Name, "sha256", e.Source.SHA256, "source_url", e.Source.URL, "origin", e.Origin, "site", e.Site)
-	case *kb.DocumentUpdated:
-		about(e.ID, 0, kb.StateNone)
-		detail("display_name", e.Name, "origin", e.Origin)
-	case *kb.DocumentStarted:
-		about(e.ID, e.Version, e.Stage)
-	case *kb.DocumentFetched:
-		about(e.ID, e.Version, kb.StateParsing)
-		detail("sha256", e.Source.SHA256, "size_bytes", strconv.FormatInt(e.Source.Size, 10))
-	case *kb.DocumentUnchanged:
-		about(e.ID, e.Version, readyWith(e.Chunks))
-		detail("sha256", e.Source.SHA256, "source_url", e.Source.URL)
-	case *kb.DocumentChunked:
-		about(e.ID, e.Version, kb.StateEmbedding)
-		detail("chunks", strconv.Itoa(e.Chunks), "model", e.Model)
-	case *kb.DocumentIndexed:
-		about(e.ID, e.Version, readyWith(e.Chunks))
-		detail("chunks", strconv.Itoa(e.Chunks), "model", e.Model, "warnings", strings.Join(e.Content.Warnings, "\n"))
-	case *kb.DocumentPaused:
-		about(e.ID, e.Version, kb.StateQueued)
-	case *kb.DocumentRetried:
-		about(e.ID, e.Version, kb.StateQueued)
-		out.Error = DocumentErrorProto(&e.Error, e.RetryAt)
-	case *kb.DocumentFailed:
-		about(e.ID, e.Version, kb.StateFailed)
-		out.Error = DocumentErrorProto(&e.Error, time.Time{})
+		setDetails(out, "display_name", e.DisplayName, "config_version", strconv.FormatInt(e.ConfigVersion, 10))
 	case *kb.FeedbackGiven:
-		detail("rating", strconv.Itoa(e.Rating)) // who may watch need not read what others said
-	case *kb.DocumentCancelled:
-		about(e.ID, e.Version, kb.StateCancelled)
-	case *kb.DocumentDeleteRequested:
-		about(e.ID, 0, kb.StateDeleting)
-		switch {
-		case e.Expired:
-			detail("reason", "EXPIRED")
-		case e.Site != "":
-			detail("site", e.Site)
-		}
-	case *kb.DocumentErasing:
-		about(e.ID, 0, kb.StateDeleting)
-		detail("chunks", strconv.FormatInt(e.Counts.Chunks, 10), "vectors", strconv.FormatInt(e.Counts.Vectors, 10), "blobs", strconv.FormatInt(e.Counts.Blobs, 10))
-	case *kb.DocumentDeleted:
-		about(e.ID, 0, kb.StateNone)
-		detail("receipt", e.Receipt)
-	case *kb.DocumentBuilt:
-		about(e.ID, e.Live.Version, kb.StateNone)
-		detail("generation", strconv.FormatInt(e.Generation, 10), "model", e.Live.Model, "chunks", strconv.Itoa(e.Live.Chunks))
-		out.Error = DocumentErrorProto(e.Kept, time.Time{})
+		setDetails(out, "rating", strconv.Itoa(e.Rating)) // watchers may not read other users' comments
 	case *kb.GenerationBegun:
-		detail("generation", strconv.FormatInt(e.ID, 10), "model", e.Model)
+		setDetails(out, "generation", strconv.FormatInt(e.ID, 10), "model", e.Model)
 	case *kb.GenerationPaused:
-		detail("generation", strconv.FormatInt(e.ID, 10))
+		setDetails(out, "generation", strconv.FormatInt(e.ID, 10))
 	case *kb.GenerationResumed:
-		detail("generation", strconv.FormatInt(e.ID, 10))
+		setDetails(out, "generation", strconv.FormatInt(e.ID, 10))
 	case *kb.GenerationPromoted:
-		detail("generation", strconv.FormatInt(e.ID, 10))
+		setDetails(out, "generation", strconv.FormatInt(e.ID, 10))
 	case *kb.GenerationRolledBack:
-		detail("generation", strconv.FormatInt(e.ID, 10))
+		setDetails(out, "generation", strconv.FormatInt(e.ID, 10))
 	case *kb.GenerationEnded:
-		detail("generation", strconv.FormatInt(e.ID, 10))
+		setDetails(out, "generation", strconv.FormatInt(e.ID, 10))
 	case *kb.VectorsCollected:
-		detail("model", e.Model)
+		setDetails(out, "model", e.Model)
 	case *kb.SiteSet:
-		detail("site", e.ID, "address", e.Address)
+		setDetails(out, "site", e.ID, "address", e.Address)
 	case *kb.SiteRemoved:
-		detail("site", e.ID)
+		setDetails(out, "site", e.ID)
 	case *kb.SiteRunBegun:
-		detail("site", e.Site, "run", strconv.FormatInt(e.Run, 10))
+		setDetails(out, "site", e.Site, "run", strconv.FormatInt(e.Run, 10))
 	case *kb.SiteRunEnded:
-		detail("site", e.Site, "run", strconv.FormatInt(e.Run, 10), "failed", strconv.Itoa(e.Failed))
+		setDetails(out, "site", e.Site, "run", strconv.FormatInt(e.Run, 10), "failed", strconv.Itoa(e.Failed))
 		out.Error = DocumentErrorProto(e.Error, time.Time{})
+	default:
+		describeDocumentEvent(out, kbID, ev)
 	}
 	return out
+}
+
+// describeDocumentEvent fills in the events that add, change or remove a document.
+func describeDocumentEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
+	switch e := ev.(type) {
+	case *kb.DocumentAdded:
+		setDocument(out, kbID, e.ID, e.Version, kb.StateQueued)
+		setDetails(out, "display_name", e.Name, "sha256", e.Source.SHA256, "source_url", e.Source.URL, "origin", e.Origin, "site", e.Site)
+	case *kb.DocumentUpdated:
+		setDocument(out, kbID, e.ID, 0, kb.StateNone)
+		setDetails(out, "display_name", e.Name, "origin", e.Origin)
+	case *kb.DocumentCancelled:
+		setDocument(out, kbID, e.ID, e.Version, kb.StateCancelled)
+	case *kb.DocumentDeleteRequested:
+		setDocument(out, kbID, e.ID, 0, kb.StateDeleting)
+		switch {
+		case e.Expired:
+			setDetails(out, "reason", "EXPIRED")
+		case e.Site != "":
+			setDetails(out, "site", e.Site)
+		}
+	case *kb.DocumentErasing:
+		setDocument(out, kbID, e.ID, 0, kb.StateDeleting)
+		setDetails(out, "chunks", strconv.FormatInt(e.Counts.Chunks, 10), "vectors", strconv.FormatInt(e.Counts.Vectors, 10), "blobs", strconv.FormatInt(e.Counts.Blobs, 10))
+	case *kb.DocumentDeleted:
+		setDocument(out, kbID, e.ID, 0, kb.StateNone)
+		setDetails(out, "receipt", e.Receipt)
+	case *kb.DocumentBuilt:
+		setDocument(out, kbID, e.ID, e.Live.Version, kb.StateNone)
+		setDetails(out, "generation", strconv.FormatInt(e.Generation, 10), "model", e.Live.Model, "chunks", strconv.Itoa(e.Live.Chunks))
+		out.Error = DocumentErrorProto(e.Kept, time.Time{})
+	default:
+		describeRunEvent(out, kbID, ev)
+	}
+}
+
+// describeRunEvent fills in the events that report the progress of a document's run.
+func describeRunEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
+	switch e := ev.(type) {
+	case *kb.DocumentStarted:
+		setDocument(out, kbID, e.ID, e.Version, e.Stage)
+	case *kb.DocumentFetched:
+		setDocument(out, kbID, e.ID, e.Version, kb.StateParsing)
+		setDetails(out, "sha256", e.Source.SHA256, "size_bytes", strconv.FormatInt(e.Source.Size, 10))
+	case *kb.DocumentUnchanged:
+		setDocument(out, kbID, e.ID, e.Version, readyState(e.Chunks))
+		setDetails(out, "sha256", e.Source.SHA256, "source_url", e.Source.URL)
+	case *kb.DocumentChunked:
+		setDocument(out, kbID, e.ID, e.Version, kb.StateEmbedding)
+		setDetails(out, "chunks", strconv.Itoa(e.Chunks), "model", e.Model)
+	case *kb.DocumentIndexed:
+		setDocument(out, kbID, e.ID, e.Version, readyState(e.Chunks))
+		setDetails(out, "chunks", strconv.Itoa(e.Chunks), "model", e.Model, "warnings", strings.Join(e.Content.Warnings, "\n"))
+	case *kb.DocumentPaused:
+		setDocument(out, kbID, e.ID, e.Version, kb.StateQueued)
+	case *kb.DocumentRetried:
+		setDocument(out, kbID, e.ID, e.Version, kb.StateQueued)
+		out.Error = DocumentErrorProto(&e.Error, e.RetryAt)
+	case *kb.DocumentFailed:
+		setDocument(out, kbID, e.ID, e.Version, kb.StateFailed)
+		out.Error = DocumentErrorProto(&e.Error, time.Time{})
+	}
+}
+
+// setDetails sets the details from alternating keys and values. It omits empty values.
+func setDetails(out *granaryv1.Event, kv ...string) {
+	out.Details = make(map[string]string, len(kv)/2)
+	for i := 0; i < len(kv); i += 2 {
+		if kv[i+1] != "" {
+			out.Details[kv[i]] = kv[i+1]
+		}
+	}
+}
+
+func setDocument(out *granaryv1.Event, kbID, id string, version int64, s kb.DocumentState) {
+	out.Document, out.Version, out.State = DocumentName(kbID, id), version, granaryv1.DocumentState(s)
 }

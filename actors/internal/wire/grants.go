@@ -5,7 +5,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// GrantsOf reads what a caller may do.
+// GrantsOf returns the caller's permissions.
 func GrantsOf(h *nodev1.Header) []kb.Grant {
 	grants := make([]kb.Grant, len(h.GetGrants()))
 	for i, g := range h.GetGrants() {

@@ -11,8 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// MetadataOf joins values with types to those without. Where both have a key, the one
-// with a type counts.
+// MetadataOf merges untyped and typed metadata. The typed value wins if both have a key.
 func MetadataOf(plain map[string]string, typed map[string]*granaryv1.MetadataValue) (map[string]string, kb.ValueTypes) {
 	if len(typed) == 0 {
 		return plain, nil
@@ -28,7 +27,7 @@ func MetadataOf(plain map[string]string, typed map[string]*granaryv1.MetadataVal
 	return texts, types
 }
 
-// valueOf is the text and the type of a metadata value.
+// valueOf returns the text and the type of a metadata value.
 func valueOf(v *granaryv1.MetadataValue) (string, kb.ValueType) {
 	switch v := v.GetValue().(type) {
 	case *granaryv1.MetadataValue_Number:
@@ -41,7 +40,7 @@ func valueOf(v *granaryv1.MetadataValue) (string, kb.ValueType) {
 	return v.GetText(), kb.ValueText
 }
 
-// TypedMetadataProto shows all metadata with its types; nil when all of it is text.
+// TypedMetadataProto returns all metadata with its types, or nil if all values are text.
 func TypedMetadataProto(texts map[string]string, types kb.ValueTypes) map[string]*granaryv1.MetadataValue {
 	if len(types) == 0 {
 		return nil

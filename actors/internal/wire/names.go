@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// Clip cuts a text a file says of itself to a bound, at a rune.
+// Clip truncates s to at most limit bytes, at a rune boundary.
 func Clip(s string, limit int) string {
 	if len(s) <= limit {
 		return s
@@ -19,6 +19,7 @@ func Clip(s string, limit int) string {
 	return s[:limit]
 }
 
+// ClipAll keeps the first 20 strings and truncates each to 300 bytes, in place.
 func ClipAll(in []string) []string {
 	if len(in) > 20 {
 		in = in[:20]
@@ -29,19 +30,22 @@ func ClipAll(in []string) []string {
 	return in
 }
 
-// KBName and DocumentName are resource names as clients see them.
+// KBName returns the resource name of a knowledge base.
 func KBName(id string) string { return "knowledgeBases/" + id }
 
+// DocumentName returns the resource name of a document.
 func DocumentName(kbID, id string) string { return KBName(kbID) + "/documents/" + id }
 
+// SiteName returns the resource name of a website.
 func SiteName(kbID, id string) string { return KBName(kbID) + "/sites/" + id }
 
-// SiteID takes the site id out of a resource name.
+// SiteID returns the ID in a website's resource name.
 func SiteID(name string) string { return DocumentID(name) }
 
-// DocumentID takes the document id out of a resource name.
+// DocumentID returns the ID in a document's resource name.
 func DocumentID(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
 
+// Timestamp converts a time. The zero time becomes nil.
 func Timestamp(t time.Time) *timestamppb.Timestamp {
 	if t.IsZero() {
 		return nil
@@ -49,6 +53,7 @@ func Timestamp(t time.Time) *timestamppb.Timestamp {
 	return timestamppb.New(t)
 }
 
+// TimeOf is the inverse of [Timestamp].
 func TimeOf(t *timestamppb.Timestamp) time.Time {
 	if t == nil {
 		return time.Time{}
@@ -56,7 +61,8 @@ func TimeOf(t *timestamppb.Timestamp) time.Time {
 	return t.AsTime()
 }
 
-// ResourceID takes the id out of a resource name.
+// ResourceID returns the last segment of a resource name.
 func ResourceID(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
 
+// WebhookName returns the resource name of a webhook.
 func WebhookName(id string) string { return "webhooks/" + id }

@@ -8,17 +8,18 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// UnknownCursorError refuses to go on after something that nobody remembers.
+// UnknownCursorError rejects a list cursor that names an unknown item.
 func UnknownCursorError(name string) error {
-	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "%q is not in the list, nor was it a short time ago", name)
+	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "cannot list after %q: it is not in the list and was not recently deleted", name)
 }
 
-// Page tokens are opaque to clients: kind and position, encoded.
+// FormatPageToken encodes the kind of a list and a position as an opaque page token.
 
 func FormatPageToken(kind string, at int64) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(kind + strconv.FormatInt(at, 10)))
 }
 
+// ParsePageToken is the inverse of [FormatPageToken]. It rejects a token of another kind.
 func ParsePageToken(token, kind string) (int64, bool) {
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || !strings.HasPrefix(string(data), kind) {
@@ -28,23 +29,26 @@ func ParsePageToken(token, kind string) (int64, bool) {
 	return n, err == nil && n >= 0
 }
 
+// PageTokenError rejects an invalid page token.
 func PageTokenError() error {
-	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "the page token is not one of this list")
+	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "the page token is not valid for this list; start again without it")
 }
 
-func PageSize(asked int32, most int) int {
-	if asked <= 0 {
+// PageSize returns the requested page size, capped at limit. The default is 50.
+func PageSize(requested int32, limit int) int {
+	if requested <= 0 {
 		return 50
 	}
-	return min(int(asked), most)
+	return min(int(requested), limit)
 }
 
-// Lists that are ordered by name continue after a name.
+// FormatNameToken returns the page token of a list that is ordered by name.
 
 func FormatNameToken(name string) string {
 	return base64.RawURLEncoding.EncodeToString([]byte("n" + name))
 }
 
+// ParseNameToken is the inverse of [FormatNameToken].
 func ParseNameToken(token string) (string, bool) {
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || len(data) < 2 || data[0] != 'n' {
