@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/tenantgrain"
+	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -22,98 +23,98 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// Config is everything the grains of a node share.
+// Config holds the dependencies and settings of a node's grains.
 type Config struct {
-	Node           string // name of this node, for people
+	Node           string // display name of this node
 	Store          journal.Store
 	Blobs          journal.BlobStore
 	Chunks         journal.ChunkStore
-	Vectors        journal.VectorStore // of knowledge bases whose vectors are not with their chunks; nil: none
+	Vectors        journal.VectorStore // external vector store; nil: none
 	Counters       journal.CounterStore
 	Directory      journal.Directory
 	Shelf          journal.Shelf
 	Files          journal.FileStore
-	Usage          journal.UsageStore   // nil: nobody's is kept
+	Usage          journal.UsageStore   // nil: usage is not recorded
 	Shredder       tenantgrain.Shredder // nil: nothing is encrypted
 	Asker          grain.Asker
-	Owner          grain.Ownership // nil: the node is alone
+	Owner          grain.Ownership // nil: single node
 	Parser         ingest.Parser
 	Fetcher        ingest.Fetcher
 	Sites          *site.Crawler
-	Embedder       models.Embedder // of new knowledge bases
-	LegacyEmbedder models.Embedder // of those that were made with its model, or in the first release; nil: all have Embedder
-	Cache          *cache.Cache    // of what is asked for again and again; nil: none
-	Rescorer       models.Rescorer // scores the best candidates of knowledge bases with Embedder's model anew; nil: nobody does
-	// Indexes caps the memory of all search indexes; nil: nothing does.
+	Embedder       models.Embedder // default for new knowledge bases
+	LegacyEmbedder models.Embedder // for knowledge bases of its model or of the first release; nil: all use Embedder
+	Cache          *cache.Cache    // nil: nothing is cached
+	Rescorer       models.Rescorer // rescoring model for knowledge bases that use Embedder; nil: none
+	// Indexes limits the memory of all search indexes. Nil means unlimited.
 	Indexes *search.Memory
-	// Outage tells whether Embedder can be asked; nil: it always can.
+	// Outage reports whether Embedder is unavailable. Nil means that it never is.
 	Outage func() service.Outage
-	// Reranker puts hits in their last order; nil: they keep that of the search itself.
+	// Reranker reorders the results of a search. It may be nil.
 	Reranker retrieval.Reranker
 	Slots    *sched.Scheduler
-	// EmbedSlots are for embedding by an embedder that does not work on this node's
-	// processors: words do not wait for it. Nil: it takes Slots.
-	EmbedSlots *sched.Scheduler
-	Meters     ingest.Meters       // nil: nothing is counted
-	Courier    tenantgrain.Courier // nil: there are no webhooks
-	Logger     *slog.Logger
-	Receipts   journal.ReceiptStore
-	// ReceiptKey signs receipts of erasures; nil: a new one, for tests.
+	// EmbedSlots schedules calls to a remote embedder, so that keyword indexing does not wait for them.
+	// Nil means Slots.
+	EmbedSlots    *sched.Scheduler
+	Meters        ingest.Meters  // nil: no rate limits
+	WebhookSender webhook.Sender // nil: webhooks are unavailable
+	Logger        *slog.Logger
+	Receipts      journal.ReceiptStore
+	// ReceiptKey signs erasure receipts. Nil generates a key, for tests.
 	ReceiptKey ed25519.PrivateKey
-	Tier       kb.Tier // tier of tenants nothing else is known of
-	// NewVectors is where new knowledge bases have their vectors, a [kb.Generation.Vectors].
+	Tier       kb.Tier // default for tenants that no operator created
+	// NewVectors is where new knowledge bases store their vectors, see [kb.Generation.Vectors].
 	NewVectors string
 
-	ChildrenPerKB int            // documents a knowledge base processes at a time; 0: three more than processors, at most 9
-	LargeIndex    int            // chunks for which an index is saved while it is in use; 0: 16,384
-	LongJournal   int64          // events from which a search has the index read beside the state; 0: 2,000, those of some 400 documents
-	Growing       func()         // is told when that begins; may be nil
+	ChildrenPerKB int            // documents that a knowledge base processes concurrently; 0: CPUs plus 3, at most 9
+	LargeIndex    int            // chunks from which an index is saved while in use; 0: 16,384
+	LongJournal   int64          // events from which a search loads index and state concurrently; 0: 2,000, about 400 documents
+	Growing       func()         // called when such a load starts; may be nil
 	Retry         kb.RetryPolicy // zero means kb.DefaultRetry
 	Now           func() time.Time
 	Jitter        func() float64 // [0, 1)
 
-	// Tracer goes on with the traces of calls in what they leave to be done; nil: nobody does.
+	// Tracer continues the trace of a call in its background work. It may be nil.
 	Tracer *tracing.Tracer
-	// Took is told how long a step of processing lasted, and the id of its trace if that is
-	// recorded; nil: nobody is.
+	// Took receives the duration of each processing step, and its trace ID if it is sampled. It may be
+	// nil.
 	Took func(step ingest.Step, d time.Duration, trace string)
-	// Filled is told how long a new knowledge base took to be of use, see [kb.Filling]; nil: nobody is.
+	// Filled receives how long a new knowledge base took to become usable, see [kb.Filling]. It may be
+	// nil.
 	Filled func(d time.Duration)
-	// Searched is told of each search that was answered, and neither blocks nor keeps what it
-	// gets; nil: nobody is.
+	// Searched receives the statistics of each search. It must not block or retain them. It may be nil.
 	Searched func(*retrieval.SearchStats)
 
-	// Full tells that the disk is so full that the store takes nothing more; nil: it never is.
+	// Full reports whether the store rejects writes because the disk is full. It may be nil.
 	Full func() bool
-	// Format is what may be written, see [kb.Fit]: nodes of the release before may share the
-	// store. Nil: the newest.
+	// Format returns the stored format that may be written, see [kb.Fit]. Nodes of the previous release
+	// may share the store. Nil means the newest format.
 	Format func() int
-	// Gone tells that a life of a node (name#boot) can run nothing any more; nil: not known.
+	// Gone reports whether an incarnation of a node (name#boot) can no longer run anything. It may be nil.
 	Gone func(node string) bool
 }
 
-func (d *Config) setDefaults() {
-	d.ChildrenPerKB = cmp.Or(d.ChildrenPerKB, min(9, sched.DefaultSlots()+2))
-	d.Retry = cmp.Or(d.Retry, kb.DefaultRetry())
-	d.Tier = cmp.Or(d.Tier, kb.TierStarter)
-	d.EmbedSlots = cmp.Or(d.EmbedSlots, d.Slots)
-	if d.Now == nil {
-		// No store keeps more than microseconds, and a time must read back as it was written.
-		d.Now = func() time.Time { return time.Now().UTC().Truncate(time.Microsecond) }
+func (c *Config) setDefaults() {
+	c.ChildrenPerKB = cmp.Or(c.ChildrenPerKB, min(9, sched.DefaultSlots()+2))
+	c.Retry = cmp.Or(c.Retry, kb.DefaultRetry())
+	c.Tier = cmp.Or(c.Tier, kb.TierStarter)
+	c.EmbedSlots = cmp.Or(c.EmbedSlots, c.Slots)
+	if c.Now == nil {
+		// The stores keep microseconds, and a time must read back unchanged.
+		c.Now = func() time.Time { return time.Now().UTC().Truncate(time.Microsecond) }
 	}
-	if d.Jitter == nil {
-		d.Jitter = rand.Float64
+	if c.Jitter == nil {
+		c.Jitter = rand.Float64
 	}
-	if d.Full == nil {
-		d.Full = func() bool { return false }
+	if c.Full == nil {
+		c.Full = func() bool { return false }
 	}
-	if d.Format == nil {
-		d.Format = func() int { return kb.FormatNewest }
+	if c.Format == nil {
+		c.Format = func() int { return kb.FormatNewest }
 	}
-	if d.Owner == nil {
-		d.Owner = singleNode{journal.Claim{Node: d.Node}}
+	if c.Owner == nil {
+		c.Owner = singleNode{journal.Claim{Node: c.Node}}
 	}
-	if d.ReceiptKey == nil {
-		_, d.ReceiptKey, _ = ed25519.GenerateKey(nil)
+	if c.ReceiptKey == nil {
+		_, c.ReceiptKey, _ = ed25519.GenerateKey(nil)
 	}
 }

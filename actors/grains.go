@@ -15,11 +15,12 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sitesync"
 	"granary.dev/granary/actors/tenantgrain"
+	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// Grains makes the grains of one node.
+// Grains creates the grains of one node.
 type Grains struct {
 	cfg      *Config
 	core     *grain.Config
@@ -54,8 +55,9 @@ func New(d Config) *Grains {
 		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, LargeIndex: d.LargeIndex, Retry: d.Retry,
 		Jitter: d.Jitter, Full: d.Full, Growing: d.Growing, Filled: d.Filled})
 	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, Shelf: d.Shelf, Files: d.Files,
-		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Courier: d.Courier, Models: offered,
-		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Jitter: d.Jitter, Gone: d.Gone}
+		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Models: offered,
+		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Gone: d.Gone,
+		Webhooks: &webhook.Config{Sender: d.WebhookSender, Store: d.Store, Asker: d.Asker, Shelf: d.Shelf, Now: d.Now, Jitter: d.Jitter}}
 	return g
 }
 
@@ -71,7 +73,7 @@ func newPermitPool(c *grain.Config) *sched.PermitPool {
 	return sched.NewPermitPool(pool)
 }
 
-// New makes the grain of an identity. It returns nil for an unknown kind.
+// New returns the grain of an identity, or nil for an unknown kind.
 func (g *Grains) New(kind, tenant, id string) actor.Actor {
 	ident := journal.Identity{Kind: kind, Tenant: tenant, ID: id}
 	switch kind {

@@ -36,22 +36,22 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // world is one node over one embedded store, inside a synctest bubble: waits of
 // minutes take no time, and every goroutine must have ended when the test does.
 type world struct {
-	t       *testing.T
-	disk    *embedded.Store
-	path    string  // of its database
-	faults  *faults // of the node that runs now
-	points  *storagetest.Memory
-	node    *cluster.Node
-	grains  *actors.Grains
-	cache   *cache.Cache
-	unshare func()
-	web     *web // that its nodes see
-	mail    *receiver
-	setup   setup
-	wakeups wakeups // that the store has
-	wake    context.CancelFunc
-	woke    chan struct{}
-	boot    int
+	t        *testing.T
+	disk     *embedded.Store
+	path     string  // of its database
+	faults   *faults // of the node that runs now
+	points   *storagetest.Memory
+	node     *cluster.Node
+	grains   *actors.Grains
+	cache    *cache.Cache
+	unshare  func()
+	web      *web // that its nodes see
+	receiver *receiver
+	setup    setup
+	wakeups  wakeups // that the store has
+	wake     context.CancelFunc
+	woke     chan struct{}
+	boot     int
 
 	shredded atomic.Int64 // times a tenant's keys were destroyed
 }
@@ -93,7 +93,7 @@ func bubble(t *testing.T, s setup, test func(t *testing.T, w *world)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := &world{t: t, disk: disk, points: storagetest.NewMemory(), web: newWeb(), mail: &receiver{}, setup: s, path: filepath.Join(dir, "granary.db")}
+		w := &world{t: t, disk: disk, points: storagetest.NewMemory(), web: newWeb(), receiver: &receiver{}, setup: s, path: filepath.Join(dir, "granary.db")}
 		defer func() {
 			w.stop()
 			if err := disk.Close(); err != nil {
@@ -135,7 +135,7 @@ func (w *world) start() {
 	}
 	log := slog.New(slog.NewTextHandler(testWriter{w.t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	deps := actors.Config{ReceiptKey: receiptKey(), Receipts: w.disk, Node: "node-1", Store: &store{w.disk, f, &w.wakeups}, Blobs: &blobs{w.disk, f}, Counters: w.disk, Directory: w.disk, Shelf: w.disk, Files: &fileRows{w.disk, f}, Shredder: shredder{f, &w.shredded},
-		Chunks: &chunks{w.disk, f}, Asker: grainAsker, Parser: parser{f}, Fetcher: fetcher{f}, Sites: site.New(w.web), Courier: w.mail, Embedder: embedder{f: f},
+		Chunks: &chunks{w.disk, f}, Asker: grainAsker, Parser: parser{f}, Fetcher: fetcher{f}, Sites: site.New(w.web), WebhookSender: w.receiver, Embedder: embedder{f: f},
 		Slots: sched.NewScheduler(orDefault(w.setup.slots, 4)), EmbedSlots: sched.NewScheduler(orDefault(w.setup.slots, 4)), Logger: log, Tier: w.setup.tier,
 		ChildrenPerKB: w.setup.children, Retry: w.setup.retry, Jitter: func() float64 { return 0 }, Meters: w.meters(), Full: w.setup.full, Outage: w.setup.outage, Reranker: w.setup.reranker}
 	deps.Indexes, deps.LargeIndex, deps.LongJournal = w.capIndexes(log), w.setup.largeIndex, w.setup.longJournal

@@ -4,7 +4,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// singleNode is the ownership of a node that shares its store with nobody.
+// singleNode is the [grain.Ownership] of a node that does not share its store.
 type singleNode struct{ claim journal.Claim }
 
 func (l singleNode) Claim(journal.Identity) (journal.Claim, bool) { return l.claim, true }

@@ -8,38 +8,36 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Stats count what the grains of a node did since its start, and what they do now.
+// Stats holds the counters of a node's grains since it started, and their current gauges.
 type Stats struct {
-	BrokenChains int64 // loads that failed since the hash chain of the journal did not hold
+	BrokenChains int64 // loads that failed because the journal's hash chain did not verify
 
-	ErasedDocuments, ErasedKnowledgeBases, ErasedTenants int64 // erasures that are over
-	// Steps of erasures that failed and are repeated: of documents and knowledge bases,
-	// and of whole tenants.
+	ErasedDocuments, ErasedKnowledgeBases, ErasedTenants int64 // completed erasures
+	// Failed erasure steps, which are retried: of documents, files and knowledge bases, and of tenants.
 	ErasureFailures, PurgeFailures int64
 
-	// How runs ended that process documents: it is ready, it failed and is tried again, or it
-	// was given up.
+	// Document runs by outcome: ready, failed and retried, or failed permanently.
 	Ready, Retried, Failed int64
 
-	Queue   kb.Queue // documents of the knowledge bases in memory that are not done
+	Queue   kb.Queue // unfinished documents of the active knowledge bases
 	Permits sched.PermitStats
 	Slots   sched.SlotStats
 
 	Indexes search.MemoryStats
 
-	// How tries to tell webhooks of an event ended: it was taken, it is tried again, or it was given up.
+	// Webhook delivery attempts by outcome: accepted, to be retried, or given up.
 	Delivered, Undelivered, GivenUp int64
 
-	EmbedderUnavailable bool // documents wait for the embedding service, and searches go by words
+	EmbedderUnavailable bool // documents wait for the embedding service, and searches fall back to keyword search
 }
 
 // Stats reads the counters. Its cost grows with the number of tenants that are processing documents.
 func (g *Grains) Stats() Stats {
-	k, t := g.kbs.Stats(), g.tenants.Stats()
+	k, t, w := g.kbs.Stats(), g.tenants.Stats(), g.tenants.Webhooks.Stats()
 	s := Stats{BrokenChains: g.BrokenChains(), ErasedDocuments: k.ErasedDocuments, ErasedKnowledgeBases: k.ErasedKnowledgeBases,
 		ErasedTenants: t.ErasedTenants, ErasureFailures: k.ErasureFailures + t.ErasureFailures, PurgeFailures: t.PurgeFailures,
 		Ready: k.Ready, Retried: k.Retried, Failed: k.Failed, Queue: k.Queue,
-		Delivered: t.Delivered, Undelivered: t.Undelivered, GivenUp: t.GivenUp,
+		Delivered: w.Delivered, Undelivered: w.Undelivered, GivenUp: w.GivenUp,
 		Indexes: g.cfg.Indexes.Stats(), Permits: g.permits.Stats()}
 	if g.cfg.Slots != nil {
 		s.Slots = g.cfg.Slots.Stats()
@@ -53,7 +51,7 @@ func (g *Grains) Stats() Stats {
 }
 
 // BrokenChains counts the loads that failed because a journal's hash chain did not verify. Such a grain
-// serves nobody until an operator repairs it.
+// is unavailable until an operator repairs it.
 func (g *Grains) BrokenChains() int64 { return g.core.BrokenChains() }
 
 // Builds returns up to limit generations that are being built on this node, oldest first.

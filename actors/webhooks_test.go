@@ -22,14 +22,14 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// receiver is where webhooks of a test lead to: addresses, and what they say to a letter.
+// receiver is a fake webhook sender: it records deliveries and answers for each endpoint.
 type receiver struct {
 	mu     sync.Mutex
 	answer map[string]func(heard) int // by URL; 0: no answer. None: 200
 	got    []heard
 }
 
-// heard is a letter that arrived, whatever was said to it.
+// heard is a delivery that arrived, whatever the response was.
 type heard struct {
 	url, id string
 	at      time.Time
@@ -49,15 +49,15 @@ func (r *receiver) Check(url string) error {
 	return nil
 }
 
-func (r *receiver) Send(ctx context.Context, l webhook.Letter) (webhook.Answer, error) {
+func (r *receiver) Send(ctx context.Context, l webhook.Message) (webhook.Response, error) {
 	h := heard{url: l.URL, id: l.ID, at: time.Now()}
 	if err := json.Unmarshal(l.Body, &h); err != nil {
-		return webhook.Answer{}, err
+		return webhook.Response{}, err
 	}
 	select { // the way there
 	case <-time.After(10 * time.Millisecond):
 	case <-ctx.Done():
-		return webhook.Answer{}, ctx.Err()
+		return webhook.Response{}, ctx.Err()
 	}
 	r.mu.Lock()
 	r.got = append(r.got, h)
@@ -68,9 +68,9 @@ func (r *receiver) Send(ctx context.Context, l webhook.Letter) (webhook.Answer, 
 		status = answer(h)
 	}
 	if status == 0 {
-		return webhook.Answer{}, &pipeline.Error{Stage: "fetch", Reason: "TIMEOUT", Message: "the server was too slow", Err: errors.New("slow")}
+		return webhook.Response{}, &pipeline.Error{Stage: "fetch", Reason: "TIMEOUT", Message: "the server was too slow", Err: errors.New("slow")}
 	}
-	return webhook.Answer{Status: status}, nil
+	return webhook.Response{Status: status}, nil
 }
 
 // says decides what an address says from now on.
@@ -85,7 +85,7 @@ func (r *receiver) says(url string, answer func(heard) int) {
 
 func always(status int) func(heard) int { return func(heard) int { return status } }
 
-// heard are the letters that an address got, as "type document".
+// heard returns the deliveries that an endpoint received, as "type document".
 func (r *receiver) heard(url string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,7 +102,7 @@ func (r *receiver) heard(url string) []string {
 	return all
 }
 
-func (r *receiver) letters() []heard {
+func (r *receiver) deliveries() []heard {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.got)
@@ -177,7 +177,7 @@ func (w *world) postbox() (names []string) {
 
 func (w *world) wantHeard(what string, url string, want ...string) {
 	w.t.Helper()
-	if got := w.mail.heard(url); !slices.Equal(got, want) {
+	if got := w.receiver.heard(url); !slices.Equal(got, want) {
 		w.t.Errorf("%s: heard %q, want %q", what, got, want)
 	}
 }
@@ -214,7 +214,7 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 			t.Errorf("still stored: %q", left)
 		}
 		ids := make(map[string]string)
-		for _, h := range w.mail.letters() {
+		for _, h := range w.receiver.deliveries() {
 			if was, ok := ids[h.url+h.id]; ok {
 				t.Errorf("%s and %s have one id", was, h.Type)
 			}
@@ -234,7 +234,7 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.mail.says(hooks+"away", always(0))
+		w.receiver.says(hooks+"away", always(0))
 		w.hook("away", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady}})
 		w.hook("well", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady}})
 		c := w.created("notes")
@@ -247,7 +247,7 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 		}
 		time.Sleep(10 * time.Hour)
 		w.wantHeard("the other", hooks+"well", want...)
-		if n := len(w.mail.heard(hooks + "away")); n < 20 || n > 60 {
+		if n := len(w.receiver.heard(hooks + "away")); n < 20 || n > 60 {
 			t.Errorf("%d tries in ten hours", n)
 		}
 		if left := w.postbox(); len(left) != 2 {
@@ -260,8 +260,8 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 			t.Errorf("deliveries: %v", d)
 		}
 		w.restart()
-		w.mail.clear()
-		w.mail.says(hooks+"away", nil)
+		w.receiver.clear()
+		w.receiver.says(hooks+"away", nil)
 		w.getHook("away") // nobody wakes the tenant here
 		time.Sleep(2 * time.Hour)
 		w.wantHeard("after it is back", hooks+"away", want...)
@@ -276,7 +276,7 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.mail.says(hooks+"a", func(h heard) int {
+		w.receiver.says(hooks+"a", func(h heard) int {
 			if strings.HasSuffix(h.Data.Document, "/bad") {
 				return 500
 			}
@@ -289,14 +289,14 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 			c.settle(id)
 		}
 		settled()
-		if got := w.mail.heard(hooks + "a"); !slices.Contains(got, "document.ready one") || !slices.Contains(got, "document.ready two") {
+		if got := w.receiver.heard(hooks + "a"); !slices.Contains(got, "document.ready one") || !slices.Contains(got, "document.ready two") {
 			t.Errorf("the others: %q", got)
 		}
 		w.crash() // the event is known to be late by the next one, too
 		c.mustAdd("three", "alpha three")
 		time.Sleep(4 * 24 * time.Hour)
 		var tries int
-		for _, got := range w.mail.heard(hooks + "a") {
+		for _, got := range w.receiver.heard(hooks + "a") {
 			if got == "document.ready bad" {
 				tries++
 			}
@@ -316,14 +316,14 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 		if h := w.getHook("a"); h.GetDisabled() || h.GetFailingSince() != nil {
 			t.Errorf("%v", h)
 		}
-		w.mail.clear()
-		w.mail.says(hooks+"a", nil)
+		w.receiver.clear()
+		w.receiver.says(hooks+"a", nil)
 		if r := w.resend("a", &granaryv1.ResendWebhookDeliveriesRequest{What: &granaryv1.ResendWebhookDeliveriesRequest_Delivery{Delivery: bad.GetName()}}); r.GetDone() == nil {
 			t.Fatalf("resend: %v", r)
 		}
 		settled()
 		w.wantHeard("sent again", hooks+"a", "document.ready bad")
-		if got := w.mail.letters(); len(got) != 1 || !strings.HasSuffix(bad.GetName(), "/"+got[0].id) {
+		if got := w.receiver.deliveries(); len(got) != 1 || !strings.HasSuffix(bad.GetName(), "/"+got[0].id) {
 			t.Errorf("sent again as %v, was %s", got, bad.GetName())
 		}
 	})
@@ -335,12 +335,12 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 func TestDeadAddressesAreDisabled(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.mail.says(hooks+"dead", always(503))
-		w.mail.says(hooks+"gone", always(410))
+		w.receiver.says(hooks+"dead", always(503))
+		w.receiver.says(hooks+"gone", always(410))
 		for _, id := range []string{"dead", "gone"} {
 			w.hook(id, &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady}})
 		}
-		w.mail.says(hooks+"sole", always(500))
+		w.receiver.says(hooks+"sole", always(500))
 		w.hook("sole", &granaryv1.Webhook{EventTypes: []string{kb.EventKBCreated}})
 		c := w.created("notes")
 		begun := time.Now()
@@ -349,8 +349,8 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 			c.settle(id)
 		}
 		settled()
-		if h := w.getHook("gone"); h.GetDisabledReason() != kb.WebhookGone || len(w.mail.heard(hooks+"gone")) != 1 {
-			t.Errorf("%v after %q", h, w.mail.heard(hooks+"gone"))
+		if h := w.getHook("gone"); h.GetDisabledReason() != kb.WebhookGone || len(w.receiver.heard(hooks+"gone")) != 1 {
+			t.Errorf("%v after %q", h, w.receiver.heard(hooks+"gone"))
 		}
 		time.Sleep(4 * 24 * time.Hour)
 		if h := w.getHook("dead"); h.GetDisabled() {
@@ -365,7 +365,7 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 			d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED {
 			t.Errorf("a single event that was refused: %v, %v", h, d)
 		}
-		w.mail.clear()
+		w.receiver.clear()
 		c.mustAdd("three", "alpha three")
 		time.Sleep(2 * 24 * time.Hour)
 		w.wantHeard("a disabled one", hooks+"dead")
@@ -373,7 +373,7 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 		if r := w.resend("dead", since); r.GetError().GetReason() != kb.ReasonWebhookDisabled {
 			t.Errorf("sent again to a disabled one: %v", r)
 		}
-		w.mail.says(hooks+"dead", nil)
+		w.receiver.says(hooks+"dead", nil)
 		w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWebhook{UpdateWebhook: &granaryv1.UpdateWebhookRequest{
 			Webhook: &granaryv1.Webhook{Name: "webhooks/dead"}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"disabled"}}}}})
 		settled()
@@ -389,14 +389,14 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 	})
 }
 
-// A planned stop lets the letter end that is under way, and the next owner goes on behind it.
-func TestAPlannedStopRepeatsNoLetter(t *testing.T) {
+// A planned stop lets the delivery in flight finish, and the next owner continues after it.
+func TestAPlannedStopRepeatsNoDelivery(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 		w.hook("a", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentAdded}})
 		c := w.created("notes")
 		var want []string
-		w.mail.says(hooks+"a", func(heard) int { time.Sleep(300 * time.Millisecond); return 200 })
+		w.receiver.says(hooks+"a", func(heard) int { time.Sleep(300 * time.Millisecond); return 200 })
 		for i := range 6 {
 			id := fmt.Sprint("d", i)
 			c.mustAdd(id, "alpha "+id)
@@ -427,14 +427,14 @@ func TestNoEventIsLostWhenANodeDiesAtAnyStep_C1(t *testing.T) {
 			c.mustAdd("one", "alpha one")
 			c.mustAdd("two", "alpha two")
 			time.Sleep(time.Minute)
-			got := w.mail.heard(hooks + "a")
+			got := w.receiver.heard(hooks + "a")
 			for _, want := range []string{"document.ready one", "document.ready two"} {
 				if !slices.Contains(got, want) {
 					t.Errorf("died at step %d: %q, without %q", step, got, want)
 				}
 			}
 			ids := make(map[string]string)
-			for _, h := range w.mail.letters() {
+			for _, h := range w.receiver.deliveries() {
 				if was, ok := ids[h.Data.Document+h.Type]; ok && was != h.id {
 					t.Errorf("died at step %d: %s of %s as %s and %s", step, h.Type, h.Data.Document, was, h.id)
 				}

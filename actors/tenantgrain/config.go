@@ -6,23 +6,12 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// letter counts a try to deliver one.
-func (c *counts) letter(d *delivery) {
-	switch {
-	case d.Given:
-		c.delivered.Add(1)
-	case d.Up:
-		c.givenUp.Add(1)
-	default:
-		c.undelivered.Add(1)
-	}
-}
-
-// Config is what the tenants of a node share.
+// Config is shared by all tenant grains of a node.
 type Config struct {
 	*grain.Config
 	Blobs     journal.BlobStore
@@ -33,34 +22,29 @@ type Config struct {
 	Receipts  journal.ReceiptStore
 	Usage     journal.UsageStore // nil: usage is not recorded
 	Shredder  Shredder           // nil: nothing is encrypted
-	Courier   Courier            // nil: there are no webhooks
+	Webhooks  *webhook.Config
 	Models    *models.Set
 
 	ReceiptKey ed25519.PrivateKey // signs erasure receipts
-	Tier       kb.Tier            // of tenants that no operator has created
-	Jitter     func() float64     // in [0, 1)
-	// Gone reports that an incarnation of a node (name#boot) can run nothing any more. It may be nil.
+	Tier       kb.Tier            // default for tenants that no operator created
+	// Gone reports whether an incarnation of a node (name#boot) can no longer run anything. It may be nil.
 	Gone func(node string) bool
 
 	counts counts
 }
 
-// counts are the counters of a node's tenants.
+// counts are the metrics of a node's tenant grains.
 type counts struct {
 	erasedTenants, erasureFailures, purgeFailures atomic.Int64
-	delivered, undelivered, givenUp               atomic.Int64
 }
 
-// Stats count what the tenants of a node did since its start.
+// Stats counts what the tenant grains of a node did since it started.
 type Stats struct {
-	ErasedTenants                   int64
-	ErasureFailures, PurgeFailures  int64 // failed steps of erasing files, and whole tenants
-	Delivered, Undelivered, GivenUp int64 // webhook delivery attempts, by outcome
+	ErasedTenants                  int64
+	ErasureFailures, PurgeFailures int64 // failed attempts to erase a file, and a tenant
 }
 
 // Stats reads the counters.
-func (d *Config) Stats() Stats {
-	c := &d.counts
-	return Stats{ErasedTenants: c.erasedTenants.Load(), ErasureFailures: c.erasureFailures.Load(), PurgeFailures: c.purgeFailures.Load(),
-		Delivered: c.delivered.Load(), Undelivered: c.undelivered.Load(), GivenUp: c.givenUp.Load()}
+func (c *Config) Stats() Stats {
+	return Stats{ErasedTenants: c.counts.erasedTenants.Load(), ErasureFailures: c.counts.erasureFailures.Load(), PurgeFailures: c.counts.purgeFailures.Load()}
 }

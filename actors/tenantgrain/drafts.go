@@ -10,54 +10,35 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// The drafts of a tenant are counted here, and it is here that a knowledge base learns
-// which ones it has: what they hold is on the shelf, where nothing can be listed. One is a
-// counter, called by its knowledge base and its id, whose epoch is when its time is over.
-
+// draftPrefix starts the names of the counters that track drafts. Draft contents are in the TTL store,
+// which cannot be listed, so these counters enforce the limit and tell a knowledge base which drafts it
+// has. A counter is named by knowledge base UID and draft ID; its epoch is the expiry time.
 const draftPrefix = "drafts/"
 
-// holdDraft counts a draft, or counts it no more, and tells of those of its knowledge base.
-func (g *tenantGrain) holdDraft(c grain.Call, q *nodev1.HoldDraft) {
-	if g.Err() != nil {
-		c.Reply(nil, g.Err())
-		return
-	}
-	if g.drafts == nil {
-		g.drafts = make(map[string]int64)
-		for _, x := range g.counters {
-			if name, ok := strings.CutPrefix(x.Name, draftPrefix); ok {
-				g.drafts[name] = x.Epoch
-			}
-		}
-	}
+// holdDraft registers, extends or releases a draft, and lists the drafts of its knowledge base.
+func (g *tenantGrain) holdDraft(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_HoldDraft) {
+	q := op.HoldDraft
 	var set []journal.Counter
-	var clear []string
-	now := g.cfg.Now().Unix()
-	for name, ends := range g.drafts {
-		if ends <= now {
-			delete(g.drafts, name)
-			clear = append(clear, draftPrefix+name)
-		}
-	}
+	clear := g.expireDrafts()
 	name := q.GetUid() + "/" + q.GetDraft()
-	held, there := g.drafts[name]
-	switch ends := q.GetExpireTime().GetSeconds(); {
+	held, exists := g.drafts[name]
+	switch expiry := q.GetExpireTime().GetSeconds(); {
 	case q.GetDraft() == "":
-	case ends == 0 && there:
+	case expiry == 0 && exists:
 		delete(g.drafts, name)
 		clear = append(clear, draftPrefix+name)
-	case ends == 0 || ends == held:
-	case !there && len(g.drafts) >= kb.MaxDrafts:
-		g.answer(c, tenantError(kb.Errorf(kb.CodeResourceExhausted, kb.ReasonTooMany,
-			"there are %d drafts, the most a tenant may have: commit or delete one", len(g.drafts))))
+	case expiry == 0 || expiry == held:
+	case !exists && len(g.drafts) >= kb.MaxDrafts:
+		g.answer(c, errorReply(kb.Errorf(kb.CodeResourceExhausted, kb.ReasonTooMany,
+			"the tenant has reached its limit of %d drafts; commit or delete one", len(g.drafts))))
 		return
 	default:
-		g.drafts[name] = ends
-		set = append(set, journal.Counter{Name: draftPrefix + name, Epoch: ends, Value: 1})
+		g.drafts[name] = expiry
+		set = append(set, journal.Counter{Name: draftPrefix + name, Epoch: expiry, Value: 1})
 	}
 	out := &nodev1.HeldDrafts{}
 	for name := range g.drafts {
-		if id, mine := strings.CutPrefix(name, q.GetUid()+"/"); mine {
+		if id, ok := strings.CutPrefix(name, q.GetUid()+"/"); ok {
 			out.Drafts = append(out.Drafts, id)
 		}
 	}
@@ -67,11 +48,26 @@ func (g *tenantGrain) holdDraft(c grain.Call, q *nodev1.HoldDraft) {
 		g.answer(c, reply)
 		return
 	}
-	w, err := g.EnqueueCounters(set, clear...)
-	if err != nil {
-		c.Reply(nil, err)
-		return
+	g.commitCounters(c, reply, set, clear...)
+}
+
+// expireDrafts forgets the expired drafts and returns the counters to delete. It restores the
+// drafts from the counters on first use.
+func (g *tenantGrain) expireDrafts() (clear []string) {
+	if g.drafts == nil {
+		g.drafts = make(map[string]int64)
+		for _, x := range g.counters {
+			if name, ok := strings.CutPrefix(x.Name, draftPrefix); ok {
+				g.drafts[name] = x.Epoch
+			}
+		}
 	}
-	w.Done = grain.OrReply(c, func() { c.Reply(reply, nil) })
-	g.Flush()
+	now := g.cfg.Now().Unix()
+	for name, expiry := range g.drafts {
+		if expiry <= now {
+			delete(g.drafts, name)
+			clear = append(clear, draftPrefix+name)
+		}
+	}
+	return clear
 }

@@ -9,8 +9,9 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// importSettings takes what the archive of a tenant holds beside knowledge bases.
-func (g *tenantGrain) importSettings(c grain.Call, h *nodev1.Header, r *nodev1.ImportSettings) {
+// importSettings imports the workspaces, role bindings and default configuration of a tenant archive.
+func (g *tenantGrain) importSettings(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_ImportSettings) {
+	r := op.ImportSettings
 	var workspaces []kb.Workspace
 	for _, w := range r.GetWorkspaces() {
 		workspaces = append(workspaces, kb.Workspace{ID: wire.ResourceID(w.GetName()), DisplayName: w.GetDisplayName(), Created: g.cfg.Now()})
@@ -19,25 +20,24 @@ func (g *tenantGrain) importSettings(c grain.Call, h *nodev1.Header, r *nodev1.I
 	for _, b := range r.GetBindings() {
 		bindings = append(bindings, kb.Binding{Subject: b.GetSubject(), Grant: grantOf(b.GetGrant())})
 	}
-	ch := change{reply: tenantDone, rule: func() ([]kb.Event, error) {
+	cmd := command{reply: doneReply, rule: func() ([]kb.Event, error) {
 		events, err := g.importConfig(r)
 		if err != nil {
 			return nil, err
 		}
-		access, err := g.tenant.ImportAccess(giver(h), workspaces, bindings)
+		access, err := g.tenant.ImportAccess(callerGrants(h), workspaces, bindings)
 		if err != nil || r.GetValidateOnly() {
 			return nil, err
 		}
 		return append(events, access...), nil
 	}}
 	if r.GetDefaultConfig() != nil && !r.GetValidateOnly() {
-		ch.after = g.spread
+		cmd.after = g.propagateState
 	}
-	g.change(c, h, ch)
+	g.execute(c, h, cmd)
 }
 
-// importConfig decides the default configuration of an archive; nothing if it is the one
-// there is.
+// importConfig returns the events that set an archive's default configuration, or none if it is unchanged.
 func (g *tenantGrain) importConfig(r *nodev1.ImportSettings) ([]kb.Event, error) {
 	if r.GetDefaultConfig() == nil {
 		return nil, nil
@@ -47,12 +47,4 @@ func (g *tenantGrain) importConfig(r *nodev1.ImportSettings) ([]kb.Event, error)
 		return nil, err
 	}
 	return g.tenant.Configure("", config)
-}
-
-// checkConfig validates default settings by themselves and on top of the built-in ones.
-func (g *tenantGrain) checkConfig(config kb.Config) error {
-	if err := config.Validate(g.cfg.Models.Offers); err != nil {
-		return err
-	}
-	return kb.Resolve(g.cfg.Models.BuiltInConfig(), config, kb.Config{}, kb.Config{}).ValidateEffective()
 }

@@ -14,42 +14,60 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Shredder destroys what makes a tenant's stored bytes readable.
+// A Shredder destroys a tenant's encryption keys (crypto-shredding).
 type Shredder interface {
-	// Destroy ends the tenant's keys on every node, for good. Without any it does nothing.
+	// Destroy permanently removes the tenant's keys on every node. It does nothing if there are none.
 	Destroy(ctx context.Context, tenant string) error
 }
 
-// The purge of a deleted tenant, when the time to take the deletion back is over:
+// A deleted tenant is purged when its undelete window has passed:
 //
-//  1. tenant.purge_started is committed: there is no way back
-//  2. every knowledge base that has an owner row is deleted and erased, and then what
-//     was uploaded and became no document
-//  3. the keys of the tenant are destroyed, and what it had on the shelf goes
-//  4. its own journal is erased; the name is free
+//  1. tenant.purge_started is committed. The deletion is now irreversible.
+//  2. Every knowledge base with an owner row is deleted and erased, then all remaining uploads.
+//  3. The tenant's keys are destroyed and its entries in the TTL store are removed.
+//  4. The tenant's journal is erased, which frees the name.
 //
-// Each step may be done twice; a wake-up row stands until the last is done, so
-// that the next activation goes on where this one ends.
+// Every step is idempotent. A wake-up row exists until the last one, so the next activation resumes the
+// purge.
 
 const (
 	purgeRetry   = 2 * time.Second
-	purgeTimeout = 10 * time.Minute // of one try; the next one goes on
+	purgeTimeout = 10 * time.Minute // per attempt; the next one continues
 	purgePage    = 200
 )
 
-// purgeMsg: look whether a purge is due; purgedMsg: a try has ended.
+// purgeMsg checks whether a purge is due. purgedMsg is the result of an attempt.
 type (
 	purgeMsg  struct{}
 	purgedMsg struct {
 		fence    journal.Fence
-		finished bool // the tenant itself is gone; else its knowledge bases are
+		finished bool // the tenant is erased, not only its knowledge bases
 		err      error
 	}
 )
 
-// purgeWhenDue begins or goes on with what is due, or comes back when it is.
+// purgeState is the progress of a purge in this activation.
+type purgeState struct {
+	running   bool
+	finishing bool // the tenant itself is being erased; no decision is made
+	erasedAt  time.Time
+	timer     *time.Timer // sends the next purgeMsg
+	cancel    func()      // cancels the running step
+}
+
+// abort stops the timer and the running step.
+func (p *purgeState) abort() {
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	if p.cancel != nil {
+		p.cancel()
+	}
+}
+
+// purgeWhenDue starts or resumes a purge that is due, or schedules a check for later.
 func (g *tenantGrain) purgeWhenDue() {
-	if !g.CanDecide() || g.purging {
+	if !g.CanDecide() || g.purge.running {
 		return
 	}
 	at := g.tenant.PurgeAt()
@@ -57,68 +75,54 @@ func (g *tenantGrain) purgeWhenDue() {
 	case at.IsZero():
 		return
 	case g.tenant.State() == kb.TenantPurging:
-		g.purge()
+		g.startPurge()
 		return
 	case g.cfg.Now().Before(at):
-		g.purgeAgain(at.Sub(g.cfg.Now()))
+		g.schedulePurge(at.Sub(g.cfg.Now()))
 		return
 	}
-	g.purging = true
+	g.purge.running = true
 	w, err := g.Enqueue(tenantState{g.tenant}, grain.System, g.tenant.Purge(g.cfg.Now()))
 	if err != nil {
 		return
 	}
 	w.Done = func(err error) {
-		g.purging = false
+		g.purge.running = false
 		if err == nil {
-			g.publish(g.settings(), func() { g.Tell(&purgeMsg{}) })
+			g.publishSettings(func() { g.Tell(&purgeMsg{}) })
 		}
 	}
 	g.Flush()
 }
 
-// purgeAgain looks again later; a timer of a day is renewed by then.
-func (g *tenantGrain) purgeAgain(after time.Duration) {
-	if g.purgeTimer != nil {
-		g.purgeTimer.Stop()
+// schedulePurge checks again after a delay, or after a day at the latest.
+func (g *tenantGrain) schedulePurge(after time.Duration) {
+	if g.purge.timer != nil {
+		g.purge.timer.Stop()
 	}
-	g.purgeTimer = time.AfterFunc(min(max(after, time.Millisecond), 24*time.Hour), func() { g.Tell(&purgeMsg{}) })
+	g.purge.timer = time.AfterFunc(min(max(after, time.Millisecond), 24*time.Hour), func() { g.Tell(&purgeMsg{}) })
 }
 
-// HasPendingWork reports whether there is work that must not be forgotten.
-func (g *tenantGrain) HasPendingWork() bool {
-	mail := g.mailDue()
-	return g.tenant.State() == kb.TenantPurging || len(g.tenant.LeavingFiles()) > 0 || !mail.IsZero() && !mail.After(g.cfg.Now())
-}
-
-// NextDue is when a tenant that owes nothing will.
-func (g *tenantGrain) NextDue() time.Time {
-	if g.tenant == nil {
-		return time.Time{}
-	}
-	return earliest(earliest(g.tenant.PurgeAt(), g.tenant.FilesDue()), g.mailDue())
-}
-
-// purge has the knowledge bases erased, beside the mailbox. They tell the tenant of
-// their end, so that its journal goes on until they are.
-func (g *tenantGrain) purge() {
-	g.purging = true
+// startPurge erases the knowledge bases in the background. They unregister as they go, so the tenant's
+// journal stays writable until they are done.
+func (g *tenantGrain) startPurge() {
+	g.purge.running = true
 	fence := g.Fence()
-	g.asidePurge(func(ctx context.Context) { g.Tell(&purgedMsg{fence: fence, err: g.purgeKnowledgeBases(ctx)}) })
+	g.runPurgeStep(func(ctx context.Context) { g.Tell(&purgedMsg{fence: fence, err: g.purgeKnowledgeBases(ctx)}) })
 }
 
-func (g *tenantGrain) asidePurge(work func(context.Context)) {
+func (g *tenantGrain) runPurgeStep(work func(context.Context)) {
 	ctx, cancel := context.WithTimeout(context.Background(), purgeTimeout)
-	g.endPurge = cancel
+	g.purge.cancel = cancel
 	go func() {
 		defer cancel()
 		work(ctx)
 	}()
 }
 
-// finishPurge ends the tenant itself. Nothing is decided from here on.
+// finishPurge erases the tenant itself. The grain makes no more decisions meanwhile.
 func (g *tenantGrain) finishPurge() {
-	g.finishing = true
+	g.purge.finishing = true
 	if !g.AllCommitted() {
 		g.AfterCommitted(func(err error) {
 			if err == nil {
@@ -129,19 +133,19 @@ func (g *tenantGrain) finishPurge() {
 	}
 	fence, last := g.Fence(), g.SnapshotPosition()
 	blank := g.tenant.Remains()
-	still := blank.Freeze()
-	g.purgedAt = g.cfg.Now()
-	blank.ResetTo(last.Seq, g.purgedAt)
-	free := blank.Freeze()
-	g.asidePurge(func(ctx context.Context) {
-		g.Tell(&purgedMsg{fence: fence, finished: true, err: g.eraseSelf(ctx, fence, last, still, free)})
+	purgingState := blank.Freeze()
+	g.purge.erasedAt = g.cfg.Now()
+	blank.ResetTo(last.Seq, g.purge.erasedAt)
+	freedState := blank.Freeze()
+	g.runPurgeStep(func(ctx context.Context) {
+		g.Tell(&purgedMsg{fence: fence, finished: true, err: g.eraseSelf(ctx, fence, last, purgingState, freedState)})
 	})
 }
 
-// eraseSelf destroys the keys and erases the journal, between two snapshots at its
-// head. The first says "purging", and nothing else, until all is gone: whoever
-// takes over in between goes on instead of showing the rest to the next of the name.
-func (g *tenantGrain) eraseSelf(ctx context.Context, fence journal.Fence, last journal.Snapshot, still, free func() ([]byte, error)) error {
+// eraseSelf destroys the keys and erases the journal, between two snapshots at its head. The first
+// snapshot holds only the purging state. A successor that takes over midway therefore continues the purge,
+// and never shows leftovers to a new tenant of the same name.
+func (g *tenantGrain) eraseSelf(ctx context.Context, fence journal.Fence, last journal.Snapshot, purgingState, freedState func() ([]byte, error)) error {
 	save := func(encode func() ([]byte, error)) error {
 		state, err := encode()
 		if err != nil {
@@ -149,50 +153,49 @@ func (g *tenantGrain) eraseSelf(ctx context.Context, fence journal.Fence, last j
 		}
 		return g.cfg.Store.SaveSnapshot(ctx, fence, journal.Snapshot{Seq: last.Seq, State: state, Hash: last.Hash, Blank: true})
 	}
-	if err := save(still); err != nil {
+	if err := save(purgingState); err != nil {
 		return err
 	}
-	if g.cfg.Vectors != nil { // what came late of knowledge bases that are gone
+	if g.cfg.Vectors != nil { // late writes of knowledge bases that are already erased
 		if err := g.cfg.Vectors.DeleteTenantPoints(ctx, g.ID().Tenant); err != nil {
 			return err
 		}
 	}
-	asked := g.whoDeleted(ctx, last.Seq)
+	request := g.findDeleteRequest(ctx, last.Seq)
 	if g.cfg.Shredder != nil {
 		if err := g.cfg.Shredder.Destroy(ctx, g.ID().Tenant); err != nil {
 			return err
 		}
 	}
-	// After the keys: nobody can put there what the next of the name could read.
+	// This follows the keys, so nothing that a new tenant of this name could read can be added afterwards.
 	if err := g.cfg.Shelf.ClearShelf(ctx, g.ID().Tenant); err != nil {
 		return err
 	}
-	proof, err := g.purgeProof(ctx, asked, last)
+	receipt, err := g.purgeReceipt(ctx, request, last)
 	if err != nil {
 		return err
 	}
-	err = g.cfg.Store.Append(ctx, fence, journal.Batch{Head: last.Seq, DropReceipts: true, AddReceipts: []journal.Receipt{proof}})
+	err = g.cfg.Store.Append(ctx, fence, journal.Batch{Head: last.Seq, DropReceipts: true, AddReceipts: []journal.Receipt{receipt}})
 	if err != nil {
 		return err
 	}
 	if g.cfg.Usage != nil {
-		if err := g.cfg.Usage.EndUsage(ctx, fence, g.purgedAt); err != nil {
+		if err := g.cfg.Usage.EndUsage(ctx, fence, g.purge.erasedAt); err != nil {
 			return err
 		}
 	}
 	if err := g.cfg.Store.EndTenant(ctx, fence); err != nil {
 		return err
 	}
-	// The wake-up row goes with the journal: all that must not be forgotten is done.
+	// Erasing the journal also removes the wake-up row, so it must follow all other steps.
 	if err := g.cfg.Store.Erase(ctx, fence); err != nil {
 		return err
 	}
-	return save(free)
+	return save(freedState)
 }
 
-// purgeKnowledgeBases deletes all there ever were and waits for their erasure. It
-// goes by the owner rows, which also those have that the tenant was never told of,
-// until a whole pass finds nothing left.
+// purgeKnowledgeBases deletes every knowledge base and waits for its erasure. It lists owner rows, which
+// also cover knowledge bases that never registered, and repeats until a pass finds none left.
 func (g *tenantGrain) purgeKnowledgeBases(ctx context.Context) error {
 	for {
 		left, err := g.purgePass(ctx)
@@ -208,8 +211,8 @@ func (g *tenantGrain) purgeKnowledgeBases(ctx context.Context) error {
 	}
 }
 
-// purgeUploads removes the bytes of files, and the sources that no document has claimed. What
-// is uploaded yet, nobody can read: its key goes next.
+// purgeUploads deletes the blobs of files, and uploads that no document claimed. An upload still in
+// progress becomes unreadable when the keys are destroyed next.
 func (g *tenantGrain) purgeUploads(ctx context.Context) error {
 	for _, owner := range []journal.Identity{g.ID(), {Tenant: g.ID().Tenant}} {
 		blobs, err := storeio.ListAll(func(after string) ([]string, error) {
@@ -227,7 +230,7 @@ func (g *tenantGrain) purgeUploads(ctx context.Context) error {
 	return nil
 }
 
-// purgePass asks each knowledge base once and counts those that are not erased.
+// purgePass visits each knowledge base once and counts those that are not erased yet.
 func (g *tenantGrain) purgePass(ctx context.Context) (left int, err error) {
 	q := journal.OwnerQuery{Kind: grain.KindKB, Tenant: g.ID().Tenant, Limit: purgePage}
 	for {
@@ -251,7 +254,7 @@ func (g *tenantGrain) purgePass(ctx context.Context) (left int, err error) {
 	}
 }
 
-// purgeKnowledgeBase has one deleted, and tells whether it is erased.
+// purgeKnowledgeBase deletes a knowledge base and reports whether it is erased.
 func (g *tenantGrain) purgeKnowledgeBase(ctx context.Context, id string) (gone bool, err error) {
 	ask := func(m *nodev1.KnowledgeBaseCall) error {
 		ctx, cancel := context.WithTimeout(ctx, grain.AskTimeout)
@@ -277,8 +280,8 @@ func (g *tenantGrain) purgeKnowledgeBase(ctx context.Context, id string) (gone b
 	return err == nil, err
 }
 
-// purged takes the end of a try.
-func (g *tenantGrain) purged(m *purgedMsg) {
+// onPurgeResult continues, retries or completes the purge.
+func (g *tenantGrain) onPurgeResult(m *purgedMsg) {
 	if m.fence != g.Fence() || !g.Active() || g.Err() != nil {
 		return
 	}
@@ -286,20 +289,20 @@ func (g *tenantGrain) purged(m *purgedMsg) {
 		g.finishPurge()
 		return
 	}
-	g.purging, g.finishing = false, false
+	g.purge.running, g.purge.finishing = false, false
 	switch {
 	case errors.Is(m.err, journal.ErrFenced):
 		g.Tell(&grain.FenceLost{Fence: m.fence})
 	case m.err != nil:
 		g.cfg.counts.purgeFailures.Add(1)
-		g.Log().Warn("tenant not erased yet", "error", m.err)
-		g.purgeAgain(purgeRetry)
+		g.Log().Warn("tenant erasure failed; will retry", "error", m.err)
+		g.schedulePurge(purgeRetry)
 	default:
 		g.cfg.counts.erasedTenants.Add(1)
 		g.Log().Info("tenant erased")
-		g.tenant.ResetTo(g.tenant.Revision(), g.purgedAt)
+		g.tenant.ResetTo(g.tenant.Revision(), g.purge.erasedAt)
 		g.MarkJournalErased(g.Committed())
-		g.counters, g.rates, g.used, g.drafts, g.subscribers, g.storage, g.files = nil, nil, nil, nil, nil, nil, nil
-		g.mail.boxes = make(map[string]*outbox)
+		g.counters, g.rates, g.keyUses, g.drafts, g.subscribers, g.storage, g.files = nil, nil, nil, nil, nil, nil, nil
+		g.deliveries.Reset()
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// purgeProof is the receipt of a tenant whose knowledge bases are erased: what theirs
-// say in sum, and its own journal, which goes next. It is kept for operators; theirs
-// go with the same commit. Made twice, the first one stays.
-func (g *tenantGrain) purgeProof(ctx context.Context, asked journal.Event, last journal.Snapshot) (journal.Receipt, error) {
-	r := kb.Receipt{Target: "tenants/" + g.ID().Tenant, Tenant: g.ID().Tenant, RequestedBy: asked.Principal, RequestTime: asked.Time.UTC(),
+// purgeReceipt returns the erasure receipt of a tenant: the sum of its knowledge bases' receipts, plus its
+// own journal. The commit that stores it for operators drops their receipts. If it is issued twice, the
+// first one stays.
+func (g *tenantGrain) purgeReceipt(ctx context.Context, request journal.Event, last journal.Snapshot) (journal.Receipt, error) {
+	r := kb.Receipt{Target: "tenants/" + g.ID().Tenant, Tenant: g.ID().Tenant, RequestedBy: request.Principal, RequestTime: request.Time.UTC(),
 		CompleteTime: g.cfg.Now(), Reason: kb.ErasedByRequest, KeyDestroyed: g.cfg.Shredder != nil, Node: g.cfg.Node}
 	q := journal.ReceiptQuery{Tenant: g.ID().Tenant, Limit: purgePage}
 	for {
@@ -22,7 +22,7 @@ func (g *tenantGrain) purgeProof(ctx context.Context, asked journal.Event, last 
 			return journal.Receipt{}, err
 		}
 		for _, row := range page {
-			// Of the purge: nobody else deletes knowledge bases in the name of the system.
+			// Only a purge deletes unexpired knowledge bases as the system principal.
 			if k, err := kb.ReadReceipt(row.Body); err == nil && k.RequestedBy == grain.System.Principal && k.Counts.KnowledgeBases > 0 && k.Reason != kb.ErasedExpired {
 				r.Counts.Add(k.Counts)
 			}
@@ -48,7 +48,7 @@ func (g *tenantGrain) purgeProof(ctx context.Context, asked journal.Event, last 
 	return journal.Receipt{Name: id, Cluster: true, Time: r.CompleteTime, Body: body}, err
 }
 
-// countFiles counts the files, whose rows go last.
+// countFiles counts the file rows, which are removed last.
 func (g *tenantGrain) countFiles(ctx context.Context) (n int64, err error) {
 	q := journal.FileQuery{Limit: storeio.PageSize}
 	for {
@@ -60,22 +60,22 @@ func (g *tenantGrain) countFiles(ctx context.Context) (n int64, err error) {
 	}
 }
 
-// whoDeleted finds the event that asked for the tenant's deletion. After its keys are
-// destroyed it cannot be read any more: then nobody is named.
-func (g *tenantGrain) whoDeleted(ctx context.Context, head int64) (asked journal.Event) {
+// findDeleteRequest returns the event that requested the tenant's deletion. Once the keys are destroyed
+// the event is unreadable, and the result is empty.
+func (g *tenantGrain) findDeleteRequest(ctx context.Context, head int64) (request journal.Event) {
 	for end := head; end > 0; end -= grain.EventPage {
 		page, err := g.cfg.Store.Events(ctx, g.ID(), max(0, end-grain.EventPage), int(min(end, grain.EventPage)))
 		if err != nil || len(page) == 0 {
-			return asked
+			return request
 		}
 		for _, e := range page {
 			if e.Type == (*kb.TenantDeleteRequested)(nil).Type() {
-				asked = e
+				request = e
 			}
 		}
-		if asked.Seq > 0 {
-			return asked
+		if request.Seq > 0 {
+			return request
 		}
 	}
-	return asked
+	return request
 }

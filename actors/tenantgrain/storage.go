@@ -14,56 +14,39 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// tenantStorage divides the tenant's storage among its knowledge bases. A request for
-// which there is no room waits while what others hold and do not use is recalled; it is
-// refused when there is none left to recall.
-type tenantStorage struct {
+// storageLedger divides the tenant's storage quota among its knowledge bases. A request that does not fit
+// waits while unused grants are recalled from the others. It is rejected if nothing is left to recall.
+type storageLedger struct {
 	grants  *kb.Allotments
-	parked  []*storageAsk // wait for the recall under way
-	next    []*storageAsk // came since, and wait for the next one
-	pending bool          // a recall is under way
+	parked  []*storageRequest // wait for the recall in flight
+	next    []*storageRequest // arrived since, and wait for the next recall
+	pending bool              // a recall is in flight
 }
 
-type storageAsk struct {
+type storageRequest struct {
 	call    grain.Call
 	q       *nodev1.LeaseStorage
-	recount bool               // waits for the recall itself
-	then    func(*recalledMsg) // of who is no knowledge base: goes on with what became of it; nil: it was not asked for yet
+	recount bool               // a recount, which needs a recall of its own
+	then    func(*recalledMsg) // continuation of a file upload; gets nil if it missed the recall
 }
 
-// recalledMsg is what knowledge bases gave back.
+// recalledMsg is the result of a recall.
 type recalledMsg struct {
-	of    *tenantStorage
-	held  map[string]*nodev1.StorageHeld // by knowledge base
-	unmet map[string]int64               // could not be asked, and may hold so much for nothing
+	ledger      *storageLedger
+	held        map[string]*nodev1.StorageHeld // by knowledge base
+	unreachable map[string]int64               // unused bytes that each unreachable knowledge base may hold
 }
 
 const storagePrefix = "storage/"
 
-// serveStorage carries out what concerns stored bytes; false when the operation is not of
-// these.
-func (g *tenantGrain) serveStorage(c grain.Call, m *nodev1.TenantCall) bool {
-	switch op := m.GetOperation().(type) {
-	case *nodev1.TenantCall_LeaseStorage:
-		g.leaseStorage(c, op.LeaseStorage)
-	case *nodev1.TenantCall_CheckStorage:
-		g.WithReadLease(grain.OrReply(c, func() { g.answer(c, g.checkStorage(op.CheckStorage.GetBytes())) }))
-	case *nodev1.TenantCall_RecountUsage:
-		g.recount(c, nil)
-	default:
-		return false
-	}
-	return true
-}
-
-// stored gives the grants, from what is durable.
-func (g *tenantGrain) stored() *tenantStorage {
+// ensureStorage returns the storage ledger, which it restores from the counters on first use.
+func (g *tenantGrain) ensureStorage() *storageLedger {
 	if g.storage == nil {
-		g.storage = &tenantStorage{grants: kb.NewAllotments()}
+		g.storage = &storageLedger{grants: kb.NewAllotments()}
 		for _, c := range g.counters {
 			if id, ok := strings.CutPrefix(c.Name, storagePrefix); ok {
 				g.storage.grants.Load(id, c.Epoch, c.Value)
-				if id == fileHolder { // all of it is used
+				if id == fileHolder { // files use all of their grant
 					g.storage.grants.Take(kb.AllotmentRequest{Holder: id, Version: c.Epoch, Held: -1, Used: c.Value})
 				}
 			}
@@ -72,20 +55,17 @@ func (g *tenantGrain) stored() *tenantStorage {
 	return g.storage
 }
 
-func (g *tenantGrain) leaseStorage(c grain.Call, q *nodev1.LeaseStorage) {
-	if g.Err() != nil {
-		c.Reply(nil, g.Err())
-		return
-	}
-	s := g.stored()
+func (g *tenantGrain) leaseStorage(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeaseStorage) {
+	q := op.LeaseStorage
+	s := g.ensureStorage()
 	if q.GetNeed() > 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) {
-		// It registers again and comes back; one that is being deleted does not.
-		g.answer(c, tenantError(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the knowledge base is not registered yet; try again").After(time.Second)))
+		// The knowledge base registers again and retries, unless it is being deleted.
+		g.answer(c, errorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the knowledge base is not registered yet; try again").After(time.Second)))
 		return
 	}
 	_, holds := s.grants.Of(q.GetId())
-	late := !holds && q.GetUsed() > 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) // behind the last word of one that is erased
-	if late || !s.grants.Take(kb.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
+	stale := !holds && q.GetUsed() > 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) // delayed request of an erased knowledge base
+	if stale || !s.grants.Take(kb.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
 		had, _ := s.grants.Of(q.GetId())
 		g.answer(c, storageReply(had, nil))
 		return
@@ -93,13 +73,13 @@ func (g *tenantGrain) leaseStorage(c grain.Call, q *nodev1.LeaseStorage) {
 	g.decideStorage(c, q, nil)
 }
 
-// decideStorage grants what is needed, or has it recalled, or refuses it when a recall
-// has just been: unmet is then what could not be asked.
+// decideStorage grants a request or starts a recall. If recalled is not nil, a recall has just ended, and
+// a request that still does not fit is rejected.
 func (g *tenantGrain) decideStorage(c grain.Call, q *nodev1.LeaseStorage, recalled *recalledMsg) {
-	s, limit := g.stored(), g.tenant.Limits().StorageBytes
+	s, limit := g.ensureStorage(), g.tenant.Limits().StorageBytes
 	had, ok := s.grants.Of(q.GetId())
 	if !ok || had.Version != q.GetVersion() {
-		g.answer(c, storageReply(had, nil)) // asked again meanwhile
+		g.answer(c, storageReply(had, nil)) // superseded by a newer request
 		return
 	}
 	wish, block := q.GetWish(), kb.StorageBlock(limit)
@@ -107,7 +87,7 @@ func (g *tenantGrain) decideStorage(c grain.Call, q *nodev1.LeaseStorage, recall
 		wish += block
 	}
 	if s.pending || recalled != nil {
-		wish = 0 // others are short
+		wish = 0 // storage is scarce: grant only what is needed
 	}
 	if q.GetNeed() <= 0 || s.grants.Grow(q.GetId(), q.GetNeed(), wish, limit, 4*block) {
 		g.commitStorage(c, q, nil)
@@ -117,42 +97,35 @@ func (g *tenantGrain) decideStorage(c grain.Call, q *nodev1.LeaseStorage, recall
 	missing := q.GetNeed() - had.Value - (limit - s.grants.Sum())
 	switch {
 	case recalled == nil && slack > 0 && missing <= slack:
-		g.recall(&storageAsk{call: c, q: q})
-	case recalled != nil && missing <= recalled.most():
-		g.commitStorage(c, q, notGivenBack())
+		g.recall(&storageRequest{call: c, q: q})
+	case recalled != nil && missing <= recalled.maxUnrecalled():
+		g.commitStorage(c, q, recallFailedError())
 	default:
 		used := s.grants.Sum() - had.Value + had.Used
 		g.commitStorage(c, q, kb.StorageLimitError(limit, used, q.GetNeed()-had.Value))
 	}
 }
 
-func (m *recalledMsg) most() int64 {
+func (m *recalledMsg) maxUnrecalled() int64 {
 	n := int64(0)
-	for _, u := range m.unmet {
+	for _, u := range m.unreachable {
 		n += u
 	}
 	return n
 }
 
-// commitStorage makes a holder's allotment durable and answers. A holder relies on its
-// word having been taken, so that is committed too when it gets nothing.
+// commitStorage commits a knowledge base's grant and replies. It commits even on a rejection,
+// because the knowledge base relies on its report being durable.
 func (g *tenantGrain) commitStorage(c grain.Call, q *nodev1.LeaseStorage, refusal *kb.Error) {
-	s := g.stored()
-	now, _ := s.grants.Of(q.GetId())
-	var err error
-	var w *grain.Write
-	if now.Value == 0 && q.GetNeed() == 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) {
+	s := g.ensureStorage()
+	grant, _ := s.grants.Of(q.GetId())
+	reply, counter := storageReply(grant, refusal), storagePrefix+q.GetId()
+	if grant.Value == 0 && q.GetNeed() == 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) {
 		s.grants.Drop(q.GetId())
-		w, err = g.EnqueueCounters(nil, storagePrefix+q.GetId())
-	} else {
-		w, err = g.EnqueueCounters([]journal.Counter{{Name: storagePrefix + q.GetId(), Epoch: now.Version, Value: now.Value}})
-	}
-	if err != nil {
-		c.Reply(nil, err)
+		g.commitCounters(c, reply, nil, counter)
 		return
 	}
-	w.Done = grain.OrReply(c, func() { c.Reply(storageReply(now, refusal), nil) })
-	g.Flush()
+	g.commitCounters(c, reply, []journal.Counter{{Name: counter, Epoch: grant.Version, Value: grant.Value}})
 }
 
 func storageReply(a kb.Allotment, refusal *kb.Error) *nodev1.TenantReply {
@@ -163,9 +136,9 @@ func storageReply(a kb.Allotment, refusal *kb.Error) *nodev1.TenantReply {
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_StorageGrant{StorageGrant: out}}
 }
 
-// recall asks all knowledge bases for what they hold and do not use.
-func (g *tenantGrain) recall(a *storageAsk) {
-	s := g.stored()
+// recall asks the knowledge bases to return their unused grants.
+func (g *tenantGrain) recall(a *storageRequest) {
+	s := g.ensureStorage()
 	if len(s.parked)+len(s.next) >= grain.MaxWaiting {
 		a.call.Reply(nil, grain.BusyError())
 		return
@@ -176,16 +149,16 @@ func (g *tenantGrain) recall(a *storageAsk) {
 	}
 	s.parked, s.pending = append(s.parked, a), true
 	holders, _ := s.grants.Slack("")
-	if a.recount { // also those whose word of less got lost
+	if a.recount { // include those whose report of lower usage was lost
 		holders = slices.DeleteFunc(s.grants.Holders(), func(id string) bool { return id == fileHolder })
 	}
-	most := make(map[string]int64, len(holders))
+	unused := make(map[string]int64, len(holders))
 	for _, id := range holders {
 		had, _ := s.grants.Of(id)
-		most[id] = had.Slack()
+		unused[id] = had.Slack()
 	}
 	go func() {
-		m := &recalledMsg{of: s, held: make(map[string]*nodev1.StorageHeld), unmet: make(map[string]int64)}
+		m := &recalledMsg{ledger: s, held: make(map[string]*nodev1.StorageHeld), unreachable: make(map[string]int64)}
 		ctx, cancel := context.WithTimeout(context.Background(), recallTimeout)
 		defer cancel()
 		var mu sync.Mutex
@@ -198,28 +171,28 @@ func (g *tenantGrain) recall(a *storageAsk) {
 				m.held[id] = h
 				return
 			}
-			m.unmet[id] = most[id]
+			m.unreachable[id] = unused[id]
 		})
 		g.Tell(m)
 	}()
 }
 
 const (
-	recallTimeout = 4 * time.Second // below the time a knowledge base waits for the tenant
-	askAtOnce     = 16
+	recallTimeout     = 4 * time.Second // shorter than a knowledge base's timeout for its tenant
+	maxConcurrentAsks = 16
 )
 
-// askAll asks knowledge bases, some at a time, and returns when all have answered; got
-// is called from several goroutines.
+// askAll calls knowledge bases with bounded concurrency and waits for all replies. It calls got from
+// several goroutines.
 func (g *tenantGrain) askAll(ctx context.Context, ids []string, what func() *nodev1.KnowledgeBaseCall,
 	got func(id string, r *nodev1.KnowledgeBaseReply, err error),
 ) {
-	room := make(chan struct{}, askAtOnce)
+	sem := make(chan struct{}, maxConcurrentAsks)
 	var all sync.WaitGroup
 	for _, id := range ids {
-		room <- struct{}{}
+		sem <- struct{}{}
 		all.Go(func() {
-			defer func() { <-room }()
+			defer func() { <-sem }()
 			m := what()
 			m.Header = grain.InternalHeader(g.ID().Tenant)
 			r, err := g.cfg.Asker.Ask(ctx, grain.KindKB, g.ID().Tenant, id, m)
@@ -230,25 +203,25 @@ func (g *tenantGrain) askAll(ctx context.Context, ids []string, what func() *nod
 	all.Wait()
 }
 
-// recalled takes back what was given back, and decides on those who waited.
-func (g *tenantGrain) recalled(m *recalledMsg) {
+// onRecalled takes back the returned grants and decides the waiting requests.
+func (g *tenantGrain) onRecalled(m *recalledMsg) {
 	s := g.storage
-	if s == nil || s != m.of || g.Err() != nil {
+	if s == nil || s != m.ledger || g.Err() != nil {
 		return
 	}
-	var back []journal.Counter
+	var returned []journal.Counter
 	for id, h := range m.held {
-		if _, there := s.grants.Of(id); !there {
+		if _, exists := s.grants.Of(id); !exists {
 			continue
 		}
 		if s.grants.Take(kb.AllotmentRequest{Holder: id, Version: h.GetVersion(), Held: h.GetHeld(), Used: h.GetUsed()}) {
 			now, _ := s.grants.Of(id)
-			back = append(back, journal.Counter{Name: storagePrefix + id, Epoch: now.Version, Value: now.Value})
+			returned = append(returned, journal.Counter{Name: storagePrefix + id, Epoch: now.Version, Value: now.Value})
 		}
 	}
-	if len(back) > 0 {
-		// Committed before, or with, what is granted out of it.
-		if _, err := g.EnqueueCounters(back); err != nil {
+	if len(returned) > 0 {
+		// The returns are committed no later than the grants made from them.
+		if _, err := g.EnqueueCounters(returned); err != nil {
 			return
 		}
 	}
@@ -281,11 +254,11 @@ func (g *tenantGrain) recalled(m *recalledMsg) {
 	g.Flush()
 }
 
-// recalling reports whether somebody waits for a recall.
-func (g *tenantGrain) recalling() bool { return g.storage != nil && g.storage.pending }
+// isRecalling reports whether a recall is in flight.
+func (g *tenantGrain) isRecalling() bool { return g.storage != nil && g.storage.pending }
 
-// refuseStorage answers those who wait for a recall when the activation ends.
-func (g *tenantGrain) refuseStorage(err error) {
+// abortRecall fails the calls that wait for a recall when the activation ends.
+func (g *tenantGrain) abortRecall(err error) {
 	if g.storage == nil {
 		return
 	}
@@ -295,12 +268,13 @@ func (g *tenantGrain) refuseStorage(err error) {
 	g.storage = nil
 }
 
-// checkStorage tells whether an upload whose knowledge base is not known yet has a chance.
-func (g *tenantGrain) checkStorage(bytes int64) *nodev1.TenantReply {
-	s, limit := g.stored(), g.tenant.Limits().StorageBytes
+// checkStorage checks whether an upload can fit, before its knowledge base is known.
+func (g *tenantGrain) checkStorage(_ *nodev1.Header, op *nodev1.TenantCall_CheckStorage) *nodev1.TenantReply {
+	bytes := op.CheckStorage.GetBytes()
+	s, limit := g.ensureStorage(), g.tenant.Limits().StorageBytes
 	_, slack := s.grants.Slack("")
 	if used := s.grants.Sum() - slack; bytes > limit-used {
-		return tenantError(kb.StorageLimitError(limit, used, bytes))
+		return errorReply(kb.StorageLimitError(limit, used, bytes))
 	}
-	return tenantDone()
+	return doneReply()
 }

@@ -17,32 +17,32 @@ import (
 )
 
 const (
-	usageTimeout = 3 * time.Second // a knowledge base that does not answer is shown as the tenant knows it
-	usageMost    = 1000            // knowledge bases asked for a picture of the usage
+	usageTimeout    = 3 * time.Second // after this, a knowledge base's last reported usage is shown
+	maxUsageEntries = 1000            // knowledge bases that one usage request queries
 )
 
-// The limits' names, as users see them.
+// The names of the quotas in the API.
 const (
 	metricStorage    = "storage_bytes"
 	metricDocuments  = "documents_per_knowledge_base"
 	metricProcessing = "concurrent_processing"
 )
 
-// usage shows what is used of all limits; of knowledge bases only those that the caller
-// may view. It asks them, so that the figures are of now.
-func (g *tenantGrain) usage(c grain.Call, h *nodev1.Header) {
+// getUsage reports the usage of all quotas. It queries the knowledge bases for current figures, and
+// itemizes only those that the caller may view.
+func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantCall_GetUsage) {
 	limits, rates := g.tenant.Limits(), g.rateQuotas()
-	places := g.placeQuota()
+	permits := g.permitQuota()
 	entries := g.viewable(h)
 	known := make(map[string]kb.Allotment)
-	sum := g.stored().grants.Sum()
-	for _, id := range g.stored().grants.Holders() {
-		known[id], _ = g.stored().grants.Of(id)
+	sum := g.ensureStorage().grants.Sum()
+	for _, id := range g.ensureStorage().grants.Holders() {
+		known[id], _ = g.ensureStorage().grants.Of(id)
 	}
-	all, _ := g.tenant.List("", usageMost)
+	all, _ := g.tenant.List("", maxUsageEntries)
 	files := known[fileHolder].Value
 	go func() {
-		uses := g.uses(all, false, usageTimeout)
+		uses := g.fetchUsage(all, false, usageTimeout)
 		storage := &granaryv1.Quota{Metric: metricStorage, Limit: limits.StorageBytes, Base: limits.StorageBytes, Used: files}
 		for id, u := range uses {
 			if u != nil {
@@ -53,7 +53,7 @@ func (g *tenantGrain) usage(c grain.Call, h *nodev1.Header) {
 		}
 		storage.GrantedUnused = max(0, sum-storage.GetUsed())
 		storage.Remaining = max(0, limits.StorageBytes-max(sum, storage.GetUsed()))
-		quotas := slices.Concat(rates, []*granaryv1.Quota{storage, places})
+		quotas := slices.Concat(rates, []*granaryv1.Quota{storage, permits})
 		for _, e := range entries {
 			q := &granaryv1.Quota{Metric: metricDocuments, Limit: limits.DocumentsPerKB, Base: limits.DocumentsPerKB, KnowledgeBase: wire.KBName(e.ID)}
 			if u := uses[e.ID]; u != nil {
@@ -67,15 +67,15 @@ func (g *tenantGrain) usage(c grain.Call, h *nodev1.Header) {
 
 func (g *tenantGrain) viewable(h *nodev1.Header) []kb.KBEntry {
 	grants := wire.GrantsOf(h)
-	out, _ := g.tenant.ListWhere("", usageMost, func(e kb.KBEntry) bool {
+	out, _ := g.tenant.ListWhere("", maxUsageEntries, func(e kb.KBEntry) bool {
 		return h.GetInternal() || kb.AllowsKB(grants, kb.RoleViewer, kb.WorkspaceOr(e.Workspace), e.ID)
 	})
 	return out
 }
 
-// uses asks knowledge bases what they use; nil for those that do not answer. It runs
-// beside the mailbox.
-func (g *tenantGrain) uses(entries []kb.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
+// fetchUsage queries the usage of knowledge bases; the entry of an unreachable one is nil. It blocks, so
+// it must not run on the mailbox.
+func (g *tenantGrain) fetchUsage(entries []kb.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	ids, out := make([]string, len(entries)), make(map[string]*nodev1.Use, len(entries))
@@ -95,21 +95,25 @@ func (g *tenantGrain) uses(entries []kb.KBEntry, recount bool, timeout time.Dura
 	return out
 }
 
-// recount compares the counters with what is there. First everything that is granted and
-// not used is recalled: what is durable as granted must then be what is stored.
-func (g *tenantGrain) recount(c grain.Call, then *recalledMsg) {
-	if then == nil {
-		g.recall(&storageAsk{call: c, recount: true})
+func (g *tenantGrain) recountUsage(c grain.Call, _ *nodev1.Header, _ *nodev1.TenantCall_RecountUsage) {
+	g.recount(c, nil)
+}
+
+// recount compares the usage counters with the stored data. It first recalls all unused grants, so that
+// the granted bytes must equal the stored bytes.
+func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
+	if recalled == nil {
+		g.recall(&storageRequest{call: c, recount: true})
 		return
 	}
-	s := g.stored()
-	granted, running := s.grants.Sum(), g.running()
+	s := g.ensureStorage()
+	granted, running := s.grants.Sum(), g.ensurePermits().inUse()
 	listed, _ := g.tenant.List("", 1<<20)
 	leaving := g.tenant.LeavingFiles()
 	go func() {
-		uses := g.uses(listed, true, grain.RecountTimeout)
+		uses := g.fetchUsage(listed, true, grain.RecountTimeout)
 		total := &granaryv1.Recount{Metric: metricStorage, Counter: granted}
-		places := &granaryv1.Recount{Metric: metricProcessing, Counter: running}
+		permits := &granaryv1.Recount{Metric: metricProcessing, Counter: running}
 		var lines []*granaryv1.Recount
 		for _, e := range listed {
 			u := uses[e.ID]
@@ -118,18 +122,18 @@ func (g *tenantGrain) recount(c grain.Call, then *recalledMsg) {
 			switch {
 			case u == nil:
 				storage.Note, documents.Note = "not counted: it does not answer", "not counted: it does not answer"
-				total.Note, places.Note = "incomplete", "incomplete"
+				total.Note, permits.Note = "incomplete", "incomplete"
 			case u.GetDeleting():
 				storage.Note, documents.Note = "is being deleted", "is being deleted"
 			}
 			total.Recount += u.GetSourceBytesCounted()
-			places.Recount += u.GetRunning()
+			permits.Recount += u.GetRunning()
 			lines = append(lines, storage, documents)
 		}
-		if err := g.recountFiles(total, leaving); err != nil || len(then.unmet) > 0 {
+		if err := g.recountFiles(total, leaving); err != nil || len(recalled.unreachable) > 0 {
 			total.Note = "incomplete"
 		}
-		lines = append([]*granaryv1.Recount{total, places}, lines...)
+		lines = append([]*granaryv1.Recount{total, permits}, lines...)
 		for _, l := range lines {
 			if l.GetNote() == "" {
 				l.Drift = l.GetCounter() - l.GetRecount()
@@ -139,8 +143,8 @@ func (g *tenantGrain) recount(c grain.Call, then *recalledMsg) {
 	}()
 }
 
-// recountFiles adds the bytes that the store has of files. Those of one that is being deleted
-// count until that is committed.
+// recountFiles adds the stored bytes of files. A file that is being deleted counts until its deletion is
+// committed.
 func (g *tenantGrain) recountFiles(total *granaryv1.Recount, leaving []kb.LeavingFile) error {
 	ctx, cancel := context.WithTimeout(context.Background(), grain.RecountTimeout)
 	defer cancel()
@@ -148,7 +152,7 @@ func (g *tenantGrain) recountFiles(total *granaryv1.Recount, leaving []kb.Leavin
 		total.Recount += f.Size
 	}
 	for q := (journal.FileQuery{Limit: storeio.PageSize}); ; {
-		page, err := g.filesBy(ctx, func(ctx context.Context) ([]journal.File, error) {
+		page, err := g.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
 			return g.cfg.Files.ListFiles(ctx, g.ID().Tenant, q)
 		})
 		if err != nil || len(page) == 0 {

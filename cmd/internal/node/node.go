@@ -69,7 +69,7 @@ type Node struct {
 	uploads  gateway.Secret
 	pepper   gateway.Secret     // of API keys
 	receipts ed25519.PrivateKey // signs proofs of erasures
-	courier  *webhook.Sender
+	webhooks *webhook.HTTPSender
 	asker    *asker
 	meters   *ratelimit.Holder
 	cache    *cache.Cache
@@ -170,10 +170,10 @@ func (n *Node) startGrains(ctx context.Context) error {
 	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
 	deps := actors.Config{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, Shelf: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
 		Parser: parse, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, Took: n.metrics.Steps.Took, Filled: n.metrics.Steps.Filled, Searched: n.searched, Usage: n.store}
-	if err := n.openCourier(ctx); err != nil {
+	if err := n.openWebhookSender(ctx); err != nil {
 		return err
 	}
-	deps.Courier = n.courier
+	deps.WebhookSender = n.webhooks
 	deps.Growing = growing
 	if deps.Indexes, err = n.capIndexes(); err != nil {
 		return err
@@ -328,7 +328,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 		return err
 	}
 	n.gateway, err = gateway.New(gateway.Config{Answers: answers, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.asker, Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
-		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.courier, UploadKey: n.uploads, Logger: n.log,
+		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.webhooks, UploadKey: n.uploads, Logger: n.log,
 		Audit: n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
 		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: n.startConsole(),
 		Version: version(), PublicURL: n.cfg.PublicURL, Issuers: issuers, Scopes: scopes, AllowedOrigins: n.cfg.AllowedOrigins, AllowLocalOrigins: n.cfg.Dev, Ready: n.ready, Full: n.full})

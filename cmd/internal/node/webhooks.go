@@ -8,13 +8,12 @@ import (
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
-// webhookTimeout is how long an address has for its answer: to take a message is all that it
-// has to do.
+// webhookTimeout bounds one delivery attempt. An endpoint only has to accept the message.
 const webhookTimeout = 15 * time.Second
 
-// openCourier makes what signs and sends to webhooks. Their addresses are judged as those of
-// URL sources.
-func (n *Node) openCourier(ctx context.Context) error {
+// openWebhookSender creates the sender of webhook deliveries. Endpoints are subject to the same
+// network restrictions as URL sources.
+func (n *Node) openWebhookSender(ctx context.Context) error {
 	key, err := n.randomSecret(ctx, "webhook-secrets")
 	if err != nil {
 		return err
@@ -22,7 +21,7 @@ func (n *Node) openCourier(ctx context.Context) error {
 	f := n.cfg.Fetch
 	poster := fetch.New(fetch.Config{AllowedNetworks: n.cfg.networks, NAT64: n.cfg.nat64, Ports: f.Ports, Timeout: webhookTimeout,
 		HeaderTimeout: webhookTimeout, UserAgent: f.userAgent()}).Poster()
-	n.courier = webhook.NewSender(webhook.NewSecrets(key), poster)
+	n.webhooks = webhook.NewHTTPSender(webhook.NewSecrets(key), poster)
 	n.push("webhooks", func(context.Context) error {
 		poster.Close()
 		return nil

@@ -14,14 +14,12 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// tenantRates are the limits in windows of time: calls, vector operations. The rules are
-// kb.Rate's; here is what makes its reservations durable.
+// rateLimits makes the reservations of [kb.Rate] durable, for API calls and vector operations.
 //
-// A lease is answered from memory, without asking whether this activation is still the
-// owner: it comes out of what was reserved under its fence, which every later owner counts
-// as used.
-type tenantRates struct {
-	lessor string // this activation
+// Token leases are answered from memory, without the read lease. That is safe because tokens come from a
+// reservation committed under this activation's fence, which every later owner counts as used.
+type rateLimits struct {
+	lessor string // identifies this activation
 	meters map[kb.Meter]*rateMeter
 }
 
@@ -31,30 +29,13 @@ type rateMeter struct {
 	parked     []func(error) // requests that wait for the commit
 }
 
-// sparedMsg: what was reserved for nothing is given back, the grain may leave.
-type sparedMsg struct{}
+// reservationsReleasedMsg says that unused reservations are released, so the grain may leave.
+type reservationsReleasedMsg struct{}
 
-// serveRates carries out what concerns limits in windows of time, and shows usage; false
-// when the operation is not of these.
-func (g *tenantGrain) serveRates(c grain.Call, m *nodev1.TenantCall) bool {
-	switch op := m.GetOperation().(type) {
-	case *nodev1.TenantCall_LeaseTokens:
-		if kb.Meter(op.LeaseTokens.GetMeter()).Period() == 0 {
-			return false // of a later release
-		}
-		g.leaseTokens(c, op.LeaseTokens)
-	case *nodev1.TenantCall_GetUsage:
-		g.WithReadLease(grain.OrReply(c, func() { g.usage(c, m.GetHeader()) }))
-	default:
-		return false
-	}
-	return true
-}
-
-// meter finds a meter, and has it in the window of now.
+// meter returns a meter, advanced to the current window.
 func (g *tenantGrain) meter(m kb.Meter) *rateMeter {
 	if g.rates == nil {
-		g.rates = &tenantRates{lessor: uuid.NewString(), meters: make(map[kb.Meter]*rateMeter)}
+		g.rates = &rateLimits{lessor: uuid.NewString(), meters: make(map[kb.Meter]*rateMeter)}
 	}
 	r := g.rates.meters[m]
 	if r == nil {
@@ -65,7 +46,7 @@ func (g *tenantGrain) meter(m kb.Meter) *rateMeter {
 	return r
 }
 
-// The counters of a meter. Their epoch is the window.
+// reservedName and bankName name the counters of a meter. Their epoch is the window.
 func reservedName(m kb.Meter) string { return "rate/" + string(m) }
 
 func bankName(m kb.Meter) string { return "rate/" + string(m) + "/bank" }
@@ -89,7 +70,16 @@ func rateCounters(m kb.Meter, rec kb.RateRecord) []journal.Counter {
 	return []journal.Counter{{Name: reservedName(m), Epoch: rec.Window, Value: rec.Reserved}, {Name: bankName(m), Epoch: rec.Window, Value: rec.Bank}}
 }
 
-func (g *tenantGrain) leaseTokens(c grain.Call, q *nodev1.LeaseTokens) {
+func (g *tenantGrain) leaseTokens(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeaseTokens) {
+	if kb.Meter(op.LeaseTokens.GetMeter()).Period() == 0 { // a meter of a later release
+		g.answer(c, unknownOperationReply())
+		return
+	}
+	g.grantTokens(c, op.LeaseTokens)
+}
+
+// grantTokens leases tokens from the current reservation, or commits a larger one and retries.
+func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 	if g.Err() != nil {
 		c.Reply(nil, g.Err())
 		return
@@ -102,7 +92,7 @@ func (g *tenantGrain) leaseTokens(c grain.Call, q *nodev1.LeaseTokens) {
 	if rec != nil {
 		g.reserve(m, r, *rec, grain.OrReply(c, func() {
 			if !grain.ReplyIfExpired(c) {
-				g.leaseTokens(c, q)
+				g.grantTokens(c, q)
 			}
 		}))
 		return
@@ -112,7 +102,8 @@ func (g *tenantGrain) leaseTokens(c grain.Call, q *nodev1.LeaseTokens) {
 		Remaining: lease.Remaining, Charged: lease.Charged, RetryAfter: durationpb.New(lease.RetryAfter)}}}, nil)
 }
 
-// reserve commits a reservation; then runs behind it, or behind the one under way.
+// reserve commits a reservation and calls then. If a reservation is already in flight, then waits for that
+// one instead.
 func (g *tenantGrain) reserve(m kb.Meter, r *rateMeter, rec kb.RateRecord, then func(error)) {
 	if len(r.parked) >= grain.MaxWaiting {
 		then(grain.BusyError())
@@ -146,9 +137,9 @@ func (r *rateMeter) wake(err error) {
 	}
 }
 
-// spareRates gives back what was reserved and not granted, before the grain leaves: what
-// is not given back counts as used. It reports whether a commit is under way for it.
-func (g *tenantGrain) spareRates() bool {
+// releaseReservations releases tokens that were reserved but not leased, which the next owner would count
+// as used. It reports whether it started a commit.
+func (g *tenantGrain) releaseReservations() bool {
 	if g.rates == nil || !g.Owned() {
 		return false
 	}
@@ -167,14 +158,14 @@ func (g *tenantGrain) spareRates() bool {
 	}
 	w.Done = func(err error) {
 		if err == nil {
-			g.Tell(&sparedMsg{})
+			g.Tell(&reservationsReleasedMsg{})
 		}
 	}
 	g.Flush()
 	return true
 }
 
-// rateQuotas are the limits in windows of time as users see them.
+// rateQuotas returns the usage of the rate limits.
 func (g *tenantGrain) rateQuotas() []*granaryv1.Quota {
 	out := make([]*granaryv1.Quota, 0, 2)
 	for _, m := range []kb.Meter{kb.MeterCalls, kb.MeterVectors} {

@@ -20,7 +20,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // C1: who verifies with the library of Standard Webhooks takes what is sent, during a rotation
-// with either secret, and refuses what is changed, recorded or for somebody else.
+// with either secret, and rejects a message that is altered, replayed or for another webhook.
 func TestTheLibraryOfStandardWebhooksVerifiesWhatIsSent_C1(t *testing.T) {
 	type message struct {
 		header http.Header
@@ -36,12 +36,12 @@ func TestTheLibraryOfStandardWebhooksVerifiesWhatIsSent_C1(t *testing.T) {
 		Ports: []uint16{s.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}}).Poster()
 	t.Cleanup(poster.Close)
 	secrets := NewSecrets([]byte("a key of the test, of 32 bytes.."))
-	sender := NewSender(secrets, poster)
-	letter := Letter{Tenant: "acme", Webhook: "w1", Salts: [][]byte{[]byte("new"), []byte("old")}, URL: s.URL, ID: "msg_1", Body: []byte(`{"type":"document.ready"}`)}
+	sender := NewHTTPSender(secrets, poster)
+	m := Message{Tenant: "acme", Webhook: "w1", Salts: [][]byte{[]byte("new"), []byte("old")}, URL: s.URL, ID: "msg_1", Body: []byte(`{"type":"document.ready"}`)}
 	send := func(at time.Time) message {
 		t.Helper()
 		sender.now = func() time.Time { return at }
-		if a, err := sender.Send(t.Context(), letter); err != nil || a.Status != 200 {
+		if a, err := sender.Send(t.Context(), m); err != nil || a.Status != 200 {
 			t.Fatalf("%+v, %v", a, err)
 		}
 		return <-got

@@ -1,0 +1,142 @@
+package tenantgrain
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// A command is a requested change of the tenant.
+type command struct {
+	rule  func() ([]kb.Event, error)
+	reply func() *nodev1.TenantReply // called after the events are applied
+	after func(then func())          // optional: runs between the commit and the reply
+}
+
+// execute decides a command, commits its events and replies. A command without events is a read, so it is
+// decided again under the read lease.
+func (g *tenantGrain) execute(c grain.Call, h *nodev1.Header, cmd command) {
+	g.decideCommand(c, h, cmd, false)
+}
+
+func (g *tenantGrain) decideCommand(c grain.Call, h *nodev1.Header, cmd command, verified bool) {
+	if g.Err() != nil {
+		c.Reply(nil, g.Err())
+		return
+	}
+	events, err := cmd.rule()
+	if (err != nil || len(events) == 0) && g.deferUntilVerified(c, verified, func() { g.decideCommand(c, h, cmd, true) }) {
+		return
+	}
+	switch {
+	case err != nil:
+		g.answer(c, errorReply(err))
+		return
+	case len(events) == 0:
+		g.answer(c, cmd.reply())
+		return
+	}
+	g.record(c, h, events, cmd.reply, cmd.after)
+}
+
+// requestHash identifies a request for idempotency checks. It ignores the fields that the gateway
+// generates anew on each attempt.
+func requestHash(m *nodev1.TenantCall) string {
+	m = proto.CloneOf(m)
+	m.Header = nil
+	if k := m.GetCreateKey(); k != nil {
+		k.Id, k.Mac = "", nil
+	}
+	if f := m.GetAddFile(); f != nil {
+		f.Source.Blob = ""
+	}
+	if w := m.GetCreateWebhook(); w != nil {
+		w.Id, w.Salt = "", nil
+	}
+	if w := m.GetRotateWebhookSecret(); w != nil {
+		w.Salt = nil
+	}
+	return grain.MessageHash(m)
+}
+
+// decide commits the events of a rule that cannot fail, and replies.
+func (g *tenantGrain) decide(c grain.Call, h *nodev1.Header, rule func() []kb.Event, verified bool) {
+	events := rule()
+	if len(events) > 0 {
+		g.record(c, h, events, doneReply, nil)
+		return
+	}
+	if !g.deferUntilVerified(c, verified, func() { g.decide(c, h, rule, true) }) {
+		g.answer(c, doneReply())
+	}
+}
+
+// deferUntilVerified reports whether a reply without a commit has to wait for the read lease. If so, it
+// calls again once ownership is verified.
+func (g *tenantGrain) deferUntilVerified(c grain.Call, verified bool, again func()) bool {
+	if verified || !g.AllCommitted() || g.HasReadLease() {
+		return false
+	}
+	g.WithReadLease(grain.OrReply(c, again))
+	return true
+}
+
+// record commits the events of a call. It builds the reply once the events are applied, and sends it after
+// the commit. If after is not nil, the reply also waits until after calls its argument.
+func (g *tenantGrain) record(c grain.Call, h *nodev1.Header, events []kb.Event, reply func() *nodev1.TenantReply, after func(then func())) {
+	if g.prepare(c, h, events, reply, after) != nil {
+		g.Flush()
+	}
+}
+
+// prepare is record without the flush, so that the caller can add to the write. It returns nil if it has
+// failed c.
+func (g *tenantGrain) prepare(c grain.Call, h *nodev1.Header, events []kb.Event, reply func() *nodev1.TenantReply, after func(then func())) *grain.Write {
+	w, err := g.Enqueue(tenantState{g.tenant}, grain.OriginOf(h), events)
+	if err != nil {
+		c.Reply(nil, err)
+		return nil
+	}
+	g.ensureDispatcher()
+	g.deliveries.Observe(w, events)
+	r := reply()
+	w.Answer = grain.OrReply(c, func() {
+		if after == nil {
+			c.Reply(r, nil)
+			return
+		}
+		after(func() { c.Reply(r, nil) })
+	})
+	w.Done = w.Answer
+	g.RecordReply(w, c, r)
+	return w
+}
+
+// commitCounters commits counters without events and then sends reply. The call must be
+// idempotent, see [grain.Core.EnqueueCounters].
+func (g *tenantGrain) commitCounters(c grain.Call, reply *nodev1.TenantReply, set []journal.Counter, clear ...string) {
+	w, err := g.EnqueueCounters(set, clear...)
+	if err != nil {
+		c.Reply(nil, err)
+		return
+	}
+	w.Done = grain.OrReply(c, func() { c.Reply(reply, nil) })
+	g.Flush()
+}
+
+// answer replies once everything decided so far is committed.
+func (g *tenantGrain) answer(c grain.Call, r *nodev1.TenantReply) {
+	g.AfterCommitted(grain.OrReply(c, func() { c.Reply(r, nil) }))
+}
+
+func doneReply() *nodev1.TenantReply {
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Done{Done: &nodev1.Done{}}}
+}
+
+func errorReply(err error) *nodev1.TenantReply {
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Error{Error: wire.ErrorProto(err)}}
+}

@@ -1,0 +1,71 @@
+package tenantgrain
+
+import (
+	"slices"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// register adds a knowledge base to the tenant's list and subscribes it to the settings.
+func (g *tenantGrain) register(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_Register) {
+	r := op.Register
+	g.subscribe(r.GetId())
+	entry := kb.KBEntry{ID: r.GetId(), UID: r.GetUid(), DisplayName: r.GetDisplayName(), Workspace: r.GetWorkspace(), Created: r.GetCreateTime().AsTime()}
+	g.decide(c, h, func() []kb.Event { return g.tenant.Register(entry) }, false)
+}
+
+// unregister removes a deleted knowledge base from the list and from the subscribers.
+func (g *tenantGrain) unregister(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_Unregister) {
+	r := op.Unregister
+	if at, found := slices.BinarySearch(g.subscribers, r.GetId()); found {
+		g.subscribers = slices.Delete(g.subscribers, at, at+1)
+	}
+	g.decide(c, h, func() []kb.Event { return g.tenant.Unregister(r.GetId(), r.GetUid()) }, false)
+}
+
+// subscribe registers a knowledge base for changes of the settings.
+func (g *tenantGrain) subscribe(id string) {
+	if at, found := slices.BinarySearch(g.subscribers, id); !found {
+		g.subscribers = slices.Insert(g.subscribers, at, id)
+	}
+}
+
+// listKnowledgeBases lists the knowledge bases that the caller may view.
+func (g *tenantGrain) listKnowledgeBases(h *nodev1.Header, op *nodev1.TenantCall_List) *nodev1.TenantReply {
+	r := op.List
+	after := wire.ResourceID(r.GetAfter())
+	if t := r.GetPageToken(); t != "" {
+		var ok bool
+		if after, ok = wire.ParseNameToken(t); !ok {
+			return errorReply(wire.PageTokenError())
+		}
+	}
+	grants := wire.GrantsOf(h)
+	wanted := func(e kb.KBEntry) bool {
+		w := kb.WorkspaceOr(e.Workspace)
+		return (r.GetWorkspace() == "" || r.GetWorkspace() == w) && (h.GetInternal() || kb.AllowsKB(grants, kb.RoleViewer, w, e.ID))
+	}
+	var page []kb.KBEntry
+	var more bool
+	if size := wire.PageSize(r.GetPageSize(), 1000); r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_UNSPECIFIED {
+		page, more = g.tenant.ListWhere(after, size, wanted)
+	} else {
+		var known bool
+		if page, more, known = g.tenant.ListByCreation(after, r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST, size, wanted); !known {
+			return errorReply(wire.UnknownCursorError(after))
+		}
+	}
+	out := &granaryv1.ListKnowledgeBasesResponse{}
+	for _, e := range page {
+		out.KnowledgeBases = append(out.KnowledgeBases, &granaryv1.KnowledgeBase{Name: wire.KBName(e.ID), Uid: e.UID,
+			DisplayName: e.DisplayName, Workspace: kb.WorkspaceOr(e.Workspace), CreateTime: wire.Timestamp(e.Created)})
+	}
+	if more {
+		out.NextPageToken = wire.FormatNameToken(page[len(page)-1].ID)
+	}
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_List{List: out}}
+}

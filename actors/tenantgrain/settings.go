@@ -1,0 +1,123 @@
+package tenantgrain
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func (g *tenantGrain) getTenant(_ *nodev1.Header, _ *nodev1.TenantCall_Get) *nodev1.TenantReply {
+	return g.tenantReply()
+}
+
+// getSettings returns the settings to a knowledge base and subscribes it to their changes.
+func (g *tenantGrain) getSettings(_ *nodev1.Header, op *nodev1.TenantCall_GetSettings) *nodev1.TenantReply {
+	// Knowledge bases that do not exist ask too. They are not subscribed.
+	if id := op.GetSettings.GetSubscriber(); g.tenant.Lists(id) {
+		g.subscribe(id)
+	}
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Settings{Settings: g.settings()}}
+}
+
+func (g *tenantGrain) updateConfig(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_UpdateConfig) {
+	g.decideConfig(c, h, op.UpdateConfig, false)
+}
+
+func (g *tenantGrain) decideConfig(c grain.Call, h *nodev1.Header, r *granaryv1.UpdateTenantConfigRequest, verified bool) {
+	config := wire.ConfigOf(r.GetDefaultConfig())
+	err := g.checkConfig(config)
+	var events []kb.Event
+	if err == nil {
+		events, err = g.tenant.Configure(r.GetEtag(), config)
+	}
+	if (err != nil || r.GetValidateOnly()) && g.deferUntilVerified(c, verified, func() { g.decideConfig(c, h, r, true) }) {
+		return
+	}
+	switch {
+	case err != nil:
+		g.answer(c, errorReply(err))
+	case r.GetValidateOnly():
+		g.answer(c, g.tenantReply())
+	default:
+		g.configure(c, h, events)
+	}
+}
+
+// checkConfig validates default settings, alone and merged with the built-in ones.
+func (g *tenantGrain) checkConfig(config kb.Config) error {
+	if err := config.Validate(g.cfg.Models.Offers); err != nil {
+		return err
+	}
+	return kb.Resolve(g.cfg.Models.BuiltInConfig(), config, kb.Config{}, kb.Config{}).ValidateEffective()
+}
+
+// configure commits new settings and publishes them before it replies.
+func (g *tenantGrain) configure(c grain.Call, h *nodev1.Header, events []kb.Event) {
+	var settings *nodev1.TenantSettings // as of this change
+	reply := func() *nodev1.TenantReply {
+		settings = g.settings()
+		return g.tenantReply()
+	}
+	g.record(c, h, events, reply, func(then func()) { g.publish(settings, then) })
+}
+
+// publishTimeout bounds how long a change of the settings waits for the knowledge bases.
+const publishTimeout = 3 * time.Second
+
+// publish sends the settings to the subscribers and then calls then, so a client that changed a setting
+// finds it applied. An unreachable knowledge base refreshes its settings within a minute.
+func (g *tenantGrain) publish(s *nodev1.TenantSettings, then func()) {
+	ids := slices.Clone(g.subscribers)
+	go func() {
+		defer then()
+		ctx, cancel := context.WithTimeout(context.Background(), publishTimeout)
+		defer cancel()
+		for _, id := range ids {
+			m := &nodev1.KnowledgeBaseCall{Header: grain.InternalHeader(g.ID().Tenant),
+				Operation: &nodev1.KnowledgeBaseCall_TenantChanged{TenantChanged: s}}
+			if _, err := g.cfg.Asker.Ask(ctx, grain.KindKB, g.ID().Tenant, id, m); err != nil {
+				g.Log().Warn("sending tenant settings to a knowledge base failed", "kb", id, "error", err)
+			}
+		}
+	}()
+}
+
+// publishSettings publishes the current settings.
+func (g *tenantGrain) publishSettings(then func()) { g.publish(g.settings(), then) }
+
+func (g *tenantGrain) settings() *nodev1.TenantSettings {
+	return &nodev1.TenantSettings{Version: g.tenant.ConfigVersion(), Revision: g.tenant.Revision(), DefaultConfig: wire.ConfigProto(g.tenant.Config()),
+		Limits: wire.LimitsProto(g.limits()), State: granaryv1.TenantState(g.tenant.State()), Webhooks: g.webhookFilters()}
+}
+
+func (g *tenantGrain) tenantReply() *nodev1.TenantReply {
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: g.tenantProto()}}
+}
+
+// tenantProto returns the users' view of the tenant.
+func (g *tenantGrain) tenantProto() *granaryv1.Tenant {
+	t := g.tenant
+	out := &granaryv1.Tenant{Name: "tenants/" + t.ID(), Tier: string(t.Tier()), Limits: wire.LimitsProto(g.limits()),
+		DefaultConfig: wire.ConfigProto(t.Config()), ConfigVersion: t.ConfigVersion(), Etag: t.Etag(),
+		State: granaryv1.TenantState(t.State()), DisplayName: t.Spec().DisplayName}
+	if o := t.Spec().Overrides; o != (kb.Limits{}) {
+		out.LimitOverrides = wire.LimitsProto(o)
+	}
+	return out
+}
+
+// limits returns the effective limits. Large documents wait for the end of a rolling upgrade, because the
+// previous release cannot read them.
+func (g *tenantGrain) limits() kb.Limits {
+	l := g.tenant.Limits()
+	if !g.cfg.Upgraded() {
+		l.FileBytes = min(l.FileBytes, kb.UsualFileBytes)
+	}
+	return l
+}

@@ -1,0 +1,155 @@
+package webhook
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+	"time"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// messageID returns the webhook-id of an event, which is the same on every attempt and node. The UID of
+// the knowledge base makes it globally unique.
+func messageID(uid, suffix string) string {
+	return "msg_" + strings.ReplaceAll(uid, "-", "") + "_" + suffix
+}
+
+// A payload is an event in the form that webhooks receive.
+type payload struct {
+	at      eventRef
+	id      string
+	subject string // resource name of the document or knowledge base
+	payloadBody
+}
+
+// An eventRef locates an event in the journal of a knowledge base or, for tenantFeed, of the tenant.
+type eventRef struct {
+	feed string
+	seq  int64
+}
+
+// tenantFeed names the tenant's own journal. It cannot collide with a knowledge base ID, which starts with
+// a letter.
+const tenantFeed = "-"
+
+// payloadBody is the JSON body of a delivery, as documented in docs/guides/webhooks.md.
+type payloadBody struct {
+	Type      string      `json:"type"`
+	Timestamp time.Time   `json:"timestamp"`
+	Data      payloadData `json:"data"`
+}
+
+type payloadData struct {
+	Tenant        string         `json:"tenant"`
+	KnowledgeBase string         `json:"knowledgeBase"`
+	Revision      int64          `json:"revision,omitempty"`
+	Document      string         `json:"document,omitempty"`
+	Version       int64          `json:"version,omitempty"`
+	DisplayName   string         `json:"displayName,omitempty"`
+	Origin        string         `json:"origin,omitempty"`
+	Metadata      map[string]any `json:"metadata,omitempty"`
+	Chunks        *int64         `json:"chunks,omitempty"`
+	Reason        string         `json:"reason,omitempty"`
+	Error         *payloadError  `json:"error,omitempty"`
+}
+
+type payloadError struct {
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
+}
+
+func (p *payload) encode() []byte {
+	b, err := json.Marshal(p.payloadBody)
+	if err != nil { // unreachable: every field has a JSON form
+		return nil
+	}
+	return b
+}
+
+// newPayload returns the payload of a knowledge base's event, or nil if the event type is not delivered. d
+// is the current state of the event's document, or nil if it was deleted.
+func newPayload(tenant, id, uid string, e *granaryv1.Event, d *granaryv1.Document) *payload {
+	typ := kb.WebhookEventType(e.GetType())
+	if typ == "" {
+		return nil
+	}
+	details := e.GetDetails()
+	p := &payload{at: eventRef{id, e.GetRevision()}, id: messageID(uid, strconv.FormatInt(e.GetRevision(), 10)), subject: wire.KBName(id),
+		payloadBody: payloadBody{Type: typ, Timestamp: e.GetTime().AsTime(), Data: payloadData{Tenant: tenant, KnowledgeBase: wire.KBName(id),
+			Revision: e.GetRevision(), Document: e.GetDocument(), Version: e.GetVersion(), DisplayName: details["display_name"], Origin: details["origin"],
+			Reason: details["reason"]}}}
+	if e.GetDocument() != "" {
+		p.subject = e.GetDocument()
+	}
+	if d != nil {
+		p.Data.DisplayName, p.Data.Origin, p.Data.Metadata = d.GetDisplayName(), d.GetOrigin(), metadataJSON(d)
+		if p.Data.Version == 0 {
+			p.Data.Version = d.GetVersion()
+		}
+	}
+	if err := e.GetError(); err != nil {
+		p.Data.Error = &payloadError{err.GetReason(), err.GetMessage()}
+	}
+	if typ == kb.EventDocumentReady {
+		n := int64(d.GetChunkCount())
+		if chunks, err := strconv.ParseInt(details["chunks"], 10, 64); err == nil {
+			n = chunks
+		}
+		p.Data.Chunks = &n
+	}
+	return p
+}
+
+// newTenantPayload returns the payload of a tenant's event, or nil if the event type is not delivered.
+func newTenantPayload(tenant string, e journal.Event) *payload {
+	typ := kb.WebhookEventType(e.Type)
+	ev, err := kb.DecodeEvent(e.Type, e.Data)
+	gone, ok := ev.(*kb.KBUnregistered)
+	if typ == "" || err != nil || !ok {
+		return nil
+	}
+	return &payload{at: eventRef{tenantFeed, e.Seq}, id: messageID(gone.UID, "deleted"), subject: wire.KBName(gone.ID),
+		payloadBody: payloadBody{Type: typ, Timestamp: e.Time, Data: payloadData{Tenant: tenant, KnowledgeBase: wire.KBName(gone.ID)}}}
+}
+
+// samplePayload returns a test payload of an event type, with example data.
+func samplePayload(tenant, typ, id string, now time.Time) *payload {
+	data := payloadData{Tenant: tenant, KnowledgeBase: wire.KBName("example"), Revision: 42}
+	subject := data.KnowledgeBase
+	if strings.HasPrefix(typ, "document.") {
+		data.Document, data.Version, data.DisplayName, data.Origin = wire.DocumentName("example", "example.md"), 1, "example.md", "docs/example.md"
+		data.Metadata = map[string]any{"team": "search", "year": 2027}
+		subject = data.Document
+	}
+	switch typ {
+	case kb.EventDocumentReady:
+		n := int64(3)
+		data.Chunks = &n
+	case kb.EventDocumentFailed:
+		data.Error = &payloadError{"MALFORMED", "the document is damaged"}
+	case kb.EventKBDeleted:
+		data.Revision = 0
+	}
+	return &payload{id: "msg_test_" + id, subject: subject, payloadBody: payloadBody{Type: typ, Timestamp: now, Data: data}}
+}
+
+// metadataJSON returns a document's metadata as JSON values.
+func metadataJSON(d *granaryv1.Document) map[string]any {
+	out := make(map[string]any, len(d.GetMetadata()))
+	for key, text := range d.GetMetadata() {
+		out[key] = text
+	}
+	for key, value := range d.GetTypedMetadata() {
+		switch v := value.GetValue().(type) {
+		case *granaryv1.MetadataValue_Number:
+			out[key] = v.Number
+		case *granaryv1.MetadataValue_Boolean:
+			out[key] = v.Boolean
+		}
+	}
+	return out
+}
