@@ -10,18 +10,18 @@ import (
 
 const (
 	accessTag = "granary audit access 1\x00"
-	// maxAccessField bounds what a record that is read may claim of a field.
+	// maxAccessField is the longest field length that ParseAccess accepts.
 	maxAccessField = 1 << 12
 )
 
-// texts are the fields that are text, in the order they are encoded.
+// texts returns the string fields in encoding order.
 func (a *Access) texts() [12]*string {
 	return [...]*string{&a.Tenant, &a.Stream, &a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method, &a.Resource,
 		&a.Remote, &a.RequestID, &a.Code, &a.Reason}
 }
 
-// AppendAccess appends all of a but its hash: one encoding for each record, which is
-// what is hashed and what lies in a node's log.
+// AppendAccess appends the canonical encoding of a, without its hash. The same bytes are hashed
+// and written to the node's local audit log.
 func AppendAccess(b []byte, a Access) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(a.Seq))
 	b = binary.BigEndian.AppendUint64(b, uint64(a.Time.UnixMicro()))
@@ -33,7 +33,7 @@ func AppendAccess(b []byte, a Access) []byte {
 	return b
 }
 
-// ParseAccess reads what AppendAccess wrote, and nothing else. Errors are ErrCorrupt.
+// ParseAccess decodes the output of AppendAccess. Any other input fails with ErrCorrupt.
 func ParseAccess(b []byte) (Access, error) {
 	var a Access
 	number := func() int64 {
@@ -66,8 +66,8 @@ func ParseAccess(b []byte) (Access, error) {
 	return a, nil
 }
 
-// LinkAccess gives the hash of a after the record whose hash is prev; an empty prev
-// begins a chain.
+// LinkAccess returns the chain hash of a, given the hash of the previous record. An empty prev
+// starts a chain.
 func LinkAccess(prev []byte, a Access) []byte {
 	b := make([]byte, 0, 512)
 	b = append(b, accessTag...)
@@ -76,7 +76,7 @@ func LinkAccess(prev []byte, a Access) []byte {
 	return sum[:]
 }
 
-// FollowAccess checks the next record of a stream, as [Chain.Follow] does an event.
+// FollowAccess verifies the next record of a stream, as [Chain.Follow] does for an event.
 func (c *Chain) FollowAccess(a Access) error {
 	if a.Seq != c.Seq+1 {
 		return fmt.Errorf("%w: record %d of stream %s follows record %d", ErrChain, a.Seq, a.Stream, c.Seq)

@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// BlobInfo tells what a stored blob is.
+// BlobInfo describes a stored blob.
 type BlobInfo struct {
 	ID     string // UUID, assigned by the store
 	Size   int64  // bytes
@@ -22,18 +22,16 @@ type BlobWriter interface {
 	Abort()
 }
 
-// BlobStore keeps the sources of documents, streamed, never held in memory whole.
-// A blob is unclaimed until a [Batch] names it in ClaimBlobs; unclaimed blobs
-// are collected when they are older than a day.
+// BlobStore stores document sources. Blobs are streamed, never fully buffered. A blob is unclaimed
+// until a [Batch] lists it in ClaimBlobs; unclaimed blobs are garbage-collected after a day.
 type BlobStore interface {
 	CreateBlob(ctx context.Context, tenant string) (BlobWriter, error)
-	// OpenBlob reads a committed blob of the tenant; ErrNotFound else.
+	// OpenBlob opens a committed blob of the tenant, or returns ErrNotFound.
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, BlobInfo, error)
-	// DeleteBlob removes it; unknown ids are no error.
+	// DeleteBlob deletes a blob. Unknown ids are ignored.
 	DeleteBlob(ctx context.Context, tenant, id string) error
-	// ClaimedBlobs lists up to limit blobs that belong to the grain, in the order of
-	// their ids, those after the id given; of an identity with a tenant only, the
-	// tenant's blobs that nobody has claimed.
+	// ClaimedBlobs lists up to limit blobs claimed by the grain, ordered by id, starting after the
+	// given id. For an identity with only a tenant, it lists the tenant's unclaimed blobs.
 	ClaimedBlobs(ctx context.Context, id Identity, after string, limit int) ([]string, error)
 }
 
@@ -64,7 +62,7 @@ type Chunk struct {
 	Language string
 	Kind     uint8
 	Hash     string // SHA-256 in hex of the text that is embedded: the checkpoint key
-	Model    string // embedding model id its vectors were made with, "" when none yet
+	Model    string // id of the embedding model; "" until embedded
 }
 
 // ChunkRef names one chunk of an attempt.
@@ -78,20 +76,19 @@ type Vectors struct {
 	Hash   string
 	Space  uint8
 	Data   [][]float32
-	Sealed []byte // in place of Data, between a layer that encrypts and the store below it
+	Sealed []byte // replaces Data between the encryption layer and the underlying store
 }
 
-// ChunkStore keeps chunks and vectors. Vectors are keyed by (scope, model,
-// chunk hash): they are the embedding checkpoint, shared by all attempts of a
-// knowledge base, so that a crash or a new version repeats no finished chunk.
+// ChunkStore stores chunks and vectors. Vectors are keyed by (scope, model, chunk hash) and shared
+// by all attempts of a knowledge base. They act as the embedding checkpoint: no chunk is embedded
+// twice after a crash or for a new version.
 type ChunkStore interface {
-	// PutChunks writes all chunks of an attempt, replacing what that attempt had.
-	// f is the fence of the knowledge base: ErrFenced when it is stale, and then
-	// no row is left.
+	// PutChunks replaces all chunks of an attempt. f is the knowledge base's fence. If it is
+	// stale, PutChunks returns ErrFenced and leaves no rows.
 	PutChunks(ctx context.Context, f Fence, a Attempt, chunks []Chunk) error
 	// Chunks reads an attempt's chunks with Ordinal > after, in order, up to limit.
 	Chunks(ctx context.Context, s Scope, attempt string, after, limit int) ([]Chunk, error)
-	// ChunksByRef reads the chunks named, in the order asked; unknown ones are left out of the map.
+	// ChunksByRef reads the referenced chunks. Unknown references are omitted from the map.
 	ChunksByRef(ctx context.Context, s Scope, refs []ChunkRef) (map[ChunkRef]Chunk, error)
 	// CountChunks counts an attempt's chunks, and those of them whose hash has vectors under model.
 	CountChunks(ctx context.Context, s Scope, attempt, model string) (chunks, embedded int, err error)
@@ -100,19 +97,19 @@ type ChunkStore interface {
 	PutVectors(ctx context.Context, f Fence, s Scope, model string, v []Vectors) error
 	// VectorsByHash returns the vectors known for these hashes.
 	VectorsByHash(ctx context.Context, s Scope, model string, hashes []string) (map[string]Vectors, error)
-	// DeleteVectors removes all vectors of a model, also of chunks that are there, and tells
-	// how many. Fenced as PutVectors.
+	// DeleteVectors deletes all vectors of a model, including those of existing chunks, and
+	// returns their number. It is fenced like PutVectors.
 	DeleteVectors(ctx context.Context, f Fence, s Scope, model string) (int, error)
 	// DeleteAttempts removes the chunks of these attempts and the vectors that
 	// no remaining chunk of the scope refers to. Returns the number of chunks removed.
 	DeleteAttempts(ctx context.Context, s Scope, attempts []string) (int, error)
-	// DeleteScope removes every chunk and vector of the scope. It first waits for
-	// writes of an earlier owner that have begun, so that none comes after it.
+	// DeleteScope deletes every chunk and vector of the scope. It first waits for in-flight writes
+	// of a previous owner, so that none commits afterwards.
 	DeleteScope(ctx context.Context, s Scope) (chunks, vectors int, err error)
-	// CountAttempts counts the chunks that DeleteAttempts of these would remove, and
-	// the vectors; of the whole scope when attempts is nil.
+	// CountAttempts counts the chunks and vectors that DeleteAttempts would delete. A nil attempts
+	// counts the whole scope.
 	CountAttempts(ctx context.Context, s Scope, attempts []string) (chunks, vectors int, err error)
-	// AttemptsOf lists the attempts that have chunk rows in the scope, for
-	// collection. It waits for writes under way as DeleteScope does.
+	// AttemptsOf lists the attempts that have chunks in the scope, for garbage collection. Like
+	// DeleteScope, it waits for in-flight writes.
 	AttemptsOf(ctx context.Context, s Scope) ([]Attempt, error)
 }

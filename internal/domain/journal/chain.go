@@ -7,16 +7,15 @@ import (
 	"fmt"
 )
 
-// A journal is a hash chain: each event's hash covers the hash of the event before
-// it and all that the event says. Who changes, removes, inserts or reorders events
-// must compute all hashes again up to the head, and then differs from every
-// checkpoint that was signed meanwhile.
+// A journal is a hash chain: each event's hash covers the previous hash and the whole event.
+// Modifying, removing, inserting or reordering events requires recomputing every hash up to the
+// head, which then contradicts every checkpoint signed since.
 //
-// The chain begins with the first event that has a hash: journals written before
-// there were any go on from there. After an erasure it goes on too: the hash of the
-// last erased event stays in the owner row ([Owner.Anchor]).
+// The chain starts at the first event that has a hash, so journals written before hashing was
+// introduced remain valid. The chain also continues after an erasure: the hash of the last erased
+// event stays in the owner row ([Owner.Anchor]).
 
-// ErrChain is a link of a chain that does not hold. It is an [ErrCorrupt].
+// ErrChain reports a broken link in a hash chain. It wraps [ErrCorrupt].
 var ErrChain = fmt.Errorf("%w: the hash chain is broken", ErrCorrupt)
 
 // HashSize is the length of a link in bytes.
@@ -24,14 +23,14 @@ const HashSize = sha256.Size
 
 const eventTag = "granary journal event 1\x00"
 
-// Link gives the hash of e in the journal of id after the event whose hash is prev;
-// an empty prev begins a chain. Data enters as its own hash, so that a chain can be
-// checked by who may not read the data, and after the data is gone.
+// Link returns the chain hash of e in the journal of id, given the hash of the previous event. An
+// empty prev starts a chain. Data is included by its hash, so a chain can be verified without
+// access to the data, and after the data is deleted.
 func Link(prev []byte, id Identity, e Event) []byte {
 	return LinkData(prev, id, e, DataHash(e.Data))
 }
 
-// DataHash is by what an event's data enters its link.
+// DataHash returns the hash that represents an event's data in its link.
 func DataHash(data []byte) []byte {
 	sum := sha256.Sum256(data)
 	return sum[:]
@@ -56,20 +55,19 @@ func LinkData(prev []byte, id Identity, e Event, data []byte) []byte {
 	return sum[:]
 }
 
-// AppendField appends a field with its length before it, so that no two lists of
-// fields have the same bytes.
+// AppendField appends a length-prefixed field, which makes a sequence of fields unambiguous.
 func AppendField[T ~string | ~[]byte](b []byte, field T) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(field)))
 	return append(b, field...)
 }
 
-// Chain follows a journal as it is read. The zero value stands before its first event.
+// Chain verifies a journal while it is read. The zero value precedes the first event.
 type Chain struct {
 	Seq  int64
-	Hash []byte // of the event at Seq; empty: the chain has not begun
+	Hash []byte // hash of the event at Seq; empty before the chain starts
 }
 
-// Follow checks the next event.
+// Follow verifies the next event and advances the chain.
 func (c *Chain) Follow(id Identity, e Event) error {
 	if c.Seq > 0 && e.Seq != c.Seq+1 {
 		return fmt.Errorf("%w: event %d of %s follows event %d", ErrChain, e.Seq, id, c.Seq)

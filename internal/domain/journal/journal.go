@@ -1,12 +1,12 @@
-// Package journal is the vocabulary of durable state: one gapless, fenced
-// sequence of events per grain, with its snapshots, idempotency records and
-// wake-ups, and the bulk data (blobs, chunks, vectors) its events speak of.
-// The grains consume these ports; the adapters below storage/ implement them
-// and pass the conformance suite storage/storagetest. Standard library only.
+// Package journal defines the storage interfaces for durable state: one gapless, fenced sequence
+// of events per grain, with its snapshots, idempotency records and wake-ups, and the bulk data
+// (blobs, chunks, vectors) that events refer to. Grains use these interfaces. The adapters in
+// storage/ implement them and pass the conformance suite storage/storagetest. The package imports
+// only the standard library.
 //
-// Authority: the owner row (kind, tenant, id, epoch, activation, node, head).
-// Only the holder of the current (epoch, activation) can append, and an append
-// moves head from exactly the value the holder knows.
+// The source of truth for ownership is the owner row (kind, tenant, id, epoch, activation, node,
+// head). Only the holder of the current (epoch, activation) can append, and an append succeeds
+// only if head has the value that the holder expects.
 //
 // Invariants (ids as in ARCHITECTURE.md):
 //
@@ -27,26 +27,26 @@ import (
 
 // Errors every implementation of [Store] reports with errors.Is.
 var (
-	// ErrFenced: another activation owns the grain, or head moved. The holder
-	// must stop itself and its children and answer nothing.
+	// ErrFenced means that another activation owns the grain, or that the head moved. The caller
+	// must stop itself and its children without replying.
 	ErrFenced = errors.New("journal: fenced: another activation owns this grain")
-	// ErrInDoubt: the commit may or may not have happened. Neither OK nor
-	// failed may be answered before the journal has been read again.
+	// ErrInDoubt means that the commit may or may not have happened. The caller must re-read the
+	// journal before it reports success or failure.
 	ErrInDoubt = errors.New("journal: outcome of the commit is in doubt")
-	// ErrUnavailable: nothing was written; the store cannot be reached or is closed.
+	// ErrUnavailable means that the store is unreachable or closed. Nothing was written.
 	ErrUnavailable = errors.New("journal: store unavailable")
-	// ErrFull: nothing was written, since the disk is full. It is an ErrUnavailable too.
+	// ErrFull means that the disk is full. Nothing was written. It wraps ErrUnavailable.
 	ErrFull = fmt.Errorf("%w: the disk is full", ErrUnavailable)
-	// ErrNotFound: the blob, chunk or snapshot asked for does not exist.
+	// ErrNotFound means that the requested blob, chunk or snapshot does not exist.
 	ErrNotFound = errors.New("journal: not found")
-	// ErrLocked: a second process holds the data folder.
+	// ErrLocked means that another process holds the data directory.
 	ErrLocked = errors.New("journal: data directory is in use by another process")
-	// ErrNotPlaced: the store's view is not the one the claim names, or places
-	// the grain on another node. Nothing was changed; look at the view again.
+	// ErrNotPlaced means that the store's cluster view differs from the claim's, or places the
+	// grain on another node. Nothing was changed; the caller should refresh its view.
 	ErrNotPlaced = errors.New("journal: the grain is placed on another node, or the cluster view is stale")
 	// ErrHeld is wrapped by [HeldError].
 	ErrHeld = errors.New("journal: the previous owner may still serve reads")
-	// ErrCorrupt: stored bytes do not match their checksum.
+	// ErrCorrupt means that stored bytes do not match their checksum.
 	ErrCorrupt = errors.New("journal: stored data is corrupt")
 )
 
@@ -57,31 +57,30 @@ type Identity struct {
 	ID     string
 }
 
-// String gives kind/tenant/id, for logs.
+// String returns kind/tenant/id, for logs.
 func (i Identity) String() string { return i.Kind + "/" + i.Tenant + "/" + i.ID }
 
-// HeldError says for how long an acquisition must wait, unless the last owner
-// releases the grain, leaves or is given up before.
+// HeldError reports how long an acquisition must wait for the previous owner's lease. The wait
+// ends early if that owner releases the grain, leaves the cluster or is evicted.
 type HeldError struct {
 	By         string        // the node, as in [Fence]
 	RetryAfter time.Duration // at most one lease
 }
 
-// Error names the holder and the time.
+// Error implements error.
 func (e *HeldError) Error() string { return ErrHeld.Error() + ": " + e.By }
 
-// Unwrap gives [ErrHeld].
+// Unwrap returns [ErrHeld].
 func (e *HeldError) Unwrap() error { return ErrHeld }
 
-// Claim is by what right a node takes a grain over. A store that keeps a view
-// of the cluster grants it only if that view is the claim's.
+// Claim is a node's justification for taking over a grain. A store that keeps the cluster view
+// grants it only if the claim refers to the current view.
 type Claim struct {
-	Node string // name#boot; of a node that is alone, its name
-	// View is the version of the view that places the grain on the node; 0 for
-	// a node that is alone and keeps none.
+	Node string // name#boot; only the name in single-node mode
+	// View is the version of the cluster view that places the grain on the node; 0 in single-node mode.
 	View int64
-	// Since is the first of the views up to View that all place it there, as the
-	// node has seen them, and SinceTime when it was committed, by the store's clock.
+	// Since is the earliest view from which the node has seen the grain placed on it continuously,
+	// up to View. SinceTime is when that view was committed, by the store's clock.
 	Since     int64
 	SinceTime time.Time
 }
@@ -94,20 +93,21 @@ type Fence struct {
 	Node       string // the node that holds it, for operators
 }
 
-// Owner is the owner row as an operator or a taking-over node sees it.
+// Owner is a grain's owner row, as read by operators and by a node that takes over.
 type Owner struct {
 	Fence
 	Head     int64     // sequence number of the last event, 0 = none
-	Released bool      // the holder gave it up
+	Released bool      // the holder released the grain
 	Since    time.Time // when it was acquired
-	// Hash is that of the event at Head as it was appended, byte for byte; empty if
-	// that event has none. It stays when the event is erased.
+	// Hash is the hash of the event at Head, exactly as appended, or empty if that event has none.
+	// It is kept when the event is erased.
 	Hash []byte
-	// Events up to Erased are erased; Anchor is the hash of the last of them, from
-	// which the chain goes on.
+	// Events up to Erased have been erased. Anchor is the hash of the last erased event, from
+	// which the chain continues.
 	Erased int64
 	Anchor []byte
-	// Former: events up to there were of a former tenant of the name (see Store.EndTenant).
+	// Former is the last sequence number that belongs to a previous tenant with the same name (see
+	// Store.EndTenant).
 	Former int64
 }
 
@@ -116,13 +116,13 @@ type Event struct {
 	Seq       int64     // 1, 2, 3 … without gaps
 	Time      time.Time // when it was decided, UTC
 	Type      string    // stable name of the event, e.g. "document.added"
-	Data      []byte    // encoded by the domain; opaque here
+	Data      []byte    // encoded by the domain; opaque to the store
 	Principal string    // who caused it; "system" for the grain itself
 	RequestID string    // request that caused it, "" when none
 	Remote    string    // address of the client that caused it, "" for the grain itself
-	// Hash is the event's link in the journal's chain, see [Link]: 32 bytes. It is made
-	// of plaintext: a store that seals the data must seal it too, in Snapshot and Owner as
-	// well. What a store is given it keeps as it is.
+	// Hash is the event's 32-byte link in the hash chain; see [Link]. It is derived from
+	// plaintext, so a store that encrypts Data must also encrypt the hash, here and in Snapshot
+	// and Owner. A store returns the hash exactly as it was given.
 	Hash []byte
 }
 
@@ -137,12 +137,12 @@ type IdempotencyKey struct {
 // transaction as the events it caused.
 type Idempotency struct {
 	IdempotencyKey
-	RequestHash string // SHA-256 in hex of the request; a different one under the same key is a misuse
+	RequestHash string // hex SHA-256 of the request; reusing the key for a different request is an error
 	Response    []byte
 	Expires     time.Time
 }
 
-// Wakeup makes unfinished work findable without the grain being active.
+// Wakeup is a durable timer. It lets pending work be found while the grain is inactive.
 type Wakeup struct {
 	Key string    // unique inside the grain, e.g. a document id
 	Due time.Time // when the owner should act at the latest
@@ -154,37 +154,36 @@ type DueWakeup struct {
 	Wakeup
 }
 
-// Batch is what one commit writes. All of it or nothing.
+// Batch is the set of writes that one commit applies atomically.
 type Batch struct {
-	Head         int64         // the head the holder knows; the commit moves it by len(Events)
+	Head         int64         // the expected head; the commit advances it by len(Events)
 	Events       []Event       // Seq must be Head+1 … Head+len(Events)
-	Idempotency  []Idempotency // recorded with the events; the holder looks keys up before it decides, an expired record is replaced
-	SetWakeups   []Wakeup      // inserted or moved
-	ClearWakeups []string      // keys removed; unknown keys are no error
+	Idempotency  []Idempotency // the holder checks keys before deciding; an expired record is replaced
+	SetWakeups   []Wakeup      // inserted or rescheduled
+	ClearWakeups []string      // keys to delete; unknown keys are ignored
 	ClaimBlobs   []string      // blob ids that now belong to this grain (see BlobStore)
 
 	SetDeadLetters   []DeadLetter // inserted or replaced
-	ClearDeadLetters []string     // keys removed; unknown keys are no error
+	ClearDeadLetters []string     // keys to delete; unknown keys are ignored
 
 	SetCounters   []Counter // inserted or replaced
-	ClearCounters []string  // names removed; unknown names are no error
+	ClearCounters []string  // names to delete; unknown names are ignored
 
-	SetFiles  []File   // of a tenant's grain: inserted or replaced
-	DropFiles []string // ids removed; unknown ids are no error
+	SetFiles  []File   // inserted or replaced; tenant grains only
+	DropFiles []string // ids to delete; unknown ids are ignored
 
-	Usage []DayUsage // added to the sums of the tenant; each day once
+	Usage []DayUsage // added to the tenant's totals; at most one entry per day
 
-	AddReceipts  []Receipt // one whose name is there stays as it is
-	DropReceipts bool      // those the tenant keeps go, those for operators stay
+	AddReceipts  []Receipt // an existing receipt with the same name is kept
+	DropReceipts bool      // deletes the tenant's receipts, but not those kept for operators
 }
 
-// DeadLetter is work that was given up, kept where an operator finds it without
-// the grain being active.
+// DeadLetter is abandoned work, stored where an operator can find it while the grain is inactive.
 type DeadLetter struct {
 	Key    string    // unique inside the grain, e.g. a document id
-	Name   string    // what a person calls it, e.g. the document's name
+	Name   string    // display name, e.g. of the document
 	Reason string    // stable reason, e.g. "QUARANTINED"
-	Since  time.Time // when it was given up
+	Since  time.Time // when the work was abandoned
 }
 
 // DeadLetterRow is a dead letter together with its grain.
@@ -197,26 +196,25 @@ type DeadLetterRow struct {
 type Snapshot struct {
 	Seq   int64
 	State []byte // encoded by the domain
-	Hash  []byte // of the event at Seq, from which the chain is followed; empty if it has none
-	// Blank says, to a store that encrypts, that the state tells nothing of the
-	// tenant: it stays readable when the tenant's keys are destroyed, so that a grain
-	// can go on erasing itself and its name can be used again. It is not stored.
+	Hash  []byte // hash of the event at Seq, where chain verification resumes; may be empty
+	// Blank tells an encrypting store that the state contains no tenant data. Such a snapshot
+	// stays readable after the tenant's keys are destroyed, so the grain can finish its erasure
+	// and its name can be reused. The flag is not stored.
 	Blank bool
 }
 
-// Store keeps the journals.
-// Implementations are safe for concurrent use. A context that ends before the
-// commit started yields its error and nothing is written; a commit that has
-// started runs to its end on a context of its own.
+// Store stores the journals. Implementations are safe for concurrent use. If the context ends
+// before a commit starts, its error is returned and nothing is written. A started commit runs to
+// completion on its own context.
 type Store interface {
-	// Acquire takes the grain over: epoch+1 and a new activation. It creates
-	// the owner row of a grain never seen. Returns the head to replay to.
-	// ErrNotPlaced or a *HeldError when the view does not allow it (now).
+	// Acquire takes over the grain with epoch+1 and a new activation, creating the owner row if
+	// needed. It returns the head to replay to. It fails with ErrNotPlaced or a *HeldError if the
+	// cluster view does not allow the takeover, or not yet.
 	Acquire(ctx context.Context, id Identity, c Claim) (Fence, int64, error)
-	// Verify tells whether f is still the current fence; ErrFenced when not.
-	// What it says was true at a moment after the call began.
+	// Verify returns ErrFenced unless f is the current fence. The result was true at some point
+	// after the call began.
 	Verify(ctx context.Context, f Fence) error
-	// Release gives the grain up; a stale fence is no error.
+	// Release gives up ownership of the grain. A stale fence is ignored.
 	Release(ctx context.Context, f Fence) error
 	// Owner reads the owner row; ErrNotFound when the grain was never activated.
 	Owner(ctx context.Context, id Identity) (Owner, error)
@@ -225,9 +223,9 @@ type Store interface {
 	Append(ctx context.Context, f Fence, b Batch) error
 	// Events reads up to limit events with Seq > after, in order.
 	Events(ctx context.Context, id Identity, after int64, limit int) ([]Event, error)
-	// FindIdempotency looks a key up under f, in one snapshot with the check that
-	// f is current; ErrFenced when it is not: a stale owner must not acknowledge
-	// what its successor wrote. ok is false when the key is unknown or expired.
+	// FindIdempotency looks up a key and checks in the same database snapshot that f is current.
+	// Otherwise it returns ErrFenced, because a stale owner must not acknowledge its successor's
+	// writes. ok is false if the key is unknown or expired.
 	FindIdempotency(ctx context.Context, f Fence, key IdempotencyKey) (rec Idempotency, ok bool, err error)
 	// SaveSnapshot stores s under the fence, replacing an older one; one that is
 	// older than what is stored is ignored. ErrFenced when the fence is stale.
@@ -239,23 +237,22 @@ type Store interface {
 	SaveIndex(ctx context.Context, f Fence, data []byte) error
 	// LoadIndex returns the stored search index; ErrNotFound when none.
 	LoadIndex(ctx context.Context, id Identity) ([]byte, error)
-	// SaveIndexFrom is SaveIndex of size bytes that are read as they are written.
+	// SaveIndexFrom is like SaveIndex, but streams size bytes from r.
 	SaveIndexFrom(ctx context.Context, f Fence, r io.Reader, size int64) error
-	// OpenIndex is LoadIndex with a few megabytes in memory at a time. Reading fails with
-	// ErrCorrupt, at the end at the latest, if the index is damaged or was replaced meanwhile.
+	// OpenIndex is like LoadIndex, but streams the index with a buffer of a few megabytes. If the
+	// index is damaged or replaced during the read, the reader fails with ErrCorrupt, at the
+	// latest at the end.
 	OpenIndex(ctx context.Context, id Identity) (io.ReadCloser, error)
 	// DueWakeups lists up to limit wake-ups due at now, the most overdue first.
 	DueWakeups(ctx context.Context, now time.Time, limit int) ([]DueWakeup, error)
-	// Erase removes everything of the grain but its owner row and its head
-	// (so that epochs and sequence numbers never start again): events,
-	// snapshots but one at the head, the index, idempotency records, wake-ups
-	// but [WakeErasing], dead letters. Fenced.
+	// Erase deletes the grain's events, snapshots (except one at the head), index, idempotency
+	// records, wake-ups (except [WakeErasing]) and dead letters. It keeps the owner row and its
+	// head, so epochs and sequence numbers never restart. It is fenced.
 	Erase(ctx context.Context, f Fence) error
-	// EndTenant notes of every owner row of f's tenant that all there is up to its head
-	// ([Owner.Former]) is of a tenant whose name others may have from now on. Fenced by f;
-	// to be repeated when it fails.
+	// EndTenant sets [Owner.Former] to the head in every owner row of f's tenant, so that the
+	// tenant name can be reused. It is fenced by f, and must be retried on failure.
 	EndTenant(ctx context.Context, f Fence) error
-	// DeadLetters lists up to limit dead letters of all grains in the order of
-	// (tenant, kind, id, key), those after the row given; the zero row starts.
+	// DeadLetters lists up to limit dead letters of all grains, ordered by (tenant, kind, id,
+	// key), starting after the given row. The zero row starts at the beginning.
 	DeadLetters(ctx context.Context, after DeadLetterRow, limit int) ([]DeadLetterRow, error)
 }

@@ -7,33 +7,32 @@ import (
 	"time"
 )
 
-// ErrKeysChanged says that a record of keys is not at the version its writer knows.
+// ErrKeysChanged means that a key record is not at the version that the writer expected.
 var ErrKeysChanged = errors.New("journal: the keys were modified concurrently")
 
-// These name records that belong to no tenant: the store's own keys, the master key
-// where a key service wraps it, and, with a name behind SecretKeys, what servers keep
-// secret. No tenant's name is like them.
+// Names of key records that belong to no tenant: the store's own keys, the master key when a KMS
+// wraps it, and server secrets (SecretKeys followed by a name). None is a valid tenant name.
 const (
 	StoreKeys  = "#store"
 	MasterKeys = "#master"
 	SecretKeys = "#secret:"
 )
 
-// KeyRecord is what the store keeps of a tenant's keys. It never holds a key in plain.
+// KeyRecord is the stored form of a tenant's encryption keys. It never contains a plaintext key.
 type KeyRecord struct {
-	Tenant  string    // or one of the names above
-	Version int64     // 1, 2, 3 …; goes on after a destruction
-	Wrapped []byte    // keys under the master key, opaque here; empty: destroyed
+	Tenant  string    // or one of the reserved names above
+	Version int64     // 1, 2, 3 …; continues after the keys are destroyed
+	Wrapped []byte    // keys wrapped with the master key; empty if destroyed
 	Master  string    // id of the master key that wraps them
-	Primary string    // id of the key that seals
+	Primary string    // id of the key that encrypts new data
 	Created time.Time // when the tenant got keys
-	Rotated time.Time // when the key that seals was made
+	Rotated time.Time // when the primary key was created
 }
 
-// Destroyed tells a record whose keys are gone for good.
+// Destroyed reports whether the record's keys were permanently destroyed.
 func (r KeyRecord) Destroyed() bool { return r.Version > 0 && len(r.Wrapped) == 0 }
 
-// KeyChange tells that a record was changed or destroyed.
+// KeyChange is a notification that a key record was changed or destroyed.
 type KeyChange struct {
 	Mark      int64 // rises with each change, in the order of commits
 	Tenant    string
@@ -41,59 +40,58 @@ type KeyChange struct {
 	Destroyed bool
 }
 
-// KeyStore keeps wrapped keys. What it is given and gives back is of no use without
-// the master key.
+// KeyStore stores wrapped keys, which are useless without the master key.
 type KeyStore interface {
-	// Keys reads a record; ErrNotFound when there never was one. A destroyed one
-	// comes back without keys.
+	// Keys reads a record, or returns ErrNotFound if it never existed. A destroyed record is
+	// returned without keys.
 	Keys(ctx context.Context, tenant string) (KeyRecord, error)
-	// PutKeys writes r in place of version r.Version-1, 0 meaning that there is none
-	// yet; ErrKeysChanged when that is not what is stored. Created stays what it was
-	// unless the record was destroyed.
+	// PutKeys replaces version r.Version-1 with r; version 0 means no record. It returns
+	// ErrKeysChanged if another version is stored. Created is preserved unless the record was
+	// destroyed.
 	PutKeys(ctx context.Context, r KeyRecord) error
-	// DestroyKeys removes the keys and keeps their version, so that nobody takes the
-	// next ones for them. Unknown tenants are no error.
+	// DestroyKeys deletes the keys but keeps their version, so that later keys are not mistaken
+	// for them. Unknown tenants are ignored.
 	DestroyKeys(ctx context.Context, tenant string) error
-	// ListKeys lists up to limit records after a tenant, by tenant; "" starts.
+	// ListKeys lists up to limit records, ordered by tenant, starting after the given one.
 	ListKeys(ctx context.Context, after string, limit int) ([]KeyRecord, error)
-	// KeyChanges lists up to limit changes and destructions after a mark, in order.
-	// It is complete: what commits later has a higher mark. First writings need not
-	// be told. last is the mark to go on from; a negative one asks for it alone.
+	// KeyChanges lists up to limit changes and destructions after a mark, in order. The feed has
+	// no gaps: a later commit has a higher mark. Newly created records may be omitted. last is the
+	// mark to resume from; a negative after requests only that.
 	KeyChanges(ctx context.Context, after int64, limit int) (changes []KeyChange, last int64, err error)
-	// HasContent tells whether any tenant has stored anything.
+	// HasContent reports whether any tenant has stored anything.
 	HasContent(ctx context.Context) (bool, error)
 }
 
-// SealedBlobWriter receives what a sealing layer makes of a blob.
+// SealedBlobWriter receives a blob's ciphertext from the encryption layer.
 type SealedBlobWriter interface {
 	io.Writer
-	// ID is what the blob will be called.
+	// ID returns the id that the blob will have.
 	ID() string
-	// CommitSealed makes it durable. size is that of the blob itself; note is kept
-	// beside it. The bytes carry their own proof, so the store hashes nothing.
+	// CommitSealed makes the blob durable. size is the plaintext size, and note is stored with the
+	// blob. The ciphertext is authenticated, so the store computes no checksum.
 	CommitSealed(ctx context.Context, size int64, note []byte) error
-	// Abort is as that of [BlobWriter].
+	// Abort discards what was written, like [BlobWriter.Abort].
 	Abort()
 }
 
-// SealedStore is what a sealing layer needs of the store below it besides its ports.
+// SealedStore is the additional interface that the encryption layer needs from the underlying store.
 type SealedStore interface {
 	CreateSealedBlob(ctx context.Context, tenant string) (SealedBlobWriter, error)
-	// OpenSealedBlob gives the bytes as they are stored. note is nil for a blob that was
-	// written unsealed; then info is whole and the bytes are verified as usual.
+	// OpenSealedBlob returns the bytes as stored. note is nil for an unencrypted blob; in that
+	// case info is complete and the checksum is verified as usual.
 	OpenSealedBlob(ctx context.Context, tenant, id string) (body io.ReadCloser, info BlobInfo, note []byte, err error)
 }
 
-// SealedRow is a row with a value that a sealing layer wrote.
+// SealedRow is a row with an encrypted value.
 type SealedRow struct {
-	Key  []string // names the row inside its tenant and kind; they are listed in its order
-	At   []string // what the value is bound to, see the kinds
-	Data []byte   // nil: sealed with the key that was asked for
+	Key  []string // identifies the row within its tenant and kind; the sort key of lists
+	At   []string // the associated data that the value is bound to; see the row kinds
+	Data []byte   // nil if already encrypted with the requested key
 }
 
-// Kinds of rows that hold sealed values, and what their At says. Blobs and search
-// indexes are larger than rows: of a blob Data is its note and the head of its first
-// frame, of an index it is the head and the beginning of the first frame.
+// Kinds of rows with encrypted values, each with the contents of its At. Blobs and search indexes
+// are too large for a row. For a blob, Data is its note and the header of its first frame; for an
+// index, the header and the start of the first frame.
 const (
 	SealedEvents      = "events"       // kind, id, seq, type
 	SealedSnapshots   = "snapshots"    // kind, id, seq
@@ -105,34 +103,33 @@ const (
 	SealedFiles       = "files"        // id
 )
 
-// SealedBlob is a blob as a sealing layer wrote it.
+// SealedBlob describes an encrypted blob.
 type SealedBlob struct {
 	ID   string
 	Note []byte
 	Head []byte // its first bytes, up to [SealedHead]
 }
 
-// SealedHead is how many of a large thing's first bytes tell its key.
+// SealedHead is the number of leading bytes that identify the key of a blob or index.
 const SealedHead = 64
 
-// ResealStore lets a sealing layer write again what it wrote before: under another key,
-// the value being the same. Nothing of it needs a fence, as what a reader finds means
-// the same before and after.
+// ResealStore lets the encryption layer re-encrypt stored values with another key. It needs no
+// fence, because the plaintext does not change.
 type ResealStore interface {
-	// SealedRows lists up to limit rows of a kind after a key, nil starting; values of
-	// which bytes 3 to 7 are done come without their data.
+	// SealedRows lists up to limit rows of a kind, starting after a key (nil for the beginning).
+	// Values whose bytes 3 to 7 equal done are returned without data.
 	SealedRows(ctx context.Context, tenant, kind string, done []byte, after []string, limit int) ([]SealedRow, error)
-	// PutSealed writes data in place of row's; false when something else is there by now.
+	// PutSealed replaces the row's value with data. It returns false if the value changed since it was read.
 	PutSealed(ctx context.Context, tenant, kind string, row SealedRow, data []byte) (bool, error)
-	// SealedBlobs lists up to limit blobs that have a note after an id, "" starting.
+	// SealedBlobs lists up to limit blobs that have a note, starting after the given id.
 	SealedBlobs(ctx context.Context, tenant, after string, limit int) ([]SealedBlob, error)
-	// PutSealedBlob writes a blob's bytes, of the same length, and its note in place of b's;
-	// false when it is gone or has another note by now. Who reads it meanwhile may read
-	// some bytes of before and some of after.
+	// PutSealedBlob replaces the bytes of b with the same number of bytes, and replaces its note.
+	// It returns false if the blob was deleted or its note changed. A concurrent reader may see a
+	// mix of old and new bytes.
 	PutSealedBlob(ctx context.Context, tenant string, b SealedBlob, r io.Reader, note []byte) (bool, error)
-	// SealedIndexes lists up to limit search indexes after a key, with their first bytes and
-	// as At kind, id and generation.
+	// SealedIndexes lists up to limit search indexes after a key, with their leading bytes. At
+	// holds kind, id and generation.
 	SealedIndexes(ctx context.Context, tenant string, after []string, limit int) ([]SealedRow, error)
-	// DropIndex forgets a search index if it is still of row's generation: it can be built again.
+	// DropIndex deletes a search index if it still has row's generation. An index can be rebuilt.
 	DropIndex(ctx context.Context, tenant string, row SealedRow) error
 }

@@ -7,37 +7,37 @@ import (
 	"time"
 )
 
-// SharedCache keeps for all nodes what took work to make. It is never the truth: a value may
-// be gone at any moment, and whoever uses it can do without.
+// SharedCache caches expensive results for all nodes. It is never the source of truth: a value may
+// disappear at any time.
 type SharedCache interface {
-	// Recall gives a value; nil when there is none.
+	// Recall returns a cached value, or nil on a miss.
 	Recall(ctx context.Context, at CachePlace) ([]byte, error)
-	// Remember keeps a value until keep has passed, in place of what was there.
+	// Remember stores a value with the TTL keep, replacing any existing one.
 	Remember(ctx context.Context, at CachePlace, value []byte, keep time.Duration) error
-	// Forget drops all values that a pattern names.
+	// Forget deletes all values that match the pattern.
 	Forget(ctx context.Context, p CachePattern) error
 }
 
-// The kinds of what is cached.
+// Kinds of cached values.
 const (
-	CachedQuestions = "questions" // their vectors
-	CachedAnswers   = "answers"   // of searches
+	CachedQuestions = "questions" // query embeddings
+	CachedAnswers   = "answers"   // search results
 )
 
-// CachePlace is where a cached value is.
+// CachePlace is the key of a cached value.
 type CachePlace struct {
 	Kind, Tenant  string
-	KnowledgeBase string            // its id; "" when the value is of none
-	Key           [sha256.Size]byte // a hash of all that the value was made from
+	KnowledgeBase string            // id; "" if the value belongs to no knowledge base
+	Key           [sha256.Size]byte // hash of all inputs of the value
 }
 
-// CachePattern names cached values. What is "" may be anything.
+// CachePattern selects cached values. An empty field matches anything.
 type CachePattern struct {
 	Kind, Tenant  string
-	KnowledgeBase string // each * in it stands for any characters
+	KnowledgeBase string // * matches any characters
 }
 
-// Names tells whether the value at a place is one of those.
+// Names reports whether the pattern matches a cache key.
 func (p CachePattern) Names(at CachePlace) bool {
 	if p.Kind != "" && p.Kind != at.Kind || p.Tenant != "" && p.Tenant != at.Tenant {
 		return false

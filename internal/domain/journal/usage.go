@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// What people report and bill by is counted here: sums by day, each moved in the transaction
-// that takes what it counts. So a node that dies loses and doubles nothing.
+// Usage for reporting and billing is kept as daily totals. Each total is updated in the
+// transaction that stores what it counts, so a node crash neither loses nor double-counts
+// anything.
 
 // Day is a day of UTC, counted from 1970-01-01.
 type Day int32
 
-// DayOf gives the day of a time.
+// DayOf returns the day of a time.
 func DayOf(t time.Time) Day {
 	const day = 24 * 60 * 60
 	s := t.Unix()
@@ -24,22 +25,22 @@ func DayOf(t time.Time) Day {
 // Time is the beginning of the day.
 func (d Day) Time() time.Time { return time.Unix(int64(d)*24*60*60, 0).UTC() }
 
-// Usage is what was done in a day.
+// Usage holds the totals of one day.
 type Usage struct {
-	Calls      int64 // of tenants, that ended
-	Failed     int64 // of them, by the server's fault
-	Searches   int64 // that were answered
-	Users      int64 // different ones whose calls were answered
-	MonthUsers int64 // different ones in the 30 days that end with this one
+	Calls      int64 // completed tenant calls
+	Failed     int64 // calls that failed with a server error
+	Searches   int64 // successful searches
+	Users      int64 // distinct users with a successful call
+	MonthUsers int64 // distinct users in the 30 days ending with this one
 
 	KnowledgeBases int64 // created
 	Begun          int64 // knowledge bases that got their first document
-	Filled         int64 // of those, the ones that have come to be of use since
-	FillMillis     int64 // that they took, together
+	Filled         int64 // those that have finished their initial load
+	FillMillis     int64 // total duration of those initial loads
 	Documents      int64 // versions that became ready
-	DocumentMillis int64 // that they took since they were accepted, together
+	DocumentMillis int64 // their total time from acceptance to ready
 
-	Ratings   int64 // of answers
+	Ratings   int64 // feedback ratings
 	RatingSum int64
 }
 
@@ -58,7 +59,7 @@ func (u *Usage) Add(o Usage) {
 	u.Ratings, u.RatingSum = u.Ratings+o.Ratings, u.RatingSum+o.RatingSum
 }
 
-// AddUsage adds to a list in which each day is once.
+// AddUsage merges entries into a list that has one entry per day.
 func AddUsage(list []DayUsage, more ...DayUsage) []DayUsage {
 next:
 	for _, m := range more {
@@ -73,27 +74,27 @@ next:
 	return list
 }
 
-// LifeDay is what a life of a node tells of a day.
+// LifeDay is one node incarnation's report for one day.
 type LifeDay struct {
 	Life string // name#boot
 	Day  Day
-	Up   []byte // a bit for each minute in which it served: minute m is 1<<(m%8) of byte m/8
-	// Searches whose relevance was judged, and its sum in millionths.
+	Up   []byte // uptime bitmap: minute m is bit 1<<(m%8) of byte m/8
+	// Searches counts searches with a relevance score. Relevance is the sum of those scores, in millionths.
 	Searches, Relevance int64
 }
 
-// UsageStore keeps the sums. [Store.Append] adds what a batch has, and [AuditStore.PutAccesses]
-// what records tell that are new.
+// UsageStore stores the totals. [Store.Append] adds a batch's usage, and [AuditStore.PutAccesses]
+// adds the usage of new access records.
 type UsageStore interface {
-	// Usage lists the days from … to on which anything was counted, of one tenant or, for "",
-	// of all, former ones too.
+	// Usage lists the days in [from, to] that have any usage. The tenant "" selects all tenants,
+	// including erased ones.
 	Usage(ctx context.Context, tenant string, from, to Day) ([]DayUsage, error)
-	// EndUsage makes what was counted of f's tenant nobody's, and forgets who its users were.
-	// So it does with calls of before at that are recorded later. It may be repeated.
+	// EndUsage anonymizes the usage of f's tenant and deletes its user hashes. The same applies to
+	// calls made before at that are recorded later. It is idempotent.
 	EndUsage(ctx context.Context, f Fence, at time.Time) error
-	// PutLife keeps what a life tells of a day, in place of what it told of it before.
+	// PutLife stores a node incarnation's report for a day, replacing its previous one.
 	PutLife(ctx context.Context, l LifeDay) error
-	// Lives lists what was told of the days from … to, by day and life. first is the first day
-	// of which anything was ever told.
+	// Lives lists the reports for the days in [from, to], ordered by day and incarnation. first is
+	// the earliest day ever reported.
 	Lives(ctx context.Context, from, to Day) (list []LifeDay, first Day, err error)
 }

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Vectors of a knowledge base are in its index, or, for large or many ones, in a store of
-// their own that searches them. The store is a copy: the vectors stay in the [ChunkStore],
-// and which of them count only the journal says. It has no fences, so what a former owner
-// writes late may be there, under an attempt that nobody refers to.
+// A knowledge base's vectors are searched in its own index or, for large or numerous knowledge
+// bases, in an external vector store. That store holds a copy: the vectors remain in the
+// [ChunkStore], and only the journal determines which are valid. It has no fencing, so it may
+// contain late writes of a previous owner under an unreferenced attempt.
 
-// Point is what a [VectorStore] has of one chunk: the vectors of its windows.
+// Point holds the window vectors of one chunk in a [VectorStore].
 type Point struct {
 	Ordinal int
 	Space   uint8
@@ -31,42 +31,41 @@ type NearPoint struct {
 	Cosine float32
 }
 
-// SpaceVector is a question in one space.
+// SpaceVector is a query vector in one embedding space.
 type SpaceVector struct {
 	Space  uint8
 	Vector []float32
 }
 
-// NearestQuery asks for the points that are nearest to a question.
+// NearestQuery is a nearest-neighbor query.
 type NearestQuery struct {
 	Model   string
-	Vectors []SpaceVector // a point is compared with that of its space, if there is one
-	Limit   int           // most points of each space
-	// Attempts are the only ones that points may be of, or, with Except, those that none may
-	// be of. None named: all may.
+	Vectors []SpaceVector // a point is compared with the vector of its space, if any
+	Limit   int           // maximum number of points per space
+	// Attempts restricts the search to these attempts or, with Except, excludes them. An empty
+	// list means no restriction.
 	Attempts []string
 	Except   bool
-	// Score names points whose cosine is wanted however far they are, and whatever Attempts says.
+	// Score lists points whose cosine is returned regardless of distance and of Attempts.
 	Score []PointRef
 }
 
-// VectorOutage tells whether a [VectorStore] can be asked.
+// VectorOutage is the availability of a [VectorStore].
 type VectorOutage struct {
-	Err   error     // why it cannot; nil: it can
-	Again time.Time // when it is asked again, while it is away
-	Back  time.Time // when it came back last; zero: it never was away
+	Err   error     // cause of the outage; nil if available
+	Again time.Time // time of the next retry during an outage
+	Back  time.Time // time of the last recovery; zero if it never failed
 }
 
-// VectorStore keeps the vectors of knowledge bases and finds the nearest. Its errors are a
-// [*VectorStoreError] or the context's.
+// VectorStore stores vectors and runs nearest-neighbor searches. Its methods return a
+// [*VectorStoreError] or the context's error.
 type VectorStore interface {
-	// PutPoints writes points of an attempt, in place of those of the same chunks. When it
-	// returns they are found, and survive a crash of the store.
+	// PutPoints upserts points of an attempt. When it returns, they are searchable and durable.
 	PutPoints(ctx context.Context, a Attempt, model string, points []Point) error
 	// CountPoints counts the points of an attempt.
 	CountPoints(ctx context.Context, a Attempt, model string) (int, error)
-	// NearestPoints returns the nearest points of each space, the best first, and those
-	// points that q wants scored, in any order; unknown ones are left out.
+	// NearestPoints returns the nearest points of each space, best first, and the points of
+	// q.Score in any order. Unknown points are omitted.
 	NearestPoints(ctx context.Context, s Scope, q NearestQuery) (near, scored []NearPoint, err error)
 	// AttemptPoints counts the points of each attempt that has any.
 	AttemptPoints(ctx context.Context, s Scope, model string) (map[string]int, error)
@@ -74,16 +73,15 @@ type VectorStore interface {
 	DeletePoints(ctx context.Context, s Scope, attempts []string) error
 	// DeleteDocumentPoints removes the points of all attempts of these documents, of every model.
 	DeleteDocumentPoints(ctx context.Context, s Scope, documents []string) error
-	// DeleteScopePoints removes all points of the scope but those of the models named.
+	// DeleteScopePoints deletes all points of the scope except those of the given models.
 	DeleteScopePoints(ctx context.Context, s Scope, but ...string) error
 	// DeleteTenantPoints removes everything of a tenant.
 	DeleteTenantPoints(ctx context.Context, tenant string) error
-	// Outage tells whether there is any use in writing. It reads memory.
+	// Outage returns the store's availability. It does no I/O.
 	Outage() VectorOutage
 }
 
-// VectorWriteTime is the longest time for which something that a [VectorStore] was asked to
-// write may come into effect.
+// VectorWriteTime is the longest delay after which a write to a [VectorStore] can still take effect.
 const VectorWriteTime = 30 * time.Second
 
 // Stable reasons of a [VectorStoreError]; all begin with [VectorStoreReasons].
@@ -96,11 +94,11 @@ const (
 	ReasonVectorsRejected     = "VECTOR_STORE_REJECTED"
 )
 
-// VectorStoreError says why a vector store did not do what it was asked. All reasons may
-// pass: whatever is wrong with it, its settings or its disk, somebody puts right.
+// VectorStoreError is a failure of the vector store. Every reason is treated as transient, because
+// an operator can fix the server, its settings or its disk.
 type VectorStoreError struct {
 	Reason  string
-	Message string // for people: what is wrong, and what to do about it
+	Message string // user-facing: the problem and its remedy
 	Err     error  // for the log
 }
 
@@ -112,5 +110,5 @@ func (e *VectorStoreError) Error() string {
 	return e.Message + " (" + e.Err.Error() + ")"
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *VectorStoreError) Unwrap() error { return e.Err }

@@ -2,7 +2,7 @@ package kb
 
 import "slices"
 
-// Role is what somebody may do, weakest first: each may do what the ones before it may.
+// Role is a permission level. Each role includes the permissions of the weaker ones.
 type Role string
 
 // The roles.
@@ -17,16 +17,15 @@ var roleOrder = []Role{RoleViewer, RoleEditor, RoleAdmin}
 // ValidRole reports whether r is one of the roles.
 func ValidRole(r Role) bool { return slices.Contains(roleOrder, r) }
 
-// Covers reports whether r may do what need may; an unknown role covers nothing
-// and nothing covers it.
+// Covers reports whether r includes the permissions of need. It is false if either role is unknown.
 func (r Role) Covers(need Role) bool {
 	return ValidRole(need) && slices.Index(roleOrder, r) >= slices.Index(roleOrder, need)
 }
 
-// DefaultWorkspace is where a knowledge base is that was not put into another.
+// DefaultWorkspace contains every knowledge base that was not assigned to another workspace.
 const DefaultWorkspace = "default"
 
-// WorkspaceOr gives the default for a workspace that is not named.
+// WorkspaceOr returns id, or the default workspace if id is empty.
 func WorkspaceOr(id string) string {
 	if id == "" {
 		return DefaultWorkspace
@@ -34,17 +33,17 @@ func WorkspaceOr(id string) string {
 	return id
 }
 
-// Grant is a role and where it holds: in one knowledge base, in the knowledge
-// bases of one workspace, or (both empty) in the whole tenant. A grant that names
-// both holds in that knowledge base while it is in that workspace.
+// Grant is a role with its scope: one knowledge base, one workspace, or the whole tenant if both
+// are empty. If both are set, the grant applies to that knowledge base while it is in that
+// workspace.
 type Grant struct {
 	Role          Role   `json:"role"`
 	Workspace     string `json:"workspace,omitempty"`
 	KnowledgeBase string `json:"knowledge_base,omitempty"`
 }
 
-// holds reports whether the grant is good in a knowledge base.
-func (g Grant) holds(workspace, id string) bool {
+// appliesTo reports whether the grant's scope includes a knowledge base.
+func (g Grant) appliesTo(workspace, id string) bool {
 	return (g.Workspace == "" || g.Workspace == workspace) && (g.KnowledgeBase == "" || g.KnowledgeBase == id)
 }
 
@@ -58,5 +57,5 @@ func AllowsTenant(grants []Grant, need Role) bool {
 // AllowsKB reports whether grants give need in the knowledge base id, which is in
 // workspace.
 func AllowsKB(grants []Grant, need Role, workspace, id string) bool {
-	return slices.ContainsFunc(grants, func(g Grant) bool { return g.holds(workspace, id) && g.Role.Covers(need) })
+	return slices.ContainsFunc(grants, func(g Grant) bool { return g.appliesTo(workspace, id) && g.Role.Covers(need) })
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// AddRequest is what [KB.Add] needs.
+// AddRequest is the input of [KB.Add].
 type AddRequest struct {
 	ID          string // chosen by the caller, or ""
 	NewID       string // used when ID is empty
@@ -21,35 +21,35 @@ type AddRequest struct {
 	OnDuplicate OnDuplicate
 	Chunking    *ChunkingConfig
 	Limits      Limits
-	ExpireAt    time.Time     // end of its time; the zero time: none of its own
-	TTL         time.Duration // the same, from now; 0: none
+	ExpireAt    time.Time     // absolute expiry; zero means none
+	TTL         time.Duration // expiry relative to Now; 0 means none
 	Now         time.Time
-	// Granted is how many bytes the knowledge base may hold, out of its tenant's storage;
-	// nil: as many as Limits allow.
+	// Granted is the knowledge base's allotment of the tenant's storage quota, in bytes. If it is
+	// nil, only Limits applies.
 	Granted *int64
-	// Site is whose run, of number SiteRun, brings the document; "": somebody else does.
+	// Site and SiteRun identify the website sync that adds the document, if any.
 	Site    string
 	SiteRun int64
-	// Batch is what the documents have in common that are added together, or "".
+	// Batch is the id shared by documents that are added together, or "".
 	Batch string
-	// Distinct: a document of its own, whoever has the same source.
+	// Distinct disables deduplication by source.
 	Distinct bool
-	// Format is what the events have to [Fit].
+	// Format is the journal format that the events must [Fit].
 	Format int
 }
 
-// Addition is what becomes of a document that is added.
+// Addition is the outcome of adding a document.
 type Addition struct {
 	ID     string
 	Events []Event
-	// There: the document was there with the same bytes, and nothing is processed.
+	// There reports that the document already existed with the same bytes, so nothing is processed.
 	There bool
-	// Updated: it was there, and its name, metadata or expiry are new.
+	// Updated reports that the existing document's name, metadata or expiry changed.
 	Updated bool
 }
 
-// Add decides what becomes of a document: a new one, the next version of one that is
-// there, or the same with another description. See [KB.meant] for which document it is.
+// Add decides the outcome of adding a document: a new document, a new version, or a metadata
+// update. [KB.resolveTarget] determines which document the request refers to.
 func (k *KB) Add(r AddRequest) (Addition, error) {
 	if err := k.Exists(); err != nil {
 		return Addition{}, err
@@ -66,7 +66,7 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 	case r.Format == FormatFirst:
 		return k.addFirst(r)
 	}
-	d, id, err := k.meant(&r)
+	d, id, err := k.resolveTarget(&r)
 	if err != nil {
 		return Addition{}, err
 	}
@@ -78,43 +78,43 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 	switch {
 	case d == nil:
 		return k.addNew(r, id)
-	case r.OnDuplicate != DuplicateNewVersion && d.answers(r.Source) && !d.readsOtherwise(r):
-		return k.describe(r, d), nil
+	case r.OnDuplicate != DuplicateNewVersion && d.isUpToDate(r.Source) && !d.changesCharset(r):
+		return k.updateDescription(r, d), nil
 	}
 	return k.nextVersion(r, d)
 }
 
-// readsOtherwise reports whether the request names a charset that d was not read in: the same
-// bytes are another text then.
-func (d *Document) readsOtherwise(r AddRequest) bool {
+// changesCharset reports whether the request specifies another charset than d was decoded with, in
+// which case the same bytes are a different text.
+func (d *Document) changesCharset(r AddRequest) bool {
 	return strings.Contains(strings.ToLower(r.MediaType), "charset=") && !strings.EqualFold(r.MediaType, d.MediaType)
 }
 
-// answers reports whether the document needs no new version to have this source. A
-// page may have changed since it was fetched; one that waits to be fetched has not.
-func (d *Document) answers(s Source) bool {
+// isUpToDate reports whether the document already has this source and needs no new version. A
+// fetched page may have changed since; a page that is still queued for fetching is up to date.
+func (d *Document) isUpToDate(s Source) bool {
 	if s.SHA256 == "" {
 		return s.URL == d.Source.URL && (d.Source.Blob == "" || d.Refetch) && d.State == StateQueued && !d.Running && d.RetryAt.IsZero()
 	}
-	// Sending the same bytes again is how people retry.
+	// Uploading the same bytes again retries a failed or cancelled version.
 	return s.SHA256 == d.Source.SHA256 && (s.File == "" || s.File == d.Source.File) && d.State != StateFailed && d.State != StateCancelled
 }
 
-// meant finds the document that a request is about, or the id of a new one.
+// resolveTarget returns the document that a request refers to, or the id for a new one.
 //
-//  1. With an origin: the document with this origin. If there is none, the one with the
-//     id, provided that it has no origin yet. Else a new one.
-//  2. With an id only: the one with this id.
-//  3. With neither: the one with the same bytes and name.
+//   - With an origin: the document with that origin; otherwise the document with the id, if it has
+//     no origin yet; otherwise a new one.
+//   - With only an id: the document with that id.
+//   - With neither: the document with the same bytes and name.
 //
-// A URL is its own origin, unless the id names a document that is there.
-func (k *KB) meant(r *AddRequest) (d *Document, id string, err error) {
+// A URL is its own origin, unless the id names an existing document.
+func (k *KB) resolveTarget(r *AddRequest) (d *Document, id string, err error) {
 	if r.Origin == "" && r.Source.URL != "" && k.Document(r.ID) == nil {
 		r.Origin = r.Source.URL
 	}
 	switch {
 	case r.Origin != "":
-		d, id = k.fromThere(r)
+		d, id = k.resolveByOrigin(r)
 	case r.ID != "":
 		d, id = k.Document(r.ID), r.ID
 	default:
@@ -127,31 +127,31 @@ func (k *KB) meant(r *AddRequest) (d *Document, id string, err error) {
 		})
 	}
 	if d != nil && (d.State == StateDeleting || k.Expired(d, r.Now)) {
-		// Not even "it is there" is true of it any more.
+		// The document can no longer be reported as existing either.
 		return nil, "", stateError(d, "is being deleted")
 	}
 	return d, id, nil
 }
 
-// fromThere finds the document that comes from the request's origin, or would if it
-// said where it comes from; and else an id that is free.
-func (k *KB) fromThere(r *AddRequest) (*Document, string) {
+// resolveByOrigin returns the document with the request's origin, or the one with its id and no
+// origin. If there is none, it returns a free id.
+func (k *KB) resolveByOrigin(r *AddRequest) (*Document, string) {
 	if d := k.fromOrigin(r.Origin); d != nil {
 		return d, d.ID
 	}
 	if r.ID == "" {
 		return nil, r.NewID
 	}
-	for _, id := range []string{r.ID, idFrom(r.ID, r.Origin)} {
+	for _, id := range []string{r.ID, deriveID(r.ID, r.Origin)} {
 		d := k.Document(id)
-		if d == nil || d.Origin == "" || d.Origin == r.Origin { // the last is on its way out
+		if d == nil || d.Origin == "" || d.Origin == r.Origin { // the last case is a document being deleted
 			return d, id
 		}
 	}
 	return nil, r.NewID
 }
 
-// addDistinct adds a document of an archive as it was: nobody else may have its id or origin.
+// addDistinct adds a document from an archive unchanged. Its id and origin must be unused.
 func (k *KB) addDistinct(r AddRequest) (Addition, error) {
 	if d := k.Document(r.ID); d != nil {
 		return Addition{}, duplicateError(d, "a document with this id already exists")
@@ -161,7 +161,7 @@ func (k *KB) addDistinct(r AddRequest) (Addition, error) {
 		if d.Origin != d.Source.URL {
 			return Addition{}, duplicateError(d, "a document with this origin already exists")
 		}
-		// That one has no origin in the archive, and got its URL for want of another.
+		// d has no origin in the archive and was given its URL by default.
 		is := d.description()
 		is.Origin = ""
 		events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
@@ -174,8 +174,8 @@ func (k *KB) addDistinct(r AddRequest) (Addition, error) {
 	return a, nil
 }
 
-// idFrom makes an id for a document whose id is taken by one from elsewhere.
-func idFrom(id, origin string) string {
+// deriveID returns an id for a document whose requested id belongs to another origin.
+func deriveID(id, origin string) string {
 	const hashed = 8
 	sum := sha256.Sum256([]byte(origin))
 	if most := 128 - 1 - hashed; len(id) > most {
@@ -191,10 +191,10 @@ func firstOf(a, b string) string {
 	return b
 }
 
-// refuseDuplicate refuses the document that is meant, and bytes that any other has.
-func (k *KB) refuseDuplicate(r AddRequest, meant *Document) (err error) {
-	if meant != nil {
-		return duplicateError(meant, "the document already exists")
+// refuseDuplicate fails if the target document exists, or if any other document has the same bytes.
+func (k *KB) refuseDuplicate(r AddRequest, target *Document) (err error) {
+	if target != nil {
+		return duplicateError(target, "the document already exists")
 	}
 	k.withBytes(r.Source.SHA256, func(same *Document) bool {
 		if !k.Expired(same, r.Now) {
@@ -222,7 +222,7 @@ func (r *AddRequest) check() error {
 	return nil
 }
 
-// checkExpiry refuses an end that has passed, and makes a lifetime one.
+// checkExpiry rejects an expiry in the past and converts a TTL to an expiry time.
 func (r *AddRequest) checkExpiry() error {
 	switch {
 	case r.TTL != 0 && (r.TTL < MinRetention || r.TTL > MaxRetention):
@@ -235,18 +235,18 @@ func (r *AddRequest) checkExpiry() error {
 	return nil
 }
 
-// describe decides a change of what is said of d; the request leaves out what stays.
-func (k *KB) describe(r AddRequest, d *Document) Addition {
-	was, is := d.description(), k.described(r, d)
-	a := Addition{ID: d.ID, There: true, Updated: !was.alike(is)}
+// updateDescription decides a metadata-only update of d. Fields that the request omits are kept.
+func (k *KB) updateDescription(r AddRequest, d *Document) Addition {
+	was, is := d.description(), k.mergedDescription(r, d)
+	a := Addition{ID: d.ID, There: true, Updated: !was.sameContent(is)}
 	if !was.same(is) {
 		a.Events = []Event{&DocumentUpdated{ID: d.ID, Description: is}}
 	}
 	return a
 }
 
-// described is what is said of d after a request.
-func (k *KB) described(r AddRequest, d *Document) Description {
+// mergedDescription returns the description of d with the request applied.
+func (k *KB) mergedDescription(r AddRequest, d *Document) Description {
 	is := d.description()
 	is.Name = firstOf(r.Name, is.Name)
 	if len(r.Metadata) > 0 {
@@ -260,7 +260,7 @@ func (k *KB) described(r AddRequest, d *Document) Description {
 	case r.Origin != "":
 		is.Origin = r.Origin
 	case r.Source.URL != "" && is.Origin == d.Source.URL && k.fromOrigin(r.Source.URL) == nil:
-		is.Origin = r.Source.URL // it comes from another page by now
+		is.Origin = r.Source.URL // the document now comes from another URL
 	}
 	return is
 }
@@ -276,13 +276,13 @@ func (k *KB) addNew(r AddRequest, id string) (Addition, error) {
 
 // nextVersion decides the next version of d from a new request.
 func (k *KB) nextVersion(r AddRequest, d *Document) (Addition, error) {
-	if err := d.keepsFile(&r); err != nil {
+	if err := d.checkFileSource(&r); err != nil {
 		return Addition{}, err
 	}
 	if err := k.checkLimits(r, d); err != nil {
 		return Addition{}, err
 	}
-	is := k.described(r, d)
+	is := k.mergedDescription(r, d)
 	if r.ExpireAt.IsZero() && !d.keepsExpiry(r) {
 		is.ExpireAt = time.Time{}
 	}
@@ -298,8 +298,8 @@ func (k *KB) nextVersion(r AddRequest, d *Document) (Addition, error) {
 	return Addition{ID: d.ID, Events: append(events, e)}, nil
 }
 
-// keepsExpiry reports whether the next version has the end of d when it has none of its
-// own: it does unless it was asked for, or brings other bytes than a page that changed.
+// keepsExpiry reports whether a next version without its own expiry inherits that of d. It does
+// unless a new version was explicitly requested, or both its bytes and its URL differ.
 func (d *Document) keepsExpiry(r AddRequest) bool {
 	return r.OnDuplicate != DuplicateNewVersion &&
 		(r.Source.SHA256 != "" && r.Source.SHA256 == d.Source.SHA256 || r.Source.URL != "" && r.Source.URL == d.Source.URL)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// NotAdded says which of several additions is refused, and why.
+// NotAdded reports which entry of a batch was rejected, and why.
 type NotAdded struct {
 	Index int // in the list
 	Err   error
@@ -14,18 +14,18 @@ type NotAdded struct {
 // Error implements error.
 func (e *NotAdded) Error() string { return fmt.Sprintf("addition %d: %v", e.Index, e.Err) }
 
-// Unwrap gives the reason.
+// Unwrap returns the reason.
 func (e *NotAdded) Unwrap() error { return e.Err }
 
-// AddAll decides what [KB.Add] would for each of a list, on top of those before it: all of
-// them or none. The events are to be applied together. An error is a *[NotAdded], or a
-// *[StorageShort] for what all of them need beyond what is granted.
+// AddAll decides a list of additions atomically, each as [KB.Add] would after the preceding ones.
+// The events must be applied together. The error is a *[NotAdded], or a *[StorageShort] with the
+// storage that the whole list needs beyond the allotment.
 func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
-	t := tryout{k: k, revision: k.revision, bytes: k.StoredBytes(), keeping: k.keeping, changed: k.changed}
-	defer t.takeBack()
+	t := dryRun{k: k, revision: k.revision, bytes: k.StoredBytes(), versions: k.versions, changed: k.changed}
+	defer t.rollBack()
 	out := make([]Addition, len(list))
 	for i, r := range list {
-		r.Granted = nil // for all together, below
+		r.Granted = nil // checked below for the whole list
 		var err error
 		if out[i], err = k.Add(r); err == nil {
 			err = t.apply(out[i].Events, r)
@@ -40,32 +40,32 @@ func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
 	return out, nil
 }
 
-// tryout applies events of additions to a state and takes them back: documents are
-// immutable, and everything else that such an event changes follows from them.
-type tryout struct {
+// dryRun applies the events of additions and rolls them back. This works because documents are
+// immutable, and all other state that these events change is derived from them.
+type dryRun struct {
 	k        *KB
 	revision int64
 	bytes    int64
-	keeping  keeping
+	versions versionRetention
 	changed  time.Time
-	done     []tried
+	done     []dryRunStep
 }
 
-type tried struct{ before, after *Document }
+type dryRunStep struct{ before, after *Document }
 
-func (t *tryout) apply(events []Event, r AddRequest) error {
+func (t *dryRun) apply(events []Event, r AddRequest) error {
 	for _, e := range events {
 		id := Subject(e)
 		before := t.k.Document(id)
 		if err := t.k.Apply(t.k.revision+1, r.Now, e); err != nil {
 			return err
 		}
-		t.done = append(t.done, tried{before, t.k.Document(id)})
+		t.done = append(t.done, dryRunStep{before, t.k.Document(id)})
 	}
 	return nil
 }
 
-func (t *tryout) takeBack() {
+func (t *dryRun) rollBack() {
 	for i := len(t.done) - 1; i >= 0; i-- {
 		x := t.done[i]
 		if x.before == nil {
@@ -76,5 +76,5 @@ func (t *tryout) takeBack() {
 		t.k.replace(x.before)
 		t.k.account(x.after, x.before)
 	}
-	t.k.revision, t.k.keeping, t.k.changed = t.revision, t.keeping, t.changed
+	t.k.revision, t.k.versions, t.k.changed = t.revision, t.versions, t.changed
 }

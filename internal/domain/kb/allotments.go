@@ -2,16 +2,16 @@ package kb
 
 import "slices"
 
-// Allotments are how one limit of a tenant is divided among those that use it: bytes of
-// storage among knowledge bases, places of processing among nodes. Its owner makes each
-// change durable before it tells a holder of more, in the order of the changes; a holder
-// gives back before it tells of less. So at every moment, whoever crashes,
+// Allotments divides one tenant limit among its holders: storage bytes among knowledge bases, or
+// concurrency permits among nodes. The owner commits changes in order, and before it announces an
+// increase. A holder releases capacity before it reports a decrease. So at all times, even after a
+// crash:
 //
 //	used by a holder ≤ granted to it (durable),  Σ granted ≤ limit
 //
-// unless the limit was lowered below what is used, or bytes were stored before grants were
-// kept: what is used counts, and nothing is granted until there is room. Not safe for
-// concurrent use.
+// The exceptions are a limit lowered below current usage, and bytes stored before allotments
+// existed. Then the usage counts, and nothing is granted until there is room. Allotments is not
+// safe for concurrent use.
 type Allotments struct {
 	holders map[string]*Allotment
 	sum     int64
@@ -19,17 +19,16 @@ type Allotments struct {
 
 // Allotment is what one holder may use.
 type Allotment struct {
-	// Version is that of the holder's last request; a request with an older one changes
-	// nothing, whenever it arrives.
+	// Version is the version of the holder's last request. Requests with an older version are ignored.
 	Version int64
 	Value   int64
-	// Used and Wish are what the holder told last; after the owner moved they are not
-	// known until it tells again, and Told is false.
+	// Used and Wish are the holder's last reported usage and demand. After the owner moves, they
+	// are unknown and Told is false until the holder reports again.
 	Used, Wish int64
 	Told       bool
 }
 
-// Slack is what the holder may have to give back.
+// Slack returns the amount that the holder might be able to release.
 func (g Allotment) Slack() int64 {
 	if !g.Told {
 		return g.Value
@@ -37,22 +36,22 @@ func (g Allotment) Slack() int64 {
 	return max(0, g.Value-g.Used)
 }
 
-// AllotmentRequest is a holder's word. It is absolute: one that is lost, or comes twice or
-// late, neither leaks nor doubles.
+// AllotmentRequest is a holder's report. Its values are absolute, so a lost, duplicated or delayed
+// request neither leaks nor doubles capacity.
 type AllotmentRequest struct {
 	Holder  string
-	Version int64 // rises with each request, over all lives of the holder
-	// Held: the holder uses no more than this until it hears the answer. Negative: it does
-	// not know what it was granted, and until it does it uses nothing beyond Used.
+	Version int64 // increases with each request, across restarts of the holder
+	// Held is the most that the holder uses until it receives the reply. A negative value means
+	// that the holder does not know its allotment, and uses no more than Used until it does.
 	Held int64
 	Used int64
-	Wish int64 // what it could use in all
+	Wish int64 // total demand
 }
 
-// NewAllotments makes grants from what is durable.
+// NewAllotments returns an empty set; restore stored allotments with Load.
 func NewAllotments() *Allotments { return &Allotments{holders: make(map[string]*Allotment)} }
 
-// Load takes a durable grant.
+// Load restores a stored allotment.
 func (g *Allotments) Load(holder string, version, value int64) {
 	g.put(holder, Allotment{Version: version, Value: value})
 }
@@ -69,7 +68,7 @@ func (g *Allotments) put(holder string, n Allotment) {
 // Sum is what is granted to all.
 func (g *Allotments) Sum() int64 { return g.sum }
 
-// Of gives a holder's grant.
+// Of returns a holder's grant.
 func (g *Allotments) Of(holder string) (Allotment, bool) {
 	if n := g.holders[holder]; n != nil {
 		return *n, true
@@ -87,14 +86,14 @@ func (g *Allotments) Holders() []string {
 	return out
 }
 
-// Take takes a holder's word; false when it is an old one. What it gives up is free.
+// Take applies a holder's report and frees what it releases. It returns false if the report is stale.
 func (g *Allotments) Take(q AllotmentRequest) bool {
 	old, _ := g.Of(q.Holder)
 	if q.Version < old.Version {
 		return false
 	}
 	value := old.Value
-	// The same word again must not take back what was granted on it.
+	// A duplicate request must not revoke what the original was granted.
 	if q.Held >= 0 && q.Version > old.Version {
 		value = min(value, q.Held)
 	}
@@ -102,8 +101,8 @@ func (g *Allotments) Take(q AllotmentRequest) bool {
 	return true
 }
 
-// Grow grants a holder at least need in all, and up to wish while reserve is left for
-// others. It reports false, and grants nothing, when need is not to be had.
+// Grow raises a holder's allotment to at least need, and up to wish as long as reserve remains for
+// others. If need is unavailable, it grants nothing and returns false.
 func (g *Allotments) Grow(holder string, need, wish, limit, reserve int64) bool {
 	n := g.holders[holder]
 	if n == nil {
@@ -133,8 +132,8 @@ func (g *Allotments) Drop(holder string) {
 	}
 }
 
-// Slack lists the holders, but for one, that may have something to give back, and how
-// much that is at most.
+// Slack returns the holders other than but that might be able to release capacity, and the total
+// upper bound.
 func (g *Allotments) Slack(but string) (holders []string, most int64) {
 	for _, h := range g.Holders() {
 		if s := g.holders[h].Slack(); h != but && s > 0 {
@@ -150,12 +149,12 @@ const (
 	storageBlockShare = 100
 )
 
-// StorageBlock is how much a knowledge base is granted beyond what it needs, so that the
-// next documents cost no question to the tenant.
+// StorageBlock returns the headroom granted to a knowledge base, so that further documents need no
+// request to the tenant.
 func StorageBlock(limit int64) int64 { return min(storageBlock, limit/storageBlockShare) }
 
-// Shares divides limit among wishes: nobody gets more than it wishes, and what one does
-// not need goes to the others in equal parts. What cannot be divided goes to the first.
+// Shares divides limit by max-min fairness: no one gets more than it wishes, and the surplus is
+// split equally among the others. The remainder goes to the first.
 func Shares(limit int64, wishes []int64) []int64 {
 	out := make([]int64, len(wishes))
 	order := make([]int, len(wishes))

@@ -24,7 +24,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.applyIndexed(seq, at, e)
 	case *DocumentPaused:
 		return k.change(seq, at, e.ID, e.Version, StateQueued, func(d *Document) {
-			d.Running, d.Runs = false, max(0, d.Runs-1) // the next run goes on with this one
+			d.Running, d.Runs = false, max(0, d.Runs-1) // the next run resumes this one
 		})
 	case *DocumentRetried:
 		return k.change(seq, at, e.ID, e.Version, StateQueued, func(d *Document) {
@@ -49,7 +49,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	case *DocumentErasing:
 		return k.applyDocErasing(seq, at, e)
 	case *DocumentDeleted:
-		k.leaves(k.Document(e.ID), nil, at)
+		k.trackOrphans(k.Document(e.ID), nil, at)
 		return k.applyDeleted(e.ID)
 	case *DocumentBuilt:
 		return k.applyBuilt(e)
@@ -57,8 +57,8 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	return fmt.Errorf("unknown event")
 }
 
-// applyStarted moves the document to the stage its durable work allows. That may
-// be an earlier one than the former run reached, so it goes through the queue.
+// applyStarted moves the document to the stage that its durable work allows. That stage may
+// precede the one that the previous run reached, so the transition goes through the queue.
 func (k *KB) applyStarted(seq int64, at time.Time, e *DocumentStarted) error {
 	if old := k.Document(e.ID); old != nil && !old.State.Pending() || !e.Stage.Processing() {
 		return fmt.Errorf("document %q cannot start at %s", e.ID, e.Stage)
@@ -69,8 +69,7 @@ func (k *KB) applyStarted(seq int64, at time.Time, e *DocumentStarted) error {
 	return k.change(seq, at, e.ID, e.Version, e.Stage, func(d *Document) { startRun(d, e) })
 }
 
-// startRun counts the run; one that finds the former still running knows that
-// the former ended with nobody to tell.
+// startRun counts a run. If the previous run is still marked as running, it crashed.
 func startRun(d *Document, e *DocumentStarted) {
 	if d.Running {
 		d.Crashes++
@@ -82,14 +81,13 @@ func startRun(d *Document, e *DocumentStarted) {
 	d.Runs++
 }
 
-// endRun ends a version without success. Its attempt is over: what it wrote is
-// garbage from here on.
+// endRun ends a version unsuccessfully. The data that its attempt wrote becomes garbage.
 func endRun(d *Document) {
 	d.Running, d.RetryAt = false, time.Time{}
 	d.Attempt, d.Chunked, d.Model = "", 0, ""
 	if d.Live != nil && !d.Live.Embedded {
-		// A version that failed or was cancelled before it was whole is not
-		// found: half a result that never completes would mislead.
+		// A version that failed or was cancelled before it was fully indexed is removed from
+		// search, because a permanently partial result would mislead.
 		d.Live = nil
 	}
 }
@@ -97,7 +95,7 @@ func endRun(d *Document) {
 func applyChunked(d *Document, e *DocumentChunked) {
 	d.Chunked, d.Content, d.Attempt, d.Model = e.Chunks, e.Content, e.Attempt, e.Model
 	if d.Live != nil && d.Live.Embedded {
-		return // the former version stays until this one is whole
+		return // the previous version stays searchable until this one is complete
 	}
 	d.Live = nil
 	if e.Chunks > 0 {
@@ -118,7 +116,7 @@ func (k *KB) applyIndexed(seq int64, at time.Time, e *DocumentIndexed) error {
 	})
 }
 
-// applyUnchanged ends a version by way of its bytes, which are there.
+// applyUnchanged completes a version whose bytes are already indexed.
 func (k *KB) applyUnchanged(seq int64, at time.Time, e *DocumentUnchanged) error {
 	if d := k.Document(e.ID); d == nil || !d.Kept || d.Live == nil {
 		return fmt.Errorf("document %q has no version to keep", e.ID)
@@ -150,7 +148,7 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 	return k.change(seq, at, e.ID, 0, StateQueued, func(d *Document) {
 		k.fillVersion(d, e, at)
 		if e.Refetch {
-			d.takeOver(old)
+			d.inheritWork(old)
 		}
 	})
 }
@@ -161,7 +159,7 @@ func (k *KB) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
 	}
 	d.ExpireAt, d.Origin = e.ExpireAt, k.origin(d, e)
 	d.Name, d.MediaType, d.OnDuplicate = e.Name, e.MediaType, e.OnDuplicate
-	d.Metadata, d.Types = ownMap(e.Metadata), ownMap(e.Types)
+	d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
 	d.Chunking, d.Version, d.Source, d.State = e.Chunking, e.Version, e.Source, StateQueued
 	d.Attempt, d.Chunked, d.Model, d.Runs, d.Failures, d.Crashes = "", 0, "", 0, 0, 0
 	d.Running, d.RetryAt, d.Error, d.Content = false, time.Time{}, nil, Content{}
@@ -169,8 +167,8 @@ func (k *KB) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
 	d.Trace, d.Batch = e.Trace, firstOf(e.Batch, d.Batch)
 }
 
-// origin is where a version comes from. Events of the first release do not say: there
-// a URL is the origin of the first that came from it.
+// origin returns the origin of a version. Events of the first release have none; there a URL is
+// the origin of the first document fetched from it.
 func (k *KB) origin(d *Document, e *DocumentAdded) string {
 	if e.Origin != "" {
 		return e.Origin
@@ -181,7 +179,7 @@ func (k *KB) origin(d *Document, e *DocumentAdded) string {
 	return d.Origin
 }
 
-// applyDescribed changes what describes a document and leaves its state as it is.
+// applyDescribed updates a document's description without changing its state.
 func (k *KB) applyDescribed(seq int64, at time.Time, e *DocumentUpdated) error {
 	old := k.Document(e.ID)
 	if old == nil || old.State == StateDeleting {
@@ -189,9 +187,9 @@ func (k *KB) applyDescribed(seq int64, at time.Time, e *DocumentUpdated) error {
 	}
 	d := old.clone()
 	d.Name, d.Origin, d.ExpireAt, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Batch
-	d.Metadata, d.Types = ownMap(e.Metadata), ownMap(e.Types)
+	d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
 	d.touch(seq, at)
-	k.remember(old, d, seq, at)
+	k.retainPrevious(old, d, seq, at)
 	k.replace(d)
 	k.account(old, d)
 	k.changeRun(e.Site, func(r *SiteRun) { r.Moved++ })
@@ -217,11 +215,11 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 	if !to.Pending() {
 		d.Trace = nil
 	}
-	d.keepInStep(old)
-	k.remember(old, d, seq, at)
+	d.syncGenerations(old)
+	k.retainPrevious(old, d, seq, at)
 	k.replace(d)
 	k.account(old, d)
-	k.leaves(old, d, at)
+	k.trackOrphans(old, d, at)
 	return nil
 }
 
@@ -232,19 +230,19 @@ func (k *KB) applyDeleted(id string) error {
 	}
 	k.account(d, nil)
 	k.remove(d)
-	k.gone = append(k.gone[max(0, len(k.gone)+1-maxGone):], goneDocument{d.ID, d.CreatedSeq})
+	k.tombstones = append(k.tombstones[max(0, len(k.tombstones)+1-maxTombstones):], tombstone{d.ID, d.CreatedSeq})
 	return nil
 }
 
-// account keeps counters and look-ups in step with one document's change.
+// account updates counters and indexes after one document changed.
 func (k *KB) account(old, now *Document) {
 	k.needs[old.Need()]--
 	k.needs[now.Need()]++
-	if old.triesAgain() {
-		k.again--
+	if old.awaitsRetry() {
+		k.retrying--
 	}
-	if now.triesAgain() {
-		k.again++
+	if now.awaitsRetry() {
+		k.retrying++
 	}
 	if old != nil {
 		k.counts[old.State]--

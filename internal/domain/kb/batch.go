@@ -1,14 +1,13 @@
 package kb
 
-// batch is what is known of documents that were added together, so that who waits for them
-// can ask often.
+// batch holds the counts of documents that were added together, which makes polling cheap.
 type batch struct {
-	first  int64 // no document of it was created before
+	first  int64 // lower bound of the documents' CreatedSeq
 	counts [StateDeleting]int32
 }
 
-// Batch counts the documents of a batch by state, and gives a sequence number that none of
-// them was created before. Those being deleted are none of it.
+// Batch counts a batch's documents by state, and returns a lower bound of their CreatedSeq.
+// Documents being deleted are excluded.
 func (k *KB) Batch(id string) (counts map[DocumentState]int, first int64) {
 	b := k.batches[id]
 	if b == nil {
@@ -30,7 +29,7 @@ func (k *KB) InBatch(id string, yield func(*Document) bool) {
 	}
 }
 
-// CancelBatch decides the end of all versions of a batch that are queued or being processed.
+// CancelBatch decides the cancellation of all pending versions in a batch.
 func (k *KB) CancelBatch(id string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
@@ -45,7 +44,7 @@ func (k *KB) CancelBatch(id string) ([]Event, error) {
 	return events, nil
 }
 
-// countBatch notes that a document is one more, or one less, of its batch.
+// countBatch adds a document to its batch's counts, or subtracts it.
 func (k *KB) countBatch(d *Document, by int32) {
 	if d == nil || d.Batch == "" || d.State >= StateDeleting {
 		return

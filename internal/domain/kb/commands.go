@@ -26,23 +26,23 @@ func (k *KB) Exists() error {
 	return nil
 }
 
-// NoKnowledgeBase is the answer for a knowledge base that does not exist, or
-// that the caller may not know of: both read alike.
+// NoKnowledgeBase returns the error for a knowledge base that does not exist or that the caller
+// may not see. The two cases are indistinguishable.
 func (k *KB) NoKnowledgeBase() *Error {
 	return Errorf(CodeNotFound, ReasonKnowledgeBaseNotFound, "knowledge base %q does not exist", k.id).
 		With("knowledge_base", k.id)
 }
 
-// Patch is what people say of a knowledge base.
+// Patch holds the user-settable fields of a knowledge base.
 type Patch struct {
 	DisplayName string
 	Description string
 	Config      Config
 	Retention   Retention
 	Labels      map[string]string
-	Idle        time.Duration // it ends after so long without use; 0: never
+	Idle        time.Duration // idle time after which it is deleted; 0 means never
 
-	KeepVersions time.Duration // so long after they were replaced
+	KeepVersions time.Duration // retention of replaced versions
 }
 
 // Create decides a new incarnation.
@@ -82,7 +82,7 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
 	e := &Updated{DisplayName: k.name, Description: k.descr, Config: k.config, ConfigVersion: k.configVersion + 1, Retention: k.retention,
-		Labels: k.labels, Idle: k.idle, KeepVersions: k.keeping.For}
+		Labels: k.labels, Idle: k.idle, KeepVersions: k.versions.For}
 	for _, path := range mask {
 		switch path {
 		case "display_name":
@@ -112,13 +112,13 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 	if err := cmp.Or(checkIdle(e.Idle), checkKeepVersions(e.KeepVersions)); err != nil {
 		return nil, err
 	}
-	if e.KeepVersions < k.keeping.For {
+	if e.KeepVersions < k.versions.For {
 		return []Event{e, &VersionsExpired{}}, nil
 	}
 	return []Event{e}, nil
 }
 
-// Move decides the workspace of a knowledge base; nothing when it is in it.
+// Move decides a move to another workspace. It returns no events if the knowledge base is already there.
 func (k *KB) Move(etag, workspace string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
@@ -154,8 +154,8 @@ func (k *KB) Delete(etag string) ([]Event, error) {
 	return []Event{&DeleteRequested{}}, nil
 }
 
-// checkLimits refuses a document too many, or bytes too many. A next version of
-// old (nil: a new document) is no further document, and its bytes count back.
+// checkLimits enforces the document and storage limits. A new version of old (nil for a new
+// document) does not count as another document, and the bytes that it replaces are credited.
 func (k *KB) checkLimits(r AddRequest, old *Document) error {
 	if old == nil && int64(len(k.docs)) >= r.Limits.DocumentsPerKB {
 		return Errorf(CodeResourceExhausted, ReasonDocumentLimit,
@@ -165,19 +165,19 @@ func (k *KB) checkLimits(r AddRequest, old *Document) error {
 	return k.checkStorage(old, r.Source.Stored(), r.Limits, r.Granted)
 }
 
-// CheckStorage fails if there is no room for size bytes as the source of document id:
-// with STORAGE_LIMIT, or with a *StorageShort if the tenant may grant more. Ask it before
-// [KB.Fetched]: the size of a URL's bytes was not known when [KB.Add] checked the limits.
+// CheckStorage checks that size bytes fit as the source of document id. It fails with
+// STORAGE_LIMIT, or with a *StorageShort if the tenant might grant more. Call it before
+// [KB.Fetched], because the size of a URL's content was unknown when [KB.Add] checked the limits.
 func (k *KB) CheckStorage(id string, size int64, limits Limits, granted *int64) error {
 	return k.checkStorage(k.Document(id), size, limits, granted)
 }
 
-// CheckRoom is [KB.CheckStorage] for bytes that are on their way, with the id and the
-// origin they will be added with.
+// CheckRoom is [KB.CheckStorage] for an upload in progress, identified by the id and origin that
+// it will be added with.
 func (k *KB) CheckRoom(id, origin string, size int64, limits Limits, granted *int64) error {
 	old := k.Document(id)
 	if origin != "" {
-		old, _ = k.fromThere(&AddRequest{ID: id, Origin: origin})
+		old, _ = k.resolveByOrigin(&AddRequest{ID: id, Origin: origin})
 	}
 	return k.checkStorage(old, size, limits, granted)
 }
@@ -190,8 +190,8 @@ func (e *StorageShort) Error() string {
 	return fmt.Sprintf("kb: %d more bytes of storage quota are needed", e.More)
 }
 
-// checkStorage weighs what the knowledge base holds: of each document the source of its
-// newest version and of those that are kept, until the document is erased.
+// checkStorage checks the storage quota. A document counts with the sources of its newest and its
+// retained versions until it is erased.
 func (k *KB) checkStorage(old *Document, size int64, limits Limits, granted *int64) error {
 	held, grows := k.StoredBytes(), size
 	if old != nil && !k.keepsSource(old) {
@@ -206,7 +206,7 @@ func (k *KB) checkStorage(old *Document, size int64, limits Limits, granted *int
 	return nil
 }
 
-// StorageLimitError refuses bytes for which the tenant has no room.
+// StorageLimitError returns the error for an exceeded storage quota.
 func StorageLimitError(limit, used, requested int64) *Error {
 	return Errorf(CodeResourceExhausted, ReasonStorageLimit,
 		"storage quota exceeded: the tenant uses %d bytes, and %d more would exceed its limit of %d; delete documents or ask an operator to raise the limit", used, requested, limit).
@@ -234,13 +234,13 @@ func (k *KB) Find(id string) (*Document, error) {
 	return d, nil
 }
 
-// NoDocument says that a document is not there.
+// NoDocument returns the error for a missing document.
 func NoDocument(kbID, id string) error {
 	return Errorf(CodeNotFound, ReasonDocumentNotFound, "document %q does not exist in knowledge base %q", id, kbID).
 		With("document", id)
 }
 
-// Reprocess decides a new version from the source that is there.
+// Reprocess decides a new version from the stored source.
 func (k *KB) Reprocess(id string, chunking *ChunkingConfig) ([]Event, error) {
 	d, err := k.Find(id)
 	if err != nil {
@@ -249,7 +249,7 @@ func (k *KB) Reprocess(id string, chunking *ChunkingConfig) ([]Event, error) {
 	if !d.State.Terminal() {
 		return nil, stateError(d, "is being processed")
 	}
-	again := d.Refetch && chunking == nil // it failed before the page was there: that is tried again
+	again := d.Refetch && chunking == nil // the fetch failed, so it is retried
 	if chunking == nil {
 		chunking = d.Chunking
 	}
@@ -257,8 +257,7 @@ func (k *KB) Reprocess(id string, chunking *ChunkingConfig) ([]Event, error) {
 		Types: d.Types, Source: d.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: chunking, ExpireAt: d.ExpireAt}}, nil
 }
 
-// Renew decides a new version for the server's own sake: the time that the document is kept
-// for goes on.
+// Renew decides a server-initiated reprocessing, which does not restart the retention period.
 func (k *KB) Renew(id string) ([]Event, error) {
 	events, err := k.Reprocess(id, nil)
 	for _, e := range events {
@@ -269,7 +268,7 @@ func (k *KB) Renew(id string) ([]Event, error) {
 	return events, err
 }
 
-// Cancel decides the end of a version that is queued or being processed.
+// Cancel decides the cancellation of a pending version.
 func (k *KB) Cancel(id string) ([]Event, error) {
 	d, err := k.Find(id)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// SearchMode says which lists a search uses. Numbers as in granary.v1.SearchMode.
+// SearchMode selects keyword, semantic or hybrid search. Values match granary.v1.SearchMode.
 type SearchMode uint8
 
 // The modes.
@@ -16,7 +16,7 @@ const (
 	ModeKeyword SearchMode = 3
 )
 
-// Fusion says how two ranked lists become one. Numbers as in granary.v1.Fusion.
+// Fusion selects how two rankings are merged. Values match granary.v1.Fusion.
 type Fusion uint8
 
 // The fusions.
@@ -32,17 +32,17 @@ type Config struct {
 	Retrieval RetrievalConfig `json:"retrieval,omitzero"`
 }
 
-// ChunkingConfig says how documents are cut; sizes are in words.
+// ChunkingConfig configures chunking. Sizes are in words.
 type ChunkingConfig struct {
 	TargetWords      *int `json:"target_words,omitempty"`
 	MaxWords         *int `json:"max_words,omitempty"`
 	OverlapSentences *int `json:"overlap_sentences,omitempty"`
-	// Of documents only: what was asked for in tokens, of which the others were made.
+	// Documents only: the requested sizes in tokens, from which the fields above were derived.
 	MaxTokens     *int `json:"max_tokens,omitempty"`
 	OverlapTokens *int `json:"overlap_tokens,omitempty"`
 }
 
-// same reports whether both set the same to the same.
+// same reports whether both set the same fields to the same values.
 func (c *ChunkingConfig) same(o *ChunkingConfig) bool {
 	if c == nil || o == nil {
 		return c == o
@@ -58,7 +58,7 @@ type EmbeddingConfig struct {
 	Model *string `json:"model,omitempty"`
 }
 
-// RetrievalConfig shapes answers.
+// RetrievalConfig holds the search settings.
 type RetrievalConfig struct {
 	Mode          *SearchMode `json:"mode,omitempty"`
 	TopN          *int        `json:"top_n,omitempty"`
@@ -70,7 +70,7 @@ type RetrievalConfig struct {
 	Diversity     *float64    `json:"diversity,omitempty"`
 }
 
-// Effective is a configuration with every field decided.
+// Effective is a configuration with every field resolved.
 type Effective struct {
 	TargetWords      int
 	MaxWords         int
@@ -82,7 +82,7 @@ type Effective struct {
 	Fusion           Fusion
 	MinScore         float64
 	Candidates       int
-	Rerank           bool // by the server's reranker, if it has one
+	Rerank           bool // use the server's reranker, if configured
 	Diversity        float64
 	Sources          Sources
 }
@@ -156,7 +156,7 @@ func pick[T any](e *Effective, path string, dst *T, layers [4]*Config, get func(
 var modelPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}$`)
 
 // Validate checks one layer by itself against the ranges of the API. known
-// tells whether a model is offered; nil accepts every well-formed name.
+// reports whether a model is offered; nil accepts every well-formed name.
 func (c Config) Validate(known func(model string) bool) error {
 	var v []FieldViolation
 	v = checkRange(v, "config.chunking.target_words", c.Chunking.TargetWords, 20, 1000)
@@ -180,7 +180,7 @@ func (c Config) Validate(known func(model string) bool) error {
 	return configError(v)
 }
 
-// ValidateEffective checks what only shows when all layers are known.
+// ValidateEffective checks the constraints that depend on all layers.
 func (e Effective) ValidateEffective() error {
 	if e.MaxWords < e.TargetWords {
 		return configError([]FieldViolation{{"config.chunking.max_words",

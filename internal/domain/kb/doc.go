@@ -1,16 +1,16 @@
-// Package kb is the domain of Granary: tenants and their limits, knowledge
-// bases, configuration, documents and the events that change them. Standard
-// library only; no clock, network, store or goroutine: time and ids are passed in.
+// Package kb is Granary's domain model: tenants and their limits, knowledge bases,
+// configuration, documents, and the events that change them. It imports only the standard
+// library and uses no clock, network, store or goroutine; callers pass in times and ids.
 //
-// Authority: a [KB] (and a [Tenant]) is the fold of its events ([KB.Apply]).
-// Commands decide events and change nothing; whoever calls them appends the
-// events to the grain's journal and applies them. Documents are replaced, never
-// mutated, so that a pointer taken from [KB.Document] stays as it was.
+// The state is event-sourced: a [KB] or a [Tenant] is the fold of its events ([KB.Apply]).
+// A command "decides" events: it validates a request and returns events without changing
+// anything. The caller appends them to the grain's journal and applies them. Documents are
+// replaced, never mutated, so a pointer from [KB.Document] stays valid and unchanged.
 //
-// A document version moves like this; a step forward may also skip stages or
-// repeat one, since only durable steps are events. Back goes only through QUEUED:
-// a run that finds the former cut off (a crash) starts from there, at the stage
-// the durable work allows. READY needs at least PARSING: bytes that are there.
+// A document version moves through the states below. A forward step may skip or repeat
+// stages, because only durable steps are events. The only way back is through QUEUED: after
+// a crash, the next run restarts from there at the stage that the durable work allows.
+// READY requires at least PARSING, which means that the source bytes are stored.
 //
 //	          ┌──────────── retry, resume ───────────┐
 //	          ▼                                      │
@@ -23,14 +23,17 @@
 //	READY, READY_EMPTY, FAILED, CANCELLED ─ new version, reprocess ─▶ QUEUED
 //	every state ─ delete ─▶ DELETING ─ erased ─▶ gone
 //
-// What searches see was made by a [Generation]. Another one can be built beside it, and is
-// promoted or given up as a whole; the former one is kept for a while.
+// Searchable content belongs to a [Generation]. A reindex builds another one in the
+// background, which is promoted or cancelled as a whole. The previous generation is kept
+// during the rollback window.
 //
-// Invariants: state = fold(events) · a document is READY only with at least one
-// chunk, all of them embedded · what searches see ([Document.Live]) changes only
-// by a chunked, indexed or delete event, by the failure or end of a version
-// found by keywords only, or when another generation serves · generations show the same
-// version of a document · an origin belongs to at most one live document, and a
-// document is replaced only by what has its origin or names it ([KB.Add]) · a command
-// never decides an event that [KB.Apply] refuses.
+// Invariants:
+//   - state = fold(events).
+//   - A document is READY only with at least one chunk, and with all chunks embedded.
+//   - Searchable content ([Document.Live]) changes only through a chunked, indexed or delete
+//     event, when a version without vectors fails or ends, or when another generation serves.
+//   - All generations hold the same version of a document.
+//   - An origin belongs to at most one live document. A document is replaced only by a
+//     request that has its origin or names it ([KB.Add]).
+//   - A command never decides an event that [KB.Apply] rejects.
 package kb

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// DocumentState is where a document version stands. The numbers equal those of
-// granary.v1.DocumentState.
+// DocumentState is the processing state of a document version. Values match granary.v1.DocumentState.
 type DocumentState uint8
 
 // The states; see the package documentation for the transitions.
@@ -28,7 +27,7 @@ const (
 var stateNames = [...]string{"NONE", "QUEUED", "FETCHING", "PARSING", "CHUNKING", "EMBEDDING",
 	"INDEXING", "READY", "READY_EMPTY", "FAILED", "CANCELLED", "DELETING"}
 
-// String gives the name used in the API.
+// String returns the name used in the API.
 func (s DocumentState) String() string {
 	if int(s) < len(stateNames) {
 		return stateNames[s]
@@ -45,13 +44,13 @@ func States() []DocumentState {
 	return out
 }
 
-// Pending reports whether work is owed: queued or being processed.
+// Pending reports whether the version is queued or being processed.
 func (s DocumentState) Pending() bool { return s >= StateQueued && s <= StateIndexing }
 
 // Processing reports whether a pipeline stage runs.
 func (s DocumentState) Processing() bool { return s >= StateFetching && s <= StateIndexing }
 
-// Terminal reports whether the version rests until somebody asks for more.
+// Terminal reports whether processing of the version has ended.
 func (s DocumentState) Terminal() bool { return s >= StateReady && s <= StateCancelled }
 
 // CanMove reports whether a document may go from one state to another.
@@ -68,7 +67,7 @@ func CanMove(from, to DocumentState) bool {
 	case to == StateQueued, to == StateFailed, to == StateCancelled:
 		return true
 	case to == StateReady, to == StateReadyEmpty:
-		return from >= StateParsing // a URL's bytes are there first
+		return from >= StateParsing // a URL must have been fetched first
 	case to.Processing():
 		// Forward, or the same stage again. Back goes only through the queue.
 		return to >= from
@@ -76,7 +75,7 @@ func CanMove(from, to DocumentState) bool {
 	return false
 }
 
-// OnDuplicate says what to do when the document is there already with the same bytes.
+// OnDuplicate selects what happens when the document already exists with the same bytes.
 type OnDuplicate uint8
 
 // The numbers equal those of granary.v1.OnDuplicate.
@@ -92,15 +91,15 @@ type Source struct {
 	Size   int64  `json:"size,omitempty"` // bytes
 	SHA256 string `json:"sha256,omitempty"`
 	URL    string `json:"url,omitempty"`
-	// What the server of the URL said of these bytes.
+	// Response headers from the fetch of the URL.
 	MediaType    string `json:"media_type,omitempty"`
 	ETag         string `json:"etag,omitempty"`
 	LastModified string `json:"last_modified,omitempty"`
-	// File is the file of the tenant that has the blob; "": the knowledge base has it.
+	// File is the id of the tenant file that owns the blob, or "" if the knowledge base owns it.
 	File string `json:"file,omitempty"`
 }
 
-// DocumentError is why a version failed, or why it waits.
+// DocumentError is the reason why a version failed or is waiting.
 type DocumentError struct {
 	Reason    string `json:"reason"`
 	Message   string `json:"message,omitempty"`
@@ -108,23 +107,22 @@ type DocumentError struct {
 	Retryable bool   `json:"retryable,omitempty"`
 }
 
-// Live is what searches see of a document: the committed attempt of one version.
+// Live is the searchable content of a document: the committed attempt of one version.
 type Live struct {
 	Version  int64  `json:"version"`
 	Attempt  string `json:"attempt"`
 	Chunks   int    `json:"chunks"`
-	Embedded bool   `json:"embedded,omitempty"` // vectors complete; else found by keywords only
+	Embedded bool   `json:"embedded,omitempty"` // all vectors exist; otherwise keyword search only
 	Model    string `json:"model,omitempty"`
-	Vectors  string `json:"vectors,omitempty"` // store that has the vectors; "": they are with the chunks
-	// Generation is the one that the vectors were made for when the version was there; 0:
-	// they came with it.
+	Vectors  string `json:"vectors,omitempty"` // external vector store; "" if stored with the chunks
+	// Generation is the generation that re-embedded the version, or 0 if its vectors date from ingestion.
 	Generation int64 `json:"generation,omitempty"`
 	Content
 	Blob string `json:"blob,omitempty"`
 	File string `json:"file,omitempty"` // see [Source.File]
 }
 
-// Content is what parsing told about a version.
+// Content holds the properties that parsing extracted from a version.
 type Content struct {
 	MediaType string   `json:"media_type,omitempty"`
 	Language  string   `json:"language,omitempty"`
@@ -133,30 +131,30 @@ type Content struct {
 	Warnings  []string `json:"warnings,omitempty"`
 }
 
-// Document is one document with its newest version and what searches see of it.
-// Values are immutable once in a [KB]; Apply replaces them.
+// Document is a document with its newest version and its searchable content. Values are immutable
+// once in a [KB]; Apply replaces them.
 type Document struct {
 	ID          string            `json:"id"`
 	Name        string            `json:"name,omitempty"` // display name, usually a file name
 	MediaType   string            `json:"media_type,omitempty"`
-	Origin      string            `json:"origin,omitempty"` // path or address it comes from; of one document only
-	Site        string            `json:"site,omitempty"`   // that brought it
-	Batch       string            `json:"batch,omitempty"`  // that it was added with last
+	Origin      string            `json:"origin,omitempty"` // source path or URL; unique among documents
+	Site        string            `json:"site,omitempty"`   // website that added it
+	Batch       string            `json:"batch,omitempty"`  // last batch that it was added in
 	Metadata    map[string]string `json:"metadata,omitempty"`
-	Types       ValueTypes        `json:"types,omitempty"`    // of the metadata values that are no text
+	Types       ValueTypes        `json:"types,omitempty"`    // types of the non-string metadata values
 	Chunking    *ChunkingConfig   `json:"chunking,omitempty"` // override for this document
 	Version     int64             `json:"version"`
 	Source      Source            `json:"source"`
-	Refetch     bool              `json:"refetch,omitempty"`   // the page is to be fetched, which may have the source still
-	Renewed     bool              `json:"renewed,omitempty"`   // nobody brought this version: the server made it anew
-	Kept        bool              `json:"kept,omitempty"`      // searches see what was made of the source that is to be fetched again
-	Unchanged   bool              `json:"unchanged,omitempty"` // the page had the source still
+	Refetch     bool              `json:"refetch,omitempty"`   // the page must be fetched again and may be unchanged
+	Renewed     bool              `json:"renewed,omitempty"`   // the server created this version by reprocessing
+	Kept        bool              `json:"kept,omitempty"`      // the searchable content was built from the source being refetched
+	Unchanged   bool              `json:"unchanged,omitempty"` // the refetched page was unchanged
 	Attempt     string            `json:"attempt,omitempty"`   // current attempt of the newest version
 	Chunked     int               `json:"chunked,omitempty"`   // chunks the current attempt has durably written; 0 before
 	Model       string            `json:"model,omitempty"`     // embedding model of the current attempt
 	Runs        int               `json:"runs,omitempty"`      // processing runs of this version
 	Failures    int               `json:"failures,omitempty"`  // runs that ended in a retryable error
-	Crashes     int               `json:"crashes,omitempty"`   // runs that ended with nobody to tell
+	Crashes     int               `json:"crashes,omitempty"`   // runs that ended without reporting a result
 	State       DocumentState     `json:"state"`
 	OnDuplicate OnDuplicate       `json:"on_duplicate,omitempty"`
 	Running     bool              `json:"running,omitempty"` // a run started and has not ended
@@ -164,25 +162,25 @@ type Document struct {
 	Error       *DocumentError    `json:"error,omitempty"`
 	Content     Content           `json:"content"`
 	Live        *Live             `json:"live,omitempty"`
-	Next        *Live             `json:"next,omitempty"`   // of the same version, what the generation shows that is being built
-	Former      *Live             `json:"former,omitempty"` // and the one that served before
+	Next        *Live             `json:"next,omitempty"`   // the same version in the generation being built
+	Former      *Live             `json:"former,omitempty"` // the same version in the previous generation
 	Created     time.Time         `json:"created"`
 	VersionAt   time.Time         `json:"version_at,omitzero"` // when the newest version was added
-	ExpireAt    time.Time         `json:"expire_at,omitzero"`  // end of its time, by its own setting
+	ExpireAt    time.Time         `json:"expire_at,omitzero"`  // the document's own expiry
 	Updated     time.Time         `json:"updated"`
-	Trace       *Trace            `json:"trace,omitempty"`   // of the call that brought the newest version, until that rests
+	Trace       *Trace            `json:"trace,omitempty"`   // trace of the call that added the newest version, while that is pending
 	Erasure     *Erasure          `json:"erasure,omitempty"` // while it is being deleted
 	CreatedSeq  int64             `json:"created_seq"`
 	UpdatedSeq  int64             `json:"updated_seq"`
 	Earlier     []int64           `json:"earlier,omitempty"` // see [Document.History]
-	Shown       int64             `json:"shown,omitempty"`   // revision since which searches see this content, name and metadata
-	Past        *Past             `json:"past,omitempty"`    // what they saw before
+	Shown       int64             `json:"shown,omitempty"`   // revision since which this content, name and metadata are searchable
+	Past        *Past             `json:"past,omitempty"`    // previous versions
 }
 
-// Trace is what the processing of a version belongs to, for those who look at traces.
+// Trace is the trace context for the processing of a version.
 type Trace struct {
 	Parent string `json:"parent"`       // a W3C traceparent
-	By     string `json:"by,omitempty"` // who brought the version
+	By     string `json:"by,omitempty"` // who added the version
 }
 
 // clone copies the document so that the copy can be changed.
@@ -196,8 +194,8 @@ func (d *Document) Due(now time.Time) bool {
 	return d.State.Pending() && !d.RetryAt.After(now)
 }
 
-// ownMap gives a map of one's own, nil when empty.
-func ownMap[M ~map[K]V, K comparable, V any](m M) M {
+// cloneOrNil returns a copy of m, or nil if m is empty.
+func cloneOrNil[M ~map[K]V, K comparable, V any](m M) M {
 	if len(m) == 0 {
 		return nil
 	}

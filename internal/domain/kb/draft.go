@@ -7,32 +7,31 @@ import (
 	"time"
 )
 
-// Limits of drafts. The sources of a draft are blobs that no document has claimed, which
-// stores remove after a day: no draft lives as long.
+// Draft limits. A draft's sources are unclaimed blobs, which stores delete after a day, so a draft
+// must expire sooner.
 const (
-	MaxDrafts        = 100 // of a tenant
+	MaxDrafts        = 100 // per tenant
 	MaxDraftSources  = 1000
 	MaxDraftBytes    = 4 << 30
 	DefaultDraftLife = 20 * time.Hour
 	MaxDraftLife     = 23 * time.Hour
 )
 
-// Draft is what somebody puts together for a knowledge base. It is no part of its state:
-// nothing of it lasts unless it is committed.
+// Draft is a staged set of sources for a knowledge base. It is not part of the knowledge base's
+// state, and nothing in it is durable until it is committed.
 type Draft struct {
 	ID      string         `json:"id"`
 	Name    string         `json:"name,omitempty"`
-	Key     string         `json:"key,omitempty"` // of the request that made it
+	Key     string         `json:"key,omitempty"` // idempotency key of the creating request
 	Created time.Time      `json:"created"`
 	Expires time.Time      `json:"expires"`
 	Last    int            `json:"last,omitempty"` // number of the newest source
 	Sources []*DraftSource `json:"-"`
 }
 
-// DraftSource is a source with all that is said of its document. Values are immutable once
-// in a draft.
+// DraftSource is a source with the settings of its future document. Values are immutable once in a draft.
 type DraftSource struct {
-	ID          string            `json:"id"` // a number, of this draft
+	ID          string            `json:"id"` // a number, unique within the draft
 	Document    string            `json:"document,omitempty"`
 	Origin      string            `json:"origin,omitempty"`
 	Name        string            `json:"name,omitempty"`
@@ -44,19 +43,19 @@ type DraftSource struct {
 	ExpireAt    time.Time         `json:"expire_at,omitzero"`
 	TTL         time.Duration     `json:"ttl,omitempty"`
 	Source      Source            `json:"source"`
-	Reading     *Reading          `json:"reading,omitempty"` // nil: nobody has read it yet
+	Reading     *Reading          `json:"reading,omitempty"` // nil until parsed
 }
 
-// Reading is what came of reading a source.
+// Reading is the result of parsing a source.
 type Reading struct {
-	Blob    string         `json:"blob,omitempty"` // keeps the text with its structure; "" when it could not be kept
+	Blob    string         `json:"blob,omitempty"` // holds the structured text; "" if it could not be stored
 	Content Content        `json:"content,omitzero"`
 	Text    int64          `json:"text,omitempty"` // bytes
 	Took    time.Duration  `json:"took,omitempty"`
 	Error   *DocumentError `json:"error,omitempty"`
 }
 
-// NewDraftSource is a source with what a request says of it.
+// NewDraftSource validates a request and converts it to a draft source.
 func NewDraftSource(r AddRequest) (*DraftSource, error) {
 	if err := r.check(); err != nil {
 		return nil, err
@@ -64,18 +63,18 @@ func NewDraftSource(r AddRequest) (*DraftSource, error) {
 	s := &DraftSource{Document: r.ID, Origin: r.Origin, Name: r.Name, MediaType: r.MediaType, Metadata: r.Metadata, Types: r.Types,
 		OnDuplicate: r.OnDuplicate, Chunking: r.Chunking, Source: r.Source}
 	if s.ExpireAt = r.ExpireAt; r.TTL != 0 {
-		s.ExpireAt, s.TTL = time.Time{}, r.TTL // from when it is added
+		s.ExpireAt, s.TTL = time.Time{}, r.TTL // counts from the commit
 	}
 	return s, nil
 }
 
-// Request is what adds the source to its knowledge base.
+// Request returns the request that adds the source to the knowledge base.
 func (s *DraftSource) Request() AddRequest {
 	return AddRequest{ID: s.Document, Origin: s.Origin, Name: s.Name, MediaType: s.MediaType, Metadata: s.Metadata, Types: s.Types,
 		OnDuplicate: s.OnDuplicate, Chunking: s.Chunking, ExpireAt: s.ExpireAt, TTL: s.TTL, Source: s.Source}
 }
 
-// same reports whether two sources would be the same document, as far as they tell.
+// same reports whether two sources identify the same document.
 func (s *DraftSource) same(o *DraftSource) bool {
 	from, other := firstOf(s.Origin, s.Source.URL), firstOf(o.Origin, o.Source.URL)
 	switch {
@@ -95,7 +94,7 @@ func (d *Draft) Size() (n int64) {
 	return n
 }
 
-// Find gives a source.
+// Find returns a source.
 func (d *Draft) Find(id string) (*DraftSource, error) {
 	for _, s := range d.Sources {
 		if s.ID == id {
@@ -105,8 +104,8 @@ func (d *Draft) Find(id string) (*DraftSource, error) {
 	return nil, Errorf(CodeNotFound, ReasonDraftNotFound, "draft %q has no source %q", d.ID, id)
 }
 
-// Put adds a source and gives it its number, or that of the one whose place it takes, which
-// is returned; nil: it is one more. room is how many bytes the tenant may store.
+// Put adds a source and assigns its number. If it replaces a source, it takes that number, and the
+// replaced source is returned. room is the tenant's storage quota in bytes.
 func (d *Draft) Put(s *DraftSource, room int64) (replaced *DraftSource, err error) {
 	at := slices.IndexFunc(d.Sources, s.same)
 	size := d.Size() + s.Source.Size
@@ -144,7 +143,7 @@ func (d *Draft) Remove(id string) (*DraftSource, error) {
 	return s, err
 }
 
-// Learn notes what was read of a source, unless the draft has another in its place by now.
+// Learn replaces a source with its parsed form, unless it was replaced in the meantime.
 func (d *Draft) Learn(was, now *DraftSource) bool {
 	at := slices.IndexFunc(d.Sources, func(s *DraftSource) bool { return s.ID == was.ID && s.Source == was.Source })
 	if at >= 0 {
@@ -154,7 +153,7 @@ func (d *Draft) Learn(was, now *DraftSource) bool {
 	return at >= 0
 }
 
-// NoDraft is the error for a draft that is not there, or not any more.
+// NoDraft returns the error for a missing draft.
 func NoDraft(id string) error {
 	return Errorf(CodeNotFound, ReasonDraftNotFound, "draft %q does not exist; it may have expired, or been committed or deleted", id)
 }

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// Erasure is a deletion under way: who asked for it, and what it comes to.
+// Erasure describes a deletion in progress: who requested it and what it covers.
 type Erasure struct {
 	By      string         `json:"by,omitempty"`
 	At      time.Time      `json:"at"`
-	Seq     int64          `json:"seq"` // of the event that asked
+	Seq     int64          `json:"seq"` // sequence number of the requesting event
 	Expired bool           `json:"expired,omitempty"`
-	Garbage Garbage        `json:"garbage,omitzero"` // of a document: all there is of it
+	Garbage Garbage        `json:"garbage,omitzero"` // documents only: all of the document's bulk data
 	Counts  *ErasureCounts `json:"counts,omitempty"` // nil until they are known
 }
 
-// ErasureCounts is how much an erasure removes. It is counted and committed before
-// anything is removed: a crash between must not make it less.
+// ErasureCounts is the amount of data that an erasure removes. It is committed before anything is
+// removed, so that a crash cannot reduce the counts.
 type ErasureCounts struct {
 	KnowledgeBases int64 `json:"knowledge_bases,omitempty"`
 	Documents      int64 `json:"documents"`
@@ -44,12 +44,12 @@ func (c *ErasureCounts) Add(o ErasureCounts) {
 
 // Events of erasures.
 type (
-	// DocumentErasing says how much of a document there is to remove.
+	// DocumentErasing records how much of a document's data will be removed.
 	DocumentErasing struct {
 		ID     string        `json:"id"`
 		Counts ErasureCounts `json:"counts"`
 	}
-	// Erasing says how much of the knowledge base there is to remove.
+	// Erasing records how much of the knowledge base's data will be removed.
 	Erasing struct {
 		Counts ErasureCounts `json:"counts"`
 	}
@@ -59,14 +59,13 @@ type (
 func (*DocumentErasing) Type() string { return "document.erasing" }
 func (*Erasing) Type() string         { return "kb.erasing" }
 
-// Erasure is the deletion of the knowledge base under way, or done but for the
-// journal; nil when there is none.
+// Erasure returns the knowledge base's deletion, from its request until the journal is erased, or nil.
 func (k *KB) Erasure() *Erasure { return k.erasure }
 
 // EventCount is how many events this incarnation has.
 func (k *KB) EventCount() int64 { return k.revision - k.firstSeq + 1 }
 
-// applyErasing notes how much of the knowledge base there is to remove.
+// applyErasing records the erasure counts of the knowledge base.
 func (k *KB) applyErasing(e *Erasing) error {
 	if k.phase != PhaseDeleting {
 		return fmt.Errorf("erasing in phase %d", k.phase)
@@ -80,7 +79,7 @@ func (k *KB) applyErasing(e *Erasing) error {
 	return nil
 }
 
-// applyDocErasing notes how much of a document there is to remove.
+// applyDocErasing records the erasure counts of a document.
 func (k *KB) applyDocErasing(seq int64, at time.Time, e *DocumentErasing) error {
 	old := k.Document(e.ID)
 	if old == nil || old.State != StateDeleting {
@@ -95,8 +94,7 @@ func (k *KB) applyDocErasing(seq int64, at time.Time, e *DocumentErasing) error 
 	return nil
 }
 
-// Deletion is the deletion of a document under way. One that was asked for before it
-// was noted who did has nobody.
+// Deletion returns the document's deletion in progress. By is empty if the request predates that field.
 func (d *Document) Deletion() Erasure {
 	if d.Erasure != nil {
 		return *d.Erasure
@@ -104,15 +102,15 @@ func (d *Document) Deletion() Erasure {
 	return Erasure{At: d.Updated, Seq: d.UpdatedSeq, Garbage: GarbageBetween(d, nil)}
 }
 
-// ReceiptID names the receipt of one erasure, the same each time it is asked for.
-// uid is the incarnation of the knowledge base, document "" for the whole of it.
+// ReceiptID returns the deterministic id of an erasure's receipt. uid is the knowledge base's
+// incarnation, and document is "" for the whole knowledge base.
 func ReceiptID(tenant, uid, document string, seq int64) string {
 	h := sha256.Sum256(fmt.Appendf(nil, "granary receipt 1\x00%s\x00%s\x00%s\x00%d", tenant, uid, document, seq))
 	return hex.EncodeToString(h[:16])
 }
 
-// ReceiptMark is what the ids of a document's receipts begin with, so that they are found among
-// any number of others. document is its name in the API.
+// ReceiptMark returns the id prefix of a document's receipts, which allows a prefix lookup.
+// document is the document's resource name.
 func ReceiptMark(tenant, document string) string {
 	return ReceiptID(tenant, "", document, 0)[:16]
 }

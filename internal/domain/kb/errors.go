@@ -99,7 +99,7 @@ const (
 	ReasonAnswersBusy           = "ANSWERS_BUSY"
 	ReasonAnswersUnavailable    = "ANSWERS_UNAVAILABLE"
 
-	// What only operators of a cluster are told.
+	// Reasons that only cluster operators see.
 	ReasonClusterSingleNode  = "CLUSTER_SINGLE_NODE"
 	ReasonClusterMoving      = "CLUSTER_MOVING"
 	ReasonNodeNotFound       = "NODE_NOT_FOUND"
@@ -110,8 +110,8 @@ const (
 	ReasonMasterKeyMissing   = "MASTER_KEY_MISSING"
 )
 
-// StoreFullError refuses what adds to a store whose disk is full. It says nothing of when to
-// try again: somebody has to make room.
+// StoreFullError returns the error for a write to a full disk. It has no retry delay, because
+// someone must free space first.
 func StoreFullError() *Error {
 	return Errorf(CodeResourceExhausted, ReasonStoreFull, "The server's disk is full, so writes are rejected. Reads, searches and deletes still work. Delete documents "+
 		"or free up disk space, and writes resume automatically.")
@@ -123,8 +123,8 @@ type FieldViolation struct {
 	Description string
 }
 
-// Error is what a user of Granary is told: a code, a stable reason, and what
-// helps to mend it. It never carries a driver's text or a secret.
+// Error is a user-facing error: a code, a stable reason, and details that help to fix it. It never
+// contains a driver's message or a secret.
 type Error struct {
 	Code       Code
 	Reason     string
@@ -142,7 +142,7 @@ func Errorf(code Code, reason, format string, args ...any) *Error {
 	return &Error{Code: code, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// invalidField refuses one field of a request.
+// invalidField returns the error for an invalid request field.
 func invalidField(field, what string) error {
 	e := Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%s %s", field, what)
 	e.Fields = []FieldViolation{{Field: field, Description: what}}

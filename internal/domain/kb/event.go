@@ -18,18 +18,18 @@ type (
 		Description string    `json:"description,omitempty"`
 		Config      Config    `json:"config"`
 		Retention   Retention `json:"retention,omitzero"`
-		Importing   string    `json:"importing,omitempty"` // hash of the archive that is read into it
-		Model       string    `json:"model,omitempty"`     // embedding model, for as long as it lives; "" in the first release
-		Vectors     string    `json:"vectors,omitempty"`   // of the first generation
+		Importing   string    `json:"importing,omitempty"` // hash of the archive being imported
+		Model       string    `json:"model,omitempty"`     // initial embedding model; "" in the first release
+		Vectors     string    `json:"vectors,omitempty"`   // vector store of the first generation
 
 		Labels map[string]string `json:"labels,omitempty"`
-		Idle   time.Duration     `json:"idle,omitempty"` // it ends after so long without use
+		Idle   time.Duration     `json:"idle,omitempty"` // idle time after which it is deleted
 
 		KeepVersions time.Duration `json:"keep_versions,omitempty"`
 	}
-	// Imported says that all of the archive is in.
+	// Imported records that the archive import is complete.
 	Imported struct{}
-	// Registered says that the tenant lists this knowledge base.
+	// Registered records that the tenant lists this knowledge base.
 	Registered struct{}
 	// Updated replaces the descriptive fields and the configuration.
 	Updated struct {
@@ -38,7 +38,7 @@ type (
 		Config        Config    `json:"config"`
 		ConfigVersion int64     `json:"config_version"`
 		Retention     Retention `json:"retention,omitzero"`
-		Model         string    `json:"model,omitempty"` // embedding model from here on, without a generation of its own; "": the former one
+		Model         string    `json:"model,omitempty"` // new embedding model, without a new generation; "" means unchanged
 
 		Labels map[string]string `json:"labels,omitempty"`
 		Idle   time.Duration     `json:"idle,omitempty"`
@@ -49,20 +49,20 @@ type (
 	Placed struct {
 		Workspace string `json:"workspace"`
 	}
-	// DeleteRequested fences the knowledge base: from here on nothing is found.
+	// DeleteRequested starts the deletion. The knowledge base is invisible from this event on.
 	DeleteRequested struct {
 		By      string `json:"by,omitempty"`      // who asked
-		Expired bool   `json:"expired,omitempty"` // nobody did: it was not used for its time
+		Expired bool   `json:"expired,omitempty"` // deleted automatically after its idle time
 	}
-	// Deleted says that all bulk data is erased and the name is free.
+	// Deleted records that all bulk data is erased and the name is free.
 	Deleted struct {
-		Receipt string `json:"receipt,omitempty"` // name of the proof
+		Receipt string `json:"receipt,omitempty"` // name of the erasure receipt
 	}
 )
 
 // Events of a document.
 type (
-	// DocumentAdded queues a document, or a new version of one that is there.
+	// DocumentAdded queues a new document or a new version.
 	DocumentAdded struct {
 		ID          string            `json:"id"`
 		Version     int64             `json:"version"`
@@ -74,27 +74,27 @@ type (
 		Origin      string            `json:"origin,omitempty"`
 		OnDuplicate OnDuplicate       `json:"on_duplicate,omitempty"`
 		Chunking    *ChunkingConfig   `json:"chunking,omitempty"`
-		ExpireAt    time.Time         `json:"expire_at,omitzero"` // end of its time, by its own setting
-		Refetch     bool              `json:"refetch,omitempty"`  // the source is that of the former version, until the URL says otherwise
-		Site        string            `json:"site,omitempty"`     // whose run brings it
-		Batch       string            `json:"batch,omitempty"`    // that it is added with
-		Renewed     bool              `json:"renewed,omitempty"`  // nobody brings it: the server makes anew what it has of the former version
-		Trace       *Trace            `json:"trace,omitempty"`    // of the call that brings it, if it is recorded
+		ExpireAt    time.Time         `json:"expire_at,omitzero"` // the document's own expiry
+		Refetch     bool              `json:"refetch,omitempty"`  // Source is the previous version's until the fetch finds a change
+		Site        string            `json:"site,omitempty"`     // website whose sync adds it
+		Batch       string            `json:"batch,omitempty"`    // batch that it is added in
+		Renewed     bool              `json:"renewed,omitempty"`  // server-initiated reprocessing of the previous version
+		Trace       *Trace            `json:"trace,omitempty"`    // trace of the adding call, if sampled
 	}
-	// DocumentUpdated replaces what describes a document; nothing is processed.
+	// DocumentUpdated replaces a document's description without reprocessing it.
 	DocumentUpdated struct {
 		ID string `json:"id"`
 		Description
-		Site string `json:"site,omitempty"` // whose run found its page at another address
+		Site string `json:"site,omitempty"` // website whose sync found the page at a new URL
 	}
-	// DocumentStarted says that a run begins, at the stage its durable work allows.
+	// DocumentStarted records that a run begins, at the stage its durable work allows.
 	DocumentStarted struct {
 		ID      string        `json:"id"`
 		Version int64         `json:"version"`
 		Attempt string        `json:"attempt"`
 		Stage   DocumentState `json:"stage"`
 	}
-	// DocumentFetched says that a URL's bytes are stored.
+	// DocumentFetched records that a URL's bytes are stored.
 	DocumentFetched struct {
 		ID        string `json:"id"`
 		Version   int64  `json:"version"`
@@ -102,15 +102,15 @@ type (
 		MediaType string `json:"media_type,omitempty"`
 		Name      string `json:"name,omitempty"`
 	}
-	// DocumentUnchanged ends a version whose URL delivered what is there already.
+	// DocumentUnchanged completes a version whose URL returned unchanged content.
 	DocumentUnchanged struct {
 		ID      string `json:"id"`
 		Version int64  `json:"version"`
 		Source  Source `json:"source"`
 		Chunks  int    `json:"chunks"`
 	}
-	// DocumentChunked says that the attempt's chunks are durably written. The first
-	// version of a document is found by keywords from here on.
+	// DocumentChunked records that the attempt's chunks are durable. A document's first version is
+	// available to keyword search from this event on.
 	DocumentChunked struct {
 		ID      string  `json:"id"`
 		Version int64   `json:"version"`
@@ -126,23 +126,23 @@ type (
 		Attempt string  `json:"attempt"`
 		Chunks  int     `json:"chunks"`
 		Model   string  `json:"model"`
-		Vectors string  `json:"vectors,omitempty"` // store that has them; "": they are with the chunks
+		Vectors string  `json:"vectors,omitempty"` // external vector store; "" if stored with the chunks
 		Content Content `json:"content"`
 	}
-	// DocumentPaused says that a run ended in an orderly way, since its owner stops or another
-	// document goes first. A later run goes on.
+	// DocumentPaused records that a run stopped gracefully, because its owner is stopping or
+	// another document has priority. A later run resumes it.
 	DocumentPaused struct {
 		ID      string `json:"id"`
 		Version int64  `json:"version"`
 	}
-	// DocumentRetried says that a run failed and another is planned.
+	// DocumentRetried records that a run failed and another is planned.
 	DocumentRetried struct {
 		ID      string        `json:"id"`
 		Version int64         `json:"version"`
 		Error   DocumentError `json:"error"`
 		RetryAt time.Time     `json:"retry_at"`
-		// Progressed: the run made some of its work durable first, so that the
-		// count of failures starts again.
+		// Progressed means that the run committed some work before it failed, which resets the
+		// failure count.
 		Progressed bool `json:"progressed,omitempty"`
 	}
 	// DocumentFailed ends a version without success.
@@ -156,17 +156,17 @@ type (
 		ID      string `json:"id"`
 		Version int64  `json:"version"`
 	}
-	// DocumentDeleteRequested fences the document: it is found no more.
+	// DocumentDeleteRequested starts the deletion. The document is invisible from this event on.
 	DocumentDeleteRequested struct {
 		ID      string `json:"id"`
-		Expired bool   `json:"expired,omitempty"` // its time was over
+		Expired bool   `json:"expired,omitempty"` // deleted because it expired
 		By      string `json:"by,omitempty"`      // who asked
-		Site    string `json:"site,omitempty"`    // whose run found its page gone
+		Site    string `json:"site,omitempty"`    // website whose sync found the page gone
 	}
-	// DocumentDeleted says that its bulk data is erased.
+	// DocumentDeleted records that its bulk data is erased.
 	DocumentDeleted struct {
 		ID      string `json:"id"`
-		Receipt string `json:"receipt,omitempty"` // name of the proof
+		Receipt string `json:"receipt,omitempty"` // name of the erasure receipt
 	}
 )
 
@@ -185,7 +185,7 @@ type (
 		Workspace   string    `json:"workspace,omitempty"`
 		Created     time.Time `json:"created"`
 	}
-	// KBUnregistered takes it off the list.
+	// KBUnregistered removes a knowledge base from the tenant's list.
 	KBUnregistered struct {
 		ID  string `json:"id"`
 		UID string `json:"uid"`
@@ -290,7 +290,7 @@ func newEvent(typ string) Event { //nolint:cyclop // one flat table
 	return newTenantEvent(typ)
 }
 
-// EncodeEvent gives the stored form of an event.
+// EncodeEvent returns the stored form of an event.
 func EncodeEvent(e Event) (typ string, data []byte, err error) {
 	data, err = json.Marshal(e)
 	if err != nil {

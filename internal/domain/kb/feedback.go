@@ -2,7 +2,7 @@ package kb
 
 import "time"
 
-// FeedbackKind is what somebody says of an answer.
+// FeedbackKind classifies feedback on a search result.
 type FeedbackKind uint8
 
 // The numbers equal those of granary.v1.FeedbackKind.
@@ -12,16 +12,16 @@ const (
 	FeedbackMissing FeedbackKind = 3
 )
 
-// Ratings that a kind stands for when there is none.
+// Default ratings for feedback that has only a kind.
 const (
 	bestRating  = 5
 	worstRating = 1
 )
 
-// MaxFeedback is how much feedback is listed: the newest.
+// MaxFeedback is the number of most recent feedback entries that are listed.
 const MaxFeedback = 10_000
 
-// Feedback is how good an answer was.
+// Feedback is a user's rating of a search result.
 type Feedback struct {
 	ID       string       `json:"id"`
 	Rating   int          `json:"rating"` // 1 to 5
@@ -33,18 +33,17 @@ type Feedback struct {
 	Chunk    *int         `json:"chunk,omitempty"`
 }
 
-// FeedbackGiven keeps what somebody said of an answer. Texts are in the journal only; the state
-// knows where.
+// FeedbackGiven records feedback. The texts are only in the journal; the state holds their positions.
 type FeedbackGiven struct {
 	Feedback
-	By string    `json:"by,omitempty"` // of an archive: who gave it,
-	At time.Time `json:"at,omitzero"`  // and when
+	By string    `json:"by,omitempty"` // imports only: the original author
+	At time.Time `json:"at,omitzero"`  // imports only: the original time
 }
 
 // Type implements Event.
 func (*FeedbackGiven) Type() string { return "feedback.given" }
 
-// FeedbackMark is where in the journal a piece of feedback is.
+// FeedbackMark locates a feedback entry in the journal.
 type FeedbackMark struct {
 	Seq      int64        `json:"seq"`
 	Kind     FeedbackKind `json:"kind,omitempty"`
@@ -52,8 +51,7 @@ type FeedbackMark struct {
 	Document string       `json:"document,omitempty"`
 }
 
-// GiveFeedback decides to keep what somebody said of an answer. Archived feedback may be about
-// a document that is gone.
+// GiveFeedback decides to record feedback. Feedback from an archive may refer to a deleted document.
 func (k *KB) GiveFeedback(f Feedback, archived bool) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
@@ -84,7 +82,7 @@ func feedbackError(field, message string) error {
 	return e
 }
 
-// Feedback lists where feedback is, the oldest first. It is read only.
+// Feedback lists the feedback entries, oldest first. The caller must not modify the result.
 func (k *KB) Feedback() []FeedbackMark { return k.feedback }
 
 // Ratings counts the feedback that is listed by its rating, from the worst to the best.
@@ -98,7 +96,7 @@ func (k *KB) Ratings() []int32 {
 
 func (k *KB) applyFeedback(seq int64, e *FeedbackGiven) {
 	if len(k.feedback) >= MaxFeedback {
-		k.feedback = k.feedback[1:] // a snapshot may be reading what was there
+		k.feedback = k.feedback[1:] // not shifted in place: a snapshot may be reading the slice
 	}
 	k.feedback = append(k.feedback, FeedbackMark{seq, e.Kind, uint8(e.Rating), e.Document})
 }

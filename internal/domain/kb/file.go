@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// File is a file of the tenant, which is in no knowledge base by itself. A tenant may have
-// any number, so that its state knows none of them: they are rows beside its events.
+// File is a tenant's uploaded file, independent of any knowledge base. Their number is unbounded,
+// so files are stored as rows and not in the tenant's state.
 type File struct {
-	ID        string    `json:"id"` // also that of documents that are made of it
+	ID        string    `json:"id"` // also the id of documents created from it
 	Name      string    `json:"name,omitempty"`
 	Purpose   string    `json:"purpose,omitempty"`
 	MediaType string    `json:"media_type,omitempty"`
@@ -18,33 +18,33 @@ type File struct {
 	SHA256    string    `json:"sha256,omitempty"`
 	Blob      string    `json:"blob"`
 	Created   time.Time `json:"created"`
-	ExpireAt  time.Time `json:"expire_at,omitzero"` // the zero time: never
-	By        string    `json:"by,omitempty"`       // who brought it
+	ExpireAt  time.Time `json:"expire_at,omitzero"` // zero means never
+	By        string    `json:"by,omitempty"`       // who uploaded it
 }
 
-// LeavingFile is a file that is being deleted: documents may still be made of it.
+// LeavingFile is a file being deleted. Documents created from it may still exist.
 type LeavingFile struct {
 	ID      string    `json:"id"`
 	Blob    string    `json:"blob"`
 	Size    int64     `json:"size,omitempty"`
 	By      string    `json:"by,omitempty"` // who asked
 	At      time.Time `json:"at"`
-	Expired bool      `json:"expired,omitempty"` // its time was over
-	Seq     int64     `json:"seq,omitempty"`     // of the event that asked
+	Expired bool      `json:"expired,omitempty"` // deleted because it expired
+	Seq     int64     `json:"seq,omitempty"`     // sequence number of the requesting event
 }
 
 // Events of files.
 type (
-	// FileAdded keeps a file.
+	// FileAdded records a new file.
 	FileAdded struct{ File }
-	// FileDeleteRequested ends it: nobody can use it from here on.
+	// FileDeleteRequested starts the deletion. The file is unusable from this event on.
 	FileDeleteRequested struct{ LeavingFile }
-	// FileDeleted says that its documents are found no more, and that its bytes are erased.
+	// FileDeleted records that the file's documents are invisible and its bytes are erased.
 	FileDeleted struct {
 		ID      string `json:"id"`
-		Receipt string `json:"receipt,omitempty"` // name of the proof
+		Receipt string `json:"receipt,omitempty"` // name of the erasure receipt
 	}
-	// FilesDue says when the time of the next file is over; the zero time: of none.
+	// FilesDue records when the next file expires; zero means never.
 	FilesDue struct {
 		At time.Time `json:"at,omitzero"`
 	}
@@ -62,7 +62,7 @@ func (*FileDeleted) Type() string { return "tenant.file_deleted" }
 // Type implements Event.
 func (*FilesDue) Type() string { return "tenant.files_due" }
 
-// ReadFile reads the stored form of a file: that of the event which added it.
+// ReadFile decodes a stored file, which has the encoding of its FileAdded event.
 func ReadFile(data []byte) (File, error) {
 	var f File
 	if err := json.Unmarshal(data, &f); err != nil {
@@ -71,21 +71,21 @@ func ReadFile(data []byte) (File, error) {
 	return f, nil
 }
 
-// There reports whether the file's time is not over.
+// There reports whether the file is unexpired.
 func (f File) There(now time.Time) bool { return f.ExpireAt.IsZero() || f.ExpireAt.After(now) }
 
-// Allows reports whether somebody may use the file: who has the role in the whole tenant,
-// and who brought it.
+// Allows reports whether a caller may use the file. That requires being its uploader, or having
+// the role tenant-wide.
 func (f File) Allows(principal string, grants []Grant, need Role) bool {
 	return f.By == principal && principal != "" || AllowsTenant(grants, need)
 }
 
-// NoFile says that a file is not there, or that the caller may not know of it.
+// NoFile returns the error for a file that does not exist or that the caller may not see.
 func NoFile(id string) *Error {
 	return Errorf(CodeNotFound, ReasonFileNotFound, "file %q does not exist", id).With("file", "files/"+id)
 }
 
-// AddFile decides to keep a file. Whether there is room for it is for others to say.
+// AddFile decides to add a file. The caller checks the storage quota.
 func (t *Tenant) AddFile(f File) ([]Event, error) {
 	switch {
 	case !ValidDocumentID(f.ID):
@@ -96,23 +96,23 @@ func (t *Tenant) AddFile(f File) ([]Event, error) {
 	return []Event{&FileAdded{f}}, nil
 }
 
-// DeleteFile decides the end of a file that is there.
+// DeleteFile decides the deletion of an existing file.
 func (t *Tenant) DeleteFile(f File, by string, at time.Time) Event {
 	return &FileDeleteRequested{LeavingFile{ID: f.ID, Blob: f.Blob, Size: f.Size, By: by, At: at, Expired: !f.There(at)}}
 }
 
-// LeavingFiles are those that are being deleted, the oldest first. It is read only.
-func (t *Tenant) LeavingFiles() []LeavingFile { return t.leaving }
+// LeavingFiles lists the files being deleted, oldest first. The caller must not modify the result.
+func (t *Tenant) LeavingFiles() []LeavingFile { return t.deletingFiles }
 
 // Leaving reports whether a file is being deleted.
 func (t *Tenant) Leaving(id string) bool {
-	return slices.ContainsFunc(t.leaving, func(f LeavingFile) bool { return f.ID == id })
+	return slices.ContainsFunc(t.deletingFiles, func(f LeavingFile) bool { return f.ID == id })
 }
 
-// FilesDue is when the time of some file may be over; the zero time: never.
+// FilesDue returns the earliest time at which a file may expire; zero means never.
 func (t *Tenant) FilesDue() time.Time { return t.filesDue }
 
-// applyFile folds an event of the tenant's files; false when it is none.
+// applyFile applies a file event. It returns false for any other event.
 func (t *Tenant) applyFile(seq int64, e Event) bool {
 	switch e := e.(type) {
 	case *FileAdded:
@@ -122,9 +122,9 @@ func (t *Tenant) applyFile(seq int64, e Event) bool {
 	case *FileDeleteRequested:
 		f := e.LeavingFile
 		f.Seq = seq
-		t.leaving = append(slices.Clip(t.leaving), f)
+		t.deletingFiles = append(slices.Clip(t.deletingFiles), f)
 	case *FileDeleted:
-		t.leaving = slices.DeleteFunc(slices.Clone(t.leaving), func(f LeavingFile) bool { return f.ID == e.ID })
+		t.deletingFiles = slices.DeleteFunc(slices.Clone(t.deletingFiles), func(f LeavingFile) bool { return f.ID == e.ID })
 	case *FilesDue:
 		t.filesDue = e.At
 	default:
@@ -133,8 +133,8 @@ func (t *Tenant) applyFile(seq int64, e Event) bool {
 	return true
 }
 
-// Stored is how many bytes of a source the knowledge base stores itself: those of a file are
-// the tenant's.
+// Stored returns the bytes that count against the knowledge base. A file's bytes count against the
+// tenant instead.
 func (s Source) Stored() int64 {
 	if s.File != "" {
 		return 0
@@ -142,9 +142,9 @@ func (s Source) Stored() int64 {
 	return s.Size
 }
 
-// keepsFile has a document that is made of a file keep its bytes: it goes with the file, and
-// could not if it had others.
-func (d *Document) keepsFile(r *AddRequest) error {
+// checkFileSource prevents replacing the content of a document created from a file. Such a
+// document is deleted with the file, which requires that it keeps the file's bytes.
+func (d *Document) checkFileSource(r *AddRequest) error {
 	switch {
 	case d.Source.File == "" || r.Source.File != "":
 		return nil

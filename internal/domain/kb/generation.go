@@ -6,91 +6,90 @@ import (
 	"time"
 )
 
-// Generation is how that was made which searches see: by which embedding model, cut by which
-// settings, and where its vectors are. One generation serves. One may be built beside it, and
-// the one that served before is kept for a while, so that there is a way back.
+// Generation is an index version: an embedding model, chunking settings and a vector store. One
+// generation serves searches. Another may be built in the background, and the previous one is kept
+// during the rollback window.
 //
-// A document has what each of them shows of it: [Document.Live], [Document.Next] and
-// [Document.Former]. Where chunks stay as they are, they share the rows of an attempt, since
-// vectors are stored by model and text.
+// A document holds its content in each: [Document.Live], [Document.Next] and [Document.Former].
+// Generations with the same chunks share the rows of an attempt, because vectors are keyed by
+// model and text.
 type Generation struct {
 	ID    int64  `json:"id"`              // from 1
-	Model string `json:"model,omitempty"` // embedding model; "": that of the first release
-	// Vectors is the store that has the vectors; "": they are with the chunks.
+	Model string `json:"model,omitempty"` // embedding model; "" for that of the first release
+	// Vectors names the external vector store, or is "" if vectors are stored with the chunks.
 	Vectors string `json:"vectors,omitempty"`
-	// Chunking is how all documents were cut anew; nil: each has the chunks that it had.
+	// Chunking is the setting with which all documents were rechunked; nil keeps their chunks.
 	Chunking *ChunkingConfig `json:"chunking,omitempty"`
-	Hold     bool            `json:"hold,omitempty"`   // somebody has to promote it
-	Paused   bool            `json:"paused,omitempty"` // nothing is built
+	Hold     bool            `json:"hold,omitempty"`   // requires manual promotion
+	Paused   bool            `json:"paused,omitempty"` // the build is paused
 	Begun    time.Time       `json:"begun,omitzero"`
 	Promoted time.Time       `json:"promoted,omitzero"` // when it last began to serve
-	Until    time.Time       `json:"until,omitzero"`    // a former one is kept until then
-	Kept     []KeptChunks    `json:"kept,omitempty"`    // the first of them
+	Until    time.Time       `json:"until,omitzero"`    // end of the rollback window of a previous generation
+	Kept     []KeptChunks    `json:"kept,omitempty"`    // the first documents that could not be rechunked
 	KeptMore int             `json:"kept_more,omitempty"`
 }
 
-// KeptChunks names a document that could not be cut anew and has the chunks that it had.
+// KeptChunks names a document that could not be rechunked and keeps its chunks.
 type KeptChunks struct {
 	Document string        `json:"document"`
 	Error    DocumentError `json:"error"`
 }
 
-// maxKept is how many documents that kept their chunks are named.
+// maxKept limits the length of [Generation.Kept].
 const maxKept = 20
 
-// generations are those of a knowledge base.
+// generations holds the generations of a knowledge base.
 type generations struct {
 	Serving  Generation  `json:"serving"`
 	Building *Generation `json:"building,omitempty"`
 	Former   *Generation `json:"former,omitempty"`
-	Last     int64       `json:"last"`               // id
-	Declined string      `json:"declined,omitempty"` // a model that nobody wanted: the server does not begin with it again by itself
+	Last     int64       `json:"last"`               // highest generation id
+	Declined string      `json:"declined,omitempty"` // model of a cancelled reindex, which the server does not restart automatically
 	Unused   []string    `json:"unused,omitempty"`   // models whose vectors are to be removed
-	Strays   strays      `json:"strays,omitzero"`
+	Strays   orphans     `json:"strays,omitzero"`
 }
 
 func firstGeneration(model, vectors string) generations {
 	return generations{Serving: Generation{ID: 1, Model: model, Vectors: vectors}, Last: 1}
 }
 
-// plain reports whether there was never another generation: then the model says all.
-func (g *generations) plain() bool {
+// isInitial reports whether only the first generation ever existed, so that the model alone
+// describes the state.
+func (g *generations) isInitial() bool {
 	return g.Last <= 1 && g.Serving.ID <= 1 && g.Building == nil && g.Former == nil && g.Declined == "" && len(g.Unused) == 0 &&
-		g.Serving.Vectors == "" && g.Strays == strays{}
+		g.Serving.Vectors == "" && g.Strays == orphans{}
 }
 
 // Serving is the generation that searches see.
 func (k *KB) Serving() Generation { return k.generations.Serving }
 
-// Building is the generation that is being built, or whole and waits to be promoted; nil
-// when there is none.
+// Building returns the generation that is being built or awaits promotion, or nil.
 func (k *KB) Building() *Generation { return k.generations.Building }
 
-// FormerGeneration is the one that served before, while it is kept; nil when there is none.
+// FormerGeneration returns the previous generation during its rollback window, or nil.
 func (k *KB) FormerGeneration() *Generation { return k.generations.Former }
 
-// Declined is the model of a generation that somebody gave up.
+// Declined returns the model of a reindex that a user cancelled.
 func (k *KB) Declined() string { return k.generations.Declined }
 
 // UnusedModels are those whose vectors are to be removed.
 func (k *KB) UnusedModels() []string { return k.generations.Unused }
 
-// found reports whether searches may find a document by meaning.
-func (d *Document) found() bool {
+// hasVectors reports whether semantic search can find the document.
+func (d *Document) hasVectors() bool {
 	return d != nil && d.State != StateDeleting && d.Live != nil && d.Live.Embedded && d.Live.Chunks > 0
 }
 
 // Unbuilt reports whether the generation that is being built lacks a document.
-func (d *Document) Unbuilt() bool { return d.found() && d.Next == nil }
+func (d *Document) Unbuilt() bool { return d.hasVectors() && d.Next == nil }
 
-// ByOther reports whether a document has vectors of another model than this, or elsewhere:
-// it is found by its words only.
+// ByOther reports whether the document's vectors belong to another model or vector store, so that
+// only keyword search finds it.
 func (d *Document) ByOther(model, vectors string) bool {
-	return d.found() && (d.Live.Model != "" && d.Live.Model != model || d.Live.Vectors != vectors)
+	return d.hasVectors() && (d.Live.Model != "" && d.Live.Model != model || d.Live.Vectors != vectors)
 }
 
-// Shows reports whether an attempt is what some generation shows of the version that
-// searches see.
+// Shows reports whether any generation uses the attempt for the searchable version.
 func (d *Document) Shows(attempt string) bool {
 	return d != nil && (d.Live != nil && d.Live.Attempt == attempt || d.Next != nil && d.Next.Attempt == attempt || d.Former != nil && d.Former.Attempt == attempt)
 }
@@ -98,7 +97,7 @@ func (d *Document) Shows(attempt string) bool {
 // Built counts the documents that the generation being built has, and those that it needs.
 func (k *KB) Built() (built, all int) {
 	for d := range k.All {
-		if d.found() {
+		if d.hasVectors() {
 			all++
 			if d.Next != nil {
 				built++
@@ -112,8 +111,7 @@ func generationError(format string, args ...any) error {
 	return Errorf(CodeFailedPrecondition, ReasonGenerationState, format, args...)
 }
 
-// Rebuild decides that another generation is built; serving is the name of the model that
-// serves. What was being built ends.
+// Rebuild decides to start a reindex, cancelling any in progress. serving is the name of the serving model.
 func (k *KB) Rebuild(next Generation, serving string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
@@ -126,8 +124,8 @@ func (k *KB) Rebuild(next Generation, serving string) ([]Event, error) {
 	return append(events, &GenerationBegun{Generation: next, Serving: serving}), nil
 }
 
-// Replace decides that a generation serves at once of which nothing is built: documents are
-// found by their words until they are.
+// Replace decides to promote an empty generation immediately. Until documents are reindexed, only
+// keyword search finds them.
 func (k *KB) Replace(next Generation, serving string, until time.Time) ([]Event, error) {
 	events, err := k.Rebuild(next, serving)
 	if err != nil {
@@ -139,7 +137,7 @@ func (k *KB) Replace(next Generation, serving string, until time.Time) ([]Event,
 	return append(events, &GenerationPromoted{ID: k.generations.Last + 1, Until: until}), nil
 }
 
-// building gives the generation that is being built.
+// building returns the generation that is being built.
 func (k *KB) building() (*Generation, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
@@ -150,7 +148,7 @@ func (k *KB) building() (*Generation, error) {
 	return k.generations.Building, nil
 }
 
-// PauseBuild decides that building stops, or goes on; nothing when it is so.
+// PauseBuild decides to pause or resume the reindex. It returns no events if nothing changes.
 func (k *KB) PauseBuild(pause bool) ([]Event, error) {
 	b, err := k.building()
 	switch {
@@ -162,7 +160,7 @@ func (k *KB) PauseBuild(pause bool) ([]Event, error) {
 	return []Event{&GenerationResumed{ID: b.ID}}, nil
 }
 
-// CancelBuild gives up what is being built; declined: somebody does not want it.
+// CancelBuild decides to cancel the reindex. declined means that a user requested it.
 func (k *KB) CancelBuild(declined bool) ([]Event, error) {
 	b, err := k.building()
 	if err != nil {
@@ -171,9 +169,8 @@ func (k *KB) CancelBuild(declined bool) ([]Event, error) {
 	return []Event{&GenerationEnded{ID: b.ID, Declined: declined}}, nil
 }
 
-// Promote decides that searches see what was built, and that the generation which serves is
-// kept until then. One that lacks documents is refused, unless whole says that nothing is
-// lost by that.
+// Promote decides to serve the new generation and to keep the current one until the given time. An
+// incomplete generation is rejected, unless whole asserts that nothing is lost.
 func (k *KB) Promote(until time.Time, whole bool) ([]Event, error) {
 	b, err := k.building()
 	if err != nil {
@@ -189,7 +186,7 @@ func (k *KB) Promote(until time.Time, whole bool) ([]Event, error) {
 	return append(events, &GenerationPromoted{ID: b.ID, Until: until}), nil
 }
 
-// RollBack decides that the former generation serves again. What was being built ends.
+// RollBack decides to serve the previous generation again, cancelling any reindex in progress.
 func (k *KB) RollBack() ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
@@ -205,18 +202,18 @@ func (k *KB) RollBack() ([]Event, error) {
 	return append(events, &GenerationRolledBack{ID: f.ID}), nil
 }
 
-// DocumentIsBuilt decides that a generation has all that it shows of a document. [ErrStale]
-// when the document or the generation has moved on.
+// DocumentIsBuilt decides that a document is complete in a generation. It returns [ErrStale] if
+// either has changed since.
 func (k *KB) DocumentIsBuilt(e *DocumentBuilt) ([]Event, error) {
 	d, g := k.Document(e.ID), &k.generations
-	if k.phase != PhaseActive || !d.found() || d.Live.Attempt != e.From ||
+	if k.phase != PhaseActive || !d.hasVectors() || d.Live.Attempt != e.From ||
 		e.Generation != g.Serving.ID && (g.Building == nil || e.Generation != g.Building.ID || d.Next != nil) {
 		return nil, ErrStale
 	}
 	return []Event{e}, nil
 }
 
-// EndFormer gives up the former generation when its time is over.
+// EndFormer decides to drop the previous generation once its rollback window has passed.
 func (k *KB) EndFormer(now time.Time) []Event {
 	if f := k.generations.Former; k.phase == PhaseActive && f != nil && !f.Until.After(now) {
 		return []Event{&GenerationEnded{ID: f.ID}}
@@ -224,7 +221,7 @@ func (k *KB) EndFormer(now time.Time) []Event {
 	return nil
 }
 
-// applyGeneration folds an event of generations; false when it is none.
+// applyGeneration applies a generation event. It returns false for any other event.
 func (k *KB) applyGeneration(at time.Time, e Event) (bool, error) {
 	g := &k.generations
 	wrong := func() (bool, error) { return true, fmt.Errorf("no such generation") }
@@ -250,7 +247,7 @@ func (k *KB) applyGeneration(at time.Time, e Event) (bool, error) {
 		former.Until = e.Until
 		serving.Promoted, serving.Hold, serving.Paused = at, false, false
 		g.Serving, g.Building, g.Former = serving, nil, &former
-		k.each((*Document).Promoted)
+		k.replaceAll((*Document).Promoted)
 	case *GenerationRolledBack:
 		if g.Building != nil || g.Former == nil || g.Former.ID != e.ID {
 			return wrong()
@@ -259,11 +256,11 @@ func (k *KB) applyGeneration(at time.Time, e Event) (bool, error) {
 		building.Hold = true
 		serving.Promoted, serving.Until = at, time.Time{}
 		g.Serving, g.Building, g.Former = serving, &building, nil
-		k.each(func(d *Document) *Document { return d.RolledBack(building) })
+		k.replaceAll(func(d *Document) *Document { return d.RolledBack(building) })
 	case *GenerationEnded:
 		return true, k.applyEnded(at, e)
 	case *StraysCollected:
-		k.applyStrays(e)
+		k.applyOrphansCollected(e)
 	case *VectorsCollected:
 		g.Unused = slices.DeleteFunc(slices.Clone(g.Unused), func(m string) bool { return m == e.Model })
 	default:
@@ -298,12 +295,12 @@ func (k *KB) applyEnded(at time.Time, e *GenerationEnded) error {
 		g.Declined = gone.Model
 	}
 	if gone.Vectors != "" {
-		k.strayed(at)
+		k.markOrphans(at)
 	}
 	if !g.uses(gone.Model) && !slices.Contains(g.Unused, gone.Model) {
 		g.Unused = append(slices.Clone(g.Unused), gone.Model)
 	}
-	k.each(func(d *Document) *Document {
+	k.replaceAll(func(d *Document) *Document {
 		if *of(d) == nil {
 			return d
 		}
@@ -318,8 +315,8 @@ func (g *generations) uses(model string) bool {
 	return model == "" || g.Serving.Model == model || g.Building != nil && g.Building.Model == model || g.Former != nil && g.Former.Model == model
 }
 
-// each replaces documents that are not on their way out by what change makes of them.
-func (k *KB) each(change func(*Document) *Document) {
+// replaceAll replaces each document that is not being deleted with the result of change.
+func (k *KB) replaceAll(change func(*Document) *Document) {
 	for i, d := range k.docs {
 		if d.State == StateDeleting {
 			continue
@@ -334,10 +331,10 @@ func (k *KB) each(change func(*Document) *Document) {
 	}
 }
 
-// Promoted is the document when the generation that is being built serves. One that it
-// lacks is shown as before.
+// Promoted returns the document as it is after a promotion. A document that the new generation
+// lacks keeps its content.
 func (d *Document) Promoted() *Document {
-	if !d.found() {
+	if !d.hasVectors() {
 		return d
 	}
 	c := d.clone()
@@ -349,10 +346,10 @@ func (d *Document) Promoted() *Document {
 	return c
 }
 
-// RolledBack is the document when the former generation serves again, and newer waits. One
-// that the former lacks is shown as before.
+// RolledBack returns the document as it is after a rollback from newer. A document that the
+// previous generation lacks keeps its content.
 func (d *Document) RolledBack(newer Generation) *Document {
-	if !d.found() {
+	if !d.hasVectors() {
 		return d
 	}
 	c := d.clone()
@@ -367,16 +364,15 @@ func (d *Document) RolledBack(newer Generation) *Document {
 	return c
 }
 
-// followLive has what is said of a version that rests be that of what searches see of it.
+// followLive copies the searchable content's properties to a ready version.
 func (d *Document) followLive() {
 	if d.State == StateReady || d.State == StateReadyEmpty {
 		d.Attempt, d.Chunked, d.Model, d.Content = d.Live.Attempt, d.Live.Chunks, d.Live.Model, d.Live.Content
 	}
 }
 
-// keepInStep gives up what other generations show of a document when searches see another
-// version of it.
-func (d *Document) keepInStep(old *Document) {
+// syncGenerations drops the document's content in other generations when its searchable version changes.
+func (d *Document) syncGenerations(old *Document) {
 	if d.Next == nil && d.Former == nil || d.State == StateDeleting {
 		return
 	}
@@ -385,7 +381,7 @@ func (d *Document) keepInStep(old *Document) {
 		return
 	}
 	for _, other := range []**Live{&d.Next, &d.Former} {
-		if *other != nil && (*other).Version != d.Live.Version { // the same, as the next version
+		if *other != nil && (*other).Version != d.Live.Version { // same content under a new version number
 			moved := **other
 			moved.Version = d.Live.Version
 			*other = &moved
@@ -393,11 +389,11 @@ func (d *Document) keepInStep(old *Document) {
 	}
 }
 
-// applyBuilt notes what a generation shows of a document. Nothing of the document itself is
-// another by that, so its revision stays.
+// applyBuilt records a document's content in a generation. The document itself does not change, so
+// its revision stays.
 func (k *KB) applyBuilt(e *DocumentBuilt) error {
 	old, g := k.Document(e.ID), &k.generations
-	if !old.found() || old.Live.Attempt != e.From {
+	if !old.hasVectors() || old.Live.Attempt != e.From {
 		return fmt.Errorf("document %q has nothing to build from", e.ID)
 	}
 	d, live := old.clone(), e.Live
@@ -405,7 +401,7 @@ func (k *KB) applyBuilt(e *DocumentBuilt) error {
 	case g.Building != nil && g.Building.ID == e.Generation:
 		d.Next = &live
 		if e.Kept != nil {
-			g.Building = g.Building.kept(e.ID, *e.Kept)
+			g.Building = g.Building.withKept(e.ID, *e.Kept)
 		}
 	case g.Serving.ID == e.Generation && live.Attempt == e.From && live.Embedded && live.Chunks == old.Live.Chunks && live.Version == old.Live.Version:
 		d.Live = &live
@@ -418,8 +414,8 @@ func (k *KB) applyBuilt(e *DocumentBuilt) error {
 	return nil
 }
 
-// kept names a document more that has the chunks it had.
-func (g *Generation) kept(id string, why DocumentError) *Generation {
+// withKept returns a copy that lists one more document that could not be rechunked.
+func (g *Generation) withKept(id string, why DocumentError) *Generation {
 	next := *g
 	if len(next.Kept) < maxKept {
 		next.Kept = append(slices.Clip(next.Kept), KeptChunks{Document: id, Error: why})

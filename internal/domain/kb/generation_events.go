@@ -4,44 +4,44 @@ import "time"
 
 // Events of generations.
 type (
-	// GenerationBegun says that another generation is being built.
+	// GenerationBegun records that another generation is being built.
 	GenerationBegun struct {
 		Generation
-		Serving string `json:"serving,omitempty"` // the model that serves, for who was made when models were not noted
+		Serving string `json:"serving,omitempty"` // the serving model, for knowledge bases created before models were recorded
 	}
-	// DocumentBuilt says that all is there which a generation shows of a document. If that is
-	// the one that serves, the document was found by its words only.
+	// DocumentBuilt records that a document is complete in a generation. If that is the serving
+	// generation, only keyword search found the document before.
 	DocumentBuilt struct {
 		ID         string         `json:"id"`
 		Generation int64          `json:"generation"`
 		From       string         `json:"from"` // attempt of the version that searches see
 		Live       Live           `json:"live"`
-		Kept       *DocumentError `json:"kept,omitempty"` // why it has the chunks that it had
+		Kept       *DocumentError `json:"kept,omitempty"` // why the document could not be rechunked
 	}
-	// GenerationPaused stops the building.
+	// GenerationPaused pauses the reindex.
 	GenerationPaused struct {
 		ID int64 `json:"id"`
 	}
-	// GenerationResumed has it go on.
+	// GenerationResumed resumes the reindex.
 	GenerationResumed struct {
 		ID int64 `json:"id"`
 	}
-	// GenerationPromoted has searches see the generation that was built, from here on.
+	// GenerationPromoted switches searches to the new generation.
 	GenerationPromoted struct {
 		ID    int64     `json:"id"`
-		Until time.Time `json:"until"` // the one that served is kept until then
+		Until time.Time `json:"until"` // end of the rollback window
 	}
-	// GenerationRolledBack has the former generation serve again. The one that served is
-	// what is being built, and waits for somebody to promote it.
+	// GenerationRolledBack switches searches back to the previous generation. The replaced one
+	// becomes the generation being built, and awaits manual promotion.
 	GenerationRolledBack struct {
-		ID int64 `json:"id"` // that serves again
+		ID int64 `json:"id"` // the generation that serves again
 	}
-	// GenerationEnded gives up a generation that does not serve.
+	// GenerationEnded drops a generation that is not serving.
 	GenerationEnded struct {
 		ID       int64 `json:"id"`
-		Declined bool  `json:"declined,omitempty"` // somebody did not want it
+		Declined bool  `json:"declined,omitempty"` // cancelled by a user
 	}
-	// VectorsCollected says that the vectors of a model are removed.
+	// VectorsCollected records that the vectors of a model are removed.
 	VectorsCollected struct {
 		Model string `json:"model"`
 	}
@@ -68,7 +68,7 @@ func newGenerationEvent(typ string) Event {
 	return nil
 }
 
-// OfManyDocuments reports whether an event changes what is known of any number of documents.
+// OfManyDocuments reports whether an event can change any number of documents.
 func OfManyDocuments(e Event) bool {
 	switch e.(type) {
 	case *GenerationPromoted, *GenerationRolledBack, *GenerationEnded, *VersionsExpired:

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// MaxHistory is how many of its last events a document finds in the journal.
+// MaxHistory is the number of recent events whose journal positions a document keeps.
 const MaxHistory = 64
 
 // touch notes that an event changed the document.
@@ -17,8 +17,8 @@ func (d *Document) touch(seq int64, at time.Time) {
 	d.Updated, d.UpdatedSeq = at, seq
 }
 
-// History gives the revisions of the document's last events, the oldest first and without a gap.
-// Of those before a snapshot of the first release it has the last one only.
+// History returns the revisions of the document's recent events, oldest first and without gaps. Of
+// the events before a first-release snapshot, only the last is included.
 func (d *Document) History() []int64 {
 	return slices.Concat(d.Earlier, []int64{d.UpdatedSeq})
 }

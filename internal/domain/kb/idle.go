@@ -2,7 +2,7 @@ package kb
 
 import "time"
 
-// Bounds of the time without use after which a knowledge base ends.
+// Bounds of the idle time after which a knowledge base is deleted.
 const (
 	MinIdle = time.Minute
 	MaxIdle = MaxRetention
@@ -15,11 +15,11 @@ func checkIdle(d time.Duration) error {
 	return nil
 }
 
-// Idle is after which time without use the knowledge base ends; 0: never.
+// Idle returns the idle time after which the knowledge base is deleted; 0 means never.
 func (k *KB) Idle() time.Duration { return k.idle }
 
-// LastUse is the last use, when used is the last one that was noted: the time without use
-// begins when it is set.
+// LastUse returns the start of the idle period: the last recorded use, or the time at which the
+// setting changed if that is later.
 func (k *KB) LastUse(used time.Time) time.Time {
 	if used.Before(k.idleFrom) {
 		return k.idleFrom
@@ -27,14 +27,14 @@ func (k *KB) LastUse(used time.Time) time.Time {
 	return used
 }
 
-// UseNoted is what is noted of a use: a time that is not before it, and the same for all uses
-// of an hour at most. So most uses cost nothing, and none is forgotten when the server dies.
+// UseNoted returns the time to record for a use, rounded up by at most an hour. Most uses
+// therefore need no write, and a crash loses none.
 func (k *KB) UseNoted(now time.Time) time.Time {
 	step := min(time.Hour, k.idle/60)
 	return now.Truncate(step).Add(step)
 }
 
-// IdleUntil is when the knowledge base ends unless it is used before; the zero time: never.
+// IdleUntil returns when the knowledge base expires unless it is used; zero means never.
 func (k *KB) IdleUntil(used time.Time) time.Time {
 	if k.phase != PhaseActive || k.idle == 0 {
 		return time.Time{}
@@ -42,7 +42,7 @@ func (k *KB) IdleUntil(used time.Time) time.Time {
 	return k.LastUse(used).Add(k.idle)
 }
 
-// EndIdle decides the end of a knowledge base that nobody used for its time.
+// EndIdle decides the deletion of a knowledge base whose idle time has passed.
 func (k *KB) EndIdle(used, now time.Time) []Event {
 	if end := k.IdleUntil(used); end.IsZero() || end.After(now) || k.importing != "" {
 		return nil
@@ -50,7 +50,7 @@ func (k *KB) EndIdle(used, now time.Time) []Event {
 	return []Event{&DeleteRequested{Expired: true}}
 }
 
-// setIdle takes a time without use, which counts from when it is set.
+// setIdle sets the idle time. A change restarts the idle period.
 func (k *KB) setIdle(d time.Duration, at time.Time) {
 	if d != k.idle {
 		k.idle, k.idleFrom = d, at

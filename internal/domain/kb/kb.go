@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Phase is where a knowledge base stands.
+// Phase is the lifecycle state of a knowledge base.
 type Phase uint8
 
 // The phases. A name whose knowledge base was deleted is PhaseNone again.
@@ -29,45 +29,45 @@ type KB struct {
 	configVersion int64  // rises with each Updated
 	workspace     string // "": DefaultWorkspace
 	labels        map[string]string
-	idle          time.Duration // it ends after so long without use; 0: never
+	idle          time.Duration // idle time after which it is deleted; 0 means never
 	idleFrom      time.Time     // when that was set
 	retention     Retention
 	listed        bool  // registered with the tenant
 	revision      int64 // sequence number of the last applied event
 	created       time.Time
 	updated       time.Time
-	changed       time.Time // of documents
+	changed       time.Time // last change to a document
 
-	docs   []*Document // by creation
-	lookup *lookup     // nil while they are few
-	counts [StateDeleting + 1]int32
-	needs  [NeedVectors + 1]int32 // documents by what they lack; the first is not kept
-	bytes  int64                  // sum of the newest versions' source sizes, but for those of the tenant's files
-	chunks int64                  // sum of live chunks
-	again  int32                  // documents that wait for their next try
+	docs     []*Document // by creation
+	lookup   *lookup     // nil while there are few documents
+	counts   [StateDeleting + 1]int32
+	needs    [NeedVectors + 1]int32 // documents per pending stage; the first entry is not maintained
+	bytes    int64                  // total source size of the newest versions, excluding tenant files
+	chunks   int64                  // sum of live chunks
+	retrying int32                  // documents waiting for a retry
 
-	fileBytes int64             // sum of the sizes of files that documents are made of
-	batches   map[string]*batch // nil when nothing was added in one
-	gone      []goneDocument    // that were deleted last; a help for lists, and in no snapshot
+	fileBytes  int64             // total size of the tenant files that documents use
+	batches    map[string]*batch // nil until a batch is added
+	tombstones []tombstone       // recently deleted documents, for pagination; not in snapshots
 
-	keeping        keeping
-	formerVersions int64 // that documents keep
-	formerBytes    int64 // of their sources
+	versions       versionRetention
+	formerVersions int64 // retained previous versions
+	formerBytes    int64 // total size of their sources
 
-	filling  Filling
-	feedback []FeedbackMark // by seq
-	tests    *testSet       // nil until there is a question
-	remarks  int64          // events since ContentRevision
+	initialLoad Filling
+	feedback    []FeedbackMark // by seq
+	tests       *testSet       // nil until there is a question
+	remarks     int64          // events since ContentRevision
 
 	generations generations
-	importing   string   // hash of the archive it is made of, until all of it is in
+	importing   string   // hash of the archive, until its import is complete
 	firstSeq    int64    // of the event that created this incarnation
-	erasure     *Erasure // the deletion of the whole
-	expiring    expiries // documents by the end of their time
+	erasure     *Erasure // deletion of the whole knowledge base
+	expiring    expiries // documents by expiry time
 	sites       []*Site  // by id
 }
 
-// New makes the state of a knowledge base name nothing is known of.
+// New returns the empty state of a knowledge base name.
 func New(id string) *KB { return &KB{id: id} }
 
 // ID is the name within the tenant.
@@ -76,16 +76,16 @@ func (k *KB) ID() string { return k.id }
 // UID is unique over time: a recreated knowledge base has another.
 func (k *KB) UID() string { return k.uid }
 
-// Phase is where the knowledge base stands.
+// Phase returns the lifecycle state.
 func (k *KB) Phase() Phase { return k.phase }
 
-// DisplayName is for people.
+// DisplayName returns the human-readable name.
 func (k *KB) DisplayName() string { return k.name }
 
-// Description is for people.
+// Description returns the user's description.
 func (k *KB) Description() string { return k.descr }
 
-// Labels are what people noted of it. They are read only.
+// Labels returns the user's labels. The caller must not modify the result.
 func (k *KB) Labels() map[string]string { return k.labels }
 
 // Config is the knowledge base's own layer of settings.
@@ -103,7 +103,7 @@ func (k *KB) Model() string { return k.generations.Serving.Model }
 // Importing reports whether an archive is still being read into it.
 func (k *KB) Importing() bool { return k.importing != "" && k.phase == PhaseActive }
 
-// EndImport decides that all of the archive is in.
+// EndImport decides that the archive import is complete.
 func (k *KB) EndImport(uid string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (k *KB) EndImport(uid string) ([]Event, error) {
 	return []Event{&Imported{}}, nil
 }
 
-// Listed reports whether the tenant is known to list it as it is.
+// Listed reports whether the tenant's entry for the knowledge base is known to be up to date.
 func (k *KB) Listed() bool { return k.listed }
 
 // Revision is the sequence number of the last applied event.
@@ -137,10 +137,10 @@ func (k *KB) ChangedAt() time.Time {
 	return k.updated
 }
 
-// SourceBytes is the sum of the newest versions' source sizes, but for files of the tenant.
+// SourceBytes returns the total source size of the newest versions, excluding tenant files.
 func (k *KB) SourceBytes() int64 { return k.bytes }
 
-// FileBytes is the same of documents that are made of files of the tenant.
+// FileBytes returns the total source size of the documents created from tenant files.
 func (k *KB) FileBytes() int64 { return k.fileBytes }
 
 // Chunks counts the chunks searches see.
@@ -155,7 +155,7 @@ func (k *KB) Count(s DocumentState) int { return int(k.counts[s]) }
 // Etag changes with every change of name, description or settings.
 func (k *KB) Etag() string { return fmt.Sprintf("%s-%d", k.uid, k.configVersion) }
 
-// Pending counts documents that are owed work.
+// Pending counts the documents that are queued or being processed.
 func (k *KB) Pending() int {
 	n := 0
 	for s := StateQueued; s <= StateIndexing; s++ {
@@ -176,7 +176,7 @@ func (k *KB) All(yield func(*Document) bool) {
 // After visits the documents created after a sequence number, in order, until
 // yield says stop.
 func (k *KB) After(seq int64, yield func(*Document) bool) {
-	for _, d := range k.docs[k.place(seq+1):] {
+	for _, d := range k.docs[k.indexAtSeq(seq+1):] {
 		if !yield(d) {
 			return
 		}
@@ -186,21 +186,21 @@ func (k *KB) After(seq int64, yield func(*Document) bool) {
 // Before visits the documents created before a sequence number, the newest first, until
 // yield says stop.
 func (k *KB) Before(seq int64, yield func(*Document) bool) {
-	for _, d := range slices.Backward(k.docs[:k.place(seq)]) {
+	for _, d := range slices.Backward(k.docs[:k.indexAtSeq(seq)]) {
 		if !yield(d) {
 			return
 		}
 	}
 }
 
-// goneDocument is a document that was deleted.
-type goneDocument struct {
+// tombstone keeps the list position of a deleted document.
+type tombstone struct {
 	id  string
 	seq int64 // of its creation
 }
 
-// maxGone is of how many deleted documents lists know the place.
-const maxGone = 1000
+// maxTombstones is the number of deleted entries whose list position is kept.
+const maxTombstones = 1000
 
 // CreatedSeq is the sequence number of a document's creation, also if it was deleted a
 // short time ago; 0 when it is not known.
@@ -208,7 +208,7 @@ func (k *KB) CreatedSeq(id string) int64 {
 	if d := k.Document(id); d != nil {
 		return d.CreatedSeq
 	}
-	for _, g := range slices.Backward(k.gone) {
+	for _, g := range slices.Backward(k.tombstones) {
 		if g.id == id {
 			return g.seq
 		}
@@ -231,7 +231,7 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 	case *Imported:
 		k.importing = ""
 	case *Updated:
-		k.listed = k.listed && k.name == e.DisplayName // else the tenant lists it under the former name
+		k.listed = k.listed && k.name == e.DisplayName // otherwise the tenant's entry has the old name
 		k.applyUpdated(e, at)
 	case *Placed:
 		k.listed = k.listed && k.Workspace() == e.Workspace
@@ -264,7 +264,7 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 	if err != nil {
 		return fmt.Errorf("kb: apply event %d (%s): %w", seq, e.Type(), err)
 	}
-	k.fill(at)
+	k.trackInitialLoad(at)
 	k.countRemarks(e)
 	k.revision = seq
 	return nil
@@ -278,16 +278,16 @@ func (k *KB) applyCreated(seq int64, e *Created, at time.Time) error {
 	k.phase, k.uid, k.name, k.descr = PhaseActive, e.UID, e.DisplayName, e.Description
 	k.config, k.configVersion, k.created, k.updated = e.Config, 1, at, at
 	k.retention, k.firstSeq, k.importing, k.generations = e.Retention, seq, e.Importing, firstGeneration(e.Model, e.Vectors)
-	k.keeping = keeping{For: e.KeepVersions, Oldest: seq}
-	k.labels = ownMap(e.Labels)
+	k.versions = versionRetention{For: e.KeepVersions, Oldest: seq}
+	k.labels = cloneOrNil(e.Labels)
 	k.setIdle(e.Idle, at)
 	return nil
 }
 
 func (k *KB) applyUpdated(e *Updated, at time.Time) {
 	k.name, k.descr, k.config, k.configVersion, k.updated = e.DisplayName, e.Description, e.Config, e.ConfigVersion, at
-	k.keeping.For = e.KeepVersions
-	k.labels = ownMap(e.Labels)
+	k.versions.For = e.KeepVersions
+	k.labels = cloneOrNil(e.Labels)
 	k.setIdle(e.Idle, at)
 	if e.Model != "" {
 		k.generations.Serving.Model = e.Model

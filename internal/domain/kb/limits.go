@@ -12,7 +12,7 @@ const (
 	TierUnlimited Tier = "unlimited"
 )
 
-// Unlimited is a limit that nobody reaches.
+// Unlimited is a limit that is never reached.
 const Unlimited = 1 << 40
 
 // Limits are what a tenant may use (requirement B4).
@@ -22,18 +22,18 @@ type Limits struct {
 	StorageBytes              int64 `json:"storage_bytes"`
 	APICallsPerHour           int64 `json:"api_calls_per_hour"`
 	VectorOperationsPerMinute int64 `json:"vector_operations_per_minute"`
-	FileBytes                 int64 `json:"file_bytes,omitempty"` // of one document or file
+	FileBytes                 int64 `json:"file_bytes,omitempty"` // maximum size of one document or file
 }
 
 const gigabyte = 1_000_000_000
 
-// What a document or a file may have.
+// Size limits of a document or file.
 const (
-	UsualFileBytes = 64 << 20 // in any tenant
+	UsualFileBytes = 64 << 20 // allowed in every tenant
 	MostFileBytes  = 512 << 20
 )
 
-// LimitsOf gives a tier's limits; ok is false for an unknown tier.
+// LimitsOf returns a tier's limits; ok is false for an unknown tier.
 func LimitsOf(t Tier) (l Limits, ok bool) {
 	switch t {
 	case TierStarter:

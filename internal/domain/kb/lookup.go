@@ -2,25 +2,25 @@ package kb
 
 import "slices"
 
-// fewDocs is how many documents are found by looking at all. Most knowledge bases have
-// few, and the maps of a single one take six hundred bytes.
-const fewDocs = 8
+// maxLinearScan is the number of documents up to which lookups scan the list. Most knowledge bases
+// are small, and the maps cost 600 bytes even for one document.
+const maxLinearScan = 8
 
-// lookup finds documents where they are many. Documents that hold something are named
-// by the sequence number of their creation.
+// lookup indexes the documents of a larger knowledge base. The hash and origin indexes refer to
+// documents by CreatedSeq.
 type lookup struct {
-	byID     map[string]*Document
-	byHash   map[string]int64   // source hash → oldest document with such bytes
-	twins    map[string][]int64 // the others with such bytes, oldest first
-	byOrigin map[string]int64
+	byID       map[string]*Document
+	byHash     map[string]int64   // source hash → oldest document with such bytes
+	duplicates map[string][]int64 // the others with such bytes, oldest first
+	byOrigin   map[string]int64
 }
 
 func newLookup(size int) *lookup {
 	return &lookup{byID: make(map[string]*Document, size), byHash: make(map[string]int64, size),
-		twins: make(map[string][]int64), byOrigin: make(map[string]int64, size)}
+		duplicates: make(map[string][]int64), byOrigin: make(map[string]int64, size)}
 }
 
-// Document gives a document, nil when it is not there.
+// Document returns a document, nil when it is not there.
 func (k *KB) Document(id string) *Document {
 	if k.lookup != nil {
 		return k.lookup.byID[id]
@@ -33,8 +33,8 @@ func (k *KB) Document(id string) *Document {
 	return nil
 }
 
-// place is where the first document of this creation or a later one is.
-func (k *KB) place(seq int64) int {
+// indexAtSeq returns the index of the first document created at or after seq.
+func (k *KB) indexAtSeq(seq int64) int {
 	at, _ := slices.BinarySearchFunc(k.docs, seq, func(d *Document, want int64) int {
 		return int(min(max(d.CreatedSeq-want, -1), 1))
 	})
@@ -48,8 +48,8 @@ func (k *KB) insert(d *Document) {
 		k.lookup.byID[d.ID] = d
 	}
 	k.account(nil, d)
-	if k.lookup == nil && len(k.docs) > fewDocs {
-		k.lookup = newLookup(2 * fewDocs)
+	if k.lookup == nil && len(k.docs) > maxLinearScan {
+		k.lookup = newLookup(2 * maxLinearScan)
 		for _, d := range k.docs {
 			k.lookup.byID[d.ID] = d
 			k.lookup.move(nil, d)
@@ -57,9 +57,9 @@ func (k *KB) insert(d *Document) {
 	}
 }
 
-// replace puts a changed document in the place of what it was.
+// replace stores a changed document at its existing position.
 func (k *KB) replace(d *Document) {
-	k.docs[k.place(d.CreatedSeq)] = d
+	k.docs[k.indexAtSeq(d.CreatedSeq)] = d
 	if k.lookup != nil {
 		k.lookup.byID[d.ID] = d
 	}
@@ -67,15 +67,15 @@ func (k *KB) replace(d *Document) {
 
 // remove takes a document out.
 func (k *KB) remove(d *Document) {
-	at := k.place(d.CreatedSeq)
+	at := k.indexAtSeq(d.CreatedSeq)
 	k.docs = slices.Delete(k.docs, at, at+1)
 	if k.lookup != nil {
 		delete(k.lookup.byID, d.ID)
 	}
 }
 
-// holds gives the source hash and the origin of a document that is not on its way out.
-func (d *Document) holds() (hash, origin string) {
+// lookupKeys returns the source hash and origin of a document that is not being deleted.
+func (d *Document) lookupKeys() (hash, origin string) {
 	if d == nil || d.State == StateDeleting {
 		return "", ""
 	}
@@ -89,36 +89,36 @@ func (k *KB) withBytes(hash string, yield func(*Document) bool) {
 	}
 	if k.lookup == nil {
 		for _, d := range k.docs {
-			if has, _ := d.holds(); has == hash && !yield(d) {
+			if has, _ := d.lookupKeys(); has == hash && !yield(d) {
 				return
 			}
 		}
 		return
 	}
-	first, there := k.lookup.byHash[hash]
-	if !there || !yield(k.docs[k.place(first)]) {
+	first, found := k.lookup.byHash[hash]
+	if !found || !yield(k.docs[k.indexAtSeq(first)]) {
 		return
 	}
-	for _, seq := range k.lookup.twins[hash] {
-		if !yield(k.docs[k.place(seq)]) {
+	for _, seq := range k.lookup.duplicates[hash] {
+		if !yield(k.docs[k.indexAtSeq(seq)]) {
 			return
 		}
 	}
 }
 
-// fromOrigin gives the document that comes from there, nil when there is none.
+// fromOrigin returns the document with the given origin, or nil.
 func (k *KB) fromOrigin(origin string) *Document {
 	if origin == "" {
 		return nil
 	}
 	if k.lookup != nil {
-		if seq, there := k.lookup.byOrigin[origin]; there {
-			return k.docs[k.place(seq)]
+		if seq, found := k.lookup.byOrigin[origin]; found {
+			return k.docs[k.indexAtSeq(seq)]
 		}
 		return nil
 	}
 	at := slices.IndexFunc(k.docs, func(d *Document) bool {
-		_, from := d.holds()
+		_, from := d.lookupKeys()
 		return from == origin
 	})
 	if at < 0 {
@@ -127,10 +127,10 @@ func (k *KB) fromOrigin(origin string) *Document {
 	return k.docs[at]
 }
 
-// move notes what a document holds after old became now.
+// move updates the hash and origin indexes after old changed to now.
 func (l *lookup) move(old, now *Document) {
-	hadHash, hadOrigin := old.holds()
-	hash, origin := now.holds()
+	hadHash, hadOrigin := old.lookupKeys()
+	hash, origin := now.lookupKeys()
 	if hadHash != hash {
 		l.dropHash(hadHash, old)
 		l.addHash(hash, now)
@@ -150,25 +150,25 @@ func (l *lookup) addHash(hash string, d *Document) {
 	if hash == "" {
 		return
 	}
-	first, there := l.byHash[hash]
-	if !there {
+	first, found := l.byHash[hash]
+	if !found {
 		l.byHash[hash] = d.CreatedSeq
 		return
 	}
 	twin := max(first, d.CreatedSeq)
 	l.byHash[hash] = min(first, d.CreatedSeq)
-	at, _ := slices.BinarySearch(l.twins[hash], twin)
-	l.twins[hash] = slices.Insert(l.twins[hash], at, twin)
+	at, _ := slices.BinarySearch(l.duplicates[hash], twin)
+	l.duplicates[hash] = slices.Insert(l.duplicates[hash], at, twin)
 }
 
 func (l *lookup) dropHash(hash string, d *Document) {
 	if hash == "" {
 		return
 	}
-	twins := l.twins[hash]
+	twins := l.duplicates[hash]
 	switch {
 	case l.byHash[hash] != d.CreatedSeq:
-		if at, there := slices.BinarySearch(twins, d.CreatedSeq); there {
+		if at, found := slices.BinarySearch(twins, d.CreatedSeq); found {
 			twins = slices.Delete(twins, at, at+1)
 		}
 	case len(twins) == 0:
@@ -178,8 +178,8 @@ func (l *lookup) dropHash(hash string, d *Document) {
 		twins = twins[1:]
 	}
 	if len(twins) == 0 {
-		delete(l.twins, hash)
+		delete(l.duplicates, hash)
 		return
 	}
-	l.twins[hash] = twins
+	l.duplicates[hash] = twins
 }

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// ValueType is what a metadata value is beside its text. The numbers equal the fields
-// of granary.v1.MetadataValue.
+// ValueType is the type of a metadata value, which is stored as text. Values match the field
+// numbers of granary.v1.MetadataValue.
 type ValueType uint8
 
-// The types. Text is never noted.
+// The value types. ValueText is the default and is never stored.
 const (
 	ValueText    ValueType = 1
 	ValueNumber  ValueType = 2
@@ -19,7 +19,7 @@ const (
 	ValueTime    ValueType = 4
 )
 
-// ValueTypes are the types of the metadata values that are no text, by key.
+// ValueTypes maps the keys of non-string metadata values to their types.
 type ValueTypes map[string]ValueType
 
 // MaxMetadata is how many metadata values a document has at most.
@@ -36,7 +36,7 @@ func NumberText(v float64) string {
 // TimeText is the text of a time, from which [time.Parse] makes the same moment.
 func TimeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Description is what people say of a document. It changes without processing.
+// Description holds the user-settable fields of a document. Changing them needs no reprocessing.
 type Description struct {
 	Name     string            `json:"name,omitempty"`
 	Origin   string            `json:"origin,omitempty"`
@@ -46,17 +46,17 @@ type Description struct {
 	Batch    string            `json:"batch,omitempty"`
 }
 
-// description gives what is said of the document.
+// description returns the document's user-settable fields.
 func (d *Document) description() Description {
 	return Description{Name: d.Name, Origin: d.Origin, Metadata: d.Metadata, Types: d.Types, ExpireAt: d.ExpireAt, Batch: d.Batch}
 }
 
-// same reports whether both say the same, of the origin too.
+// same reports whether all fields are equal, including origin and batch.
 func (d Description) same(o Description) bool {
-	return d.Origin == o.Origin && d.Batch == o.Batch && d.alike(o)
+	return d.Origin == o.Origin && d.Batch == o.Batch && d.sameContent(o)
 }
 
-// alike reports whether both say the same to people.
-func (d Description) alike(o Description) bool {
+// sameContent reports whether name, expiry and metadata are equal.
+func (d Description) sameContent(o Description) bool {
 	return d.Name == o.Name && d.ExpireAt.Equal(o.ExpireAt) && maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
 }

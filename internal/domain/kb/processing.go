@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// MaxCrashes is how many runs of a version may end with nobody to tell (the
-// process died) before it is quarantined: a document that takes the process
-// down must not do so for ever.
+// MaxCrashes is the number of runs of a version that may end in a process crash before the version
+// is quarantined. It stops a poison document from causing a crash loop.
 const MaxCrashes = 5
 
 // Stable reasons of document errors the domain decides itself.
@@ -18,13 +17,13 @@ const (
 	ReasonCrashed     = "CRASHED" // in [StageRun]: the run itself failed unexpectedly, several times
 )
 
-// StageRun is the stage of errors that belong to no step of the pipeline. A
-// parser that fails on a file says CRASHED of its own.
+// StageRun is the stage of errors that belong to no pipeline step. A parser that crashes on a file
+// reports CRASHED under its own stage.
 const StageRun = "index"
 
-// GivenUp reports whether the newest version failed although another try might
-// succeed: the system stopped trying, and only a person can say that it goes on.
-// A version that failed for what is wrong with it is not given up. False for nil.
+// GivenUp reports whether the newest version is a dead letter: a retry might succeed, but
+// automatic retries have stopped. A version that failed because of its content is not one. It
+// accepts nil.
 func (d *Document) GivenUp() bool {
 	if d == nil || d.State != StateFailed || d.Error == nil {
 		return false
@@ -37,14 +36,14 @@ func (d *Document) GivenUp() bool {
 // dropped; the document has moved on.
 var ErrStale = errors.New("kb: result of a stale processing run")
 
-// RetryPolicy says how long failed runs are tried again.
+// RetryPolicy configures the exponential backoff of failed runs.
 type RetryPolicy struct {
 	Attempts int           // runs in a row, without progress, that may end in a retryable error before the version fails
 	Initial  time.Duration // wait after the first failure; doubles with each
 	Max      time.Duration // longest wait
 }
 
-// DefaultRetry gives up after about 20 minutes of waiting: 5 s, 10 s … 5 min.
+// DefaultRetry returns up after about 20 minutes of waiting: 5 s, 10 s … 5 min.
 func DefaultRetry() RetryPolicy {
 	return RetryPolicy{Attempts: 10, Initial: 5 * time.Second, Max: 5 * time.Minute}
 }
@@ -98,10 +97,9 @@ func stageOf(s DocumentState) string {
 	return "parse"
 }
 
-// current gives the document if (version, attempt) is the run it waits for and
-// the run's report moves it on to state to. A run that was paused or failed has
-// ended, although its attempt may be taken up again.
-func (k *KB) current(id string, version int64, attempt string, to DocumentState) (*Document, error) {
+// currentRun returns the document if (version, attempt) is its active run and it may move to state
+// to. A paused or failed run is not active, although its attempt may be resumed.
+func (k *KB) currentRun(id string, version int64, attempt string, to DocumentState) (*Document, error) {
 	d := k.Document(id)
 	if k.phase != PhaseActive || d == nil || !d.Running || d.Version != version || d.Attempt != attempt || !CanMove(d.State, to) {
 		return nil, ErrStale
@@ -109,21 +107,21 @@ func (k *KB) current(id string, version int64, attempt string, to DocumentState)
 	return d, nil
 }
 
-// Fetched decides what the bytes of a URL mean: the source is known now. It may be the
-// one that the version began with, or one that another document has.
+// Fetched decides the outcome of fetching a URL. The content may be unchanged from the previous
+// version, or may duplicate another document.
 func (k *KB) Fetched(id string, version int64, attempt string, source Source, mediaType, name string) ([]Event, error) {
-	d, err := k.current(id, version, attempt, StateParsing)
+	d, err := k.currentRun(id, version, attempt, StateParsing)
 	if err != nil {
 		return nil, err
 	}
-	if d.Chunked > 0 && !d.Refetch { // it was fetched, and the run goes on with what is there
+	if d.Chunked > 0 && !d.Refetch { // already fetched; the run continues with the stored content
 		return nil, ErrStale
 	}
 	if source.URL == "" {
 		source.URL = d.Source.URL
 	}
 	if d.Refetch && source.SHA256 == d.Source.SHA256 {
-		return d.sameBytes(source, mediaType), nil
+		return d.unchangedEvents(source, mediaType), nil
 	}
 	if d.OnDuplicate == DuplicateFail {
 		if other := k.otherWith(source.SHA256, id); other != nil {
@@ -133,13 +131,13 @@ func (k *KB) Fetched(id string, version int64, attempt string, source Source, me
 		}
 	}
 	events := []Event{&DocumentFetched{ID: id, Version: version, Source: source, MediaType: mediaType, Name: name}}
-	if d.Chunked > 0 { // of the former bytes: the next run has an attempt of its own
+	if d.Chunked > 0 { // the chunks are of the old content, so the next run needs a new attempt
 		events = append(events, &DocumentPaused{ID: id, Version: version})
 	}
 	return events, nil
 }
 
-// otherWith gives another document than id with these bytes, nil when there is none.
+// otherWith returns another document than id with these bytes, nil when there is none.
 func (k *KB) otherWith(hash, id string) (other *Document) {
 	k.withBytes(hash, func(d *Document) bool {
 		if d.ID != id {
@@ -152,16 +150,15 @@ func (k *KB) otherWith(hash, id string) (other *Document) {
 
 // ChunksWritten decides that an attempt's chunks are durable.
 func (k *KB) ChunksWritten(id string, version int64, attempt string, chunks int, model string, c Content) ([]Event, error) {
-	if _, err := k.current(id, version, attempt, StateEmbedding); err != nil {
+	if _, err := k.currentRun(id, version, attempt, StateEmbedding); err != nil {
 		return nil, err
 	}
 	return []Event{&DocumentChunked{ID: id, Version: version, Attempt: attempt, Chunks: chunks, Model: model, Content: c}}, nil
 }
 
-// IndexWritten decides that an attempt is whole. An attempt with chunks of
-// which one is not embedded never gets here: embedded must equal chunks.
+// IndexWritten decides that an attempt is complete. Every chunk must be embedded.
 func (k *KB) IndexWritten(id string, version int64, attempt string, chunks, embedded int, model string, c Content) ([]Event, error) {
-	d, err := k.current(id, version, attempt, StateReady)
+	d, err := k.currentRun(id, version, attempt, StateReady)
 	if err != nil {
 		return nil, err
 	}
@@ -172,17 +169,16 @@ func (k *KB) IndexWritten(id string, version int64, attempt string, chunks, embe
 	return []Event{&DocumentIndexed{ID: id, Version: version, Attempt: attempt, Chunks: chunks, Model: model, Content: c}}, nil
 }
 
-// RunFailed decides what a failed run means: another try later, or the end.
-// wait is what the failing side asked for (Retry-After), 0 when nothing.
+// RunFailed decides whether a failed run is retried or fails the version. wait is the dependency's
+// Retry-After, or 0.
 func (k *KB) RunFailed(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
 	now time.Time, jitter float64, p RetryPolicy,
 ) ([]Event, error) {
 	return k.runEnded(id, version, attempt, cause, wait, now, jitter, p, false)
 }
 
-// RunInterrupted is [KB.RunFailed] of a run that made some of its work durable
-// before it failed: the count of failures starts again. A long document whose
-// embedder refuses now and then must not fail while it gets on.
+// RunInterrupted is [KB.RunFailed] for a run that committed some work, which resets the failure
+// count. A long document must not fail from intermittent embedding errors while it makes progress.
 func (k *KB) RunInterrupted(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
 	now time.Time, jitter float64, p RetryPolicy,
 ) ([]Event, error) {
@@ -192,7 +188,7 @@ func (k *KB) RunInterrupted(id string, version int64, attempt string, cause Docu
 func (k *KB) runEnded(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
 	now time.Time, jitter float64, p RetryPolicy, progressed bool,
 ) ([]Event, error) {
-	d, err := k.current(id, version, attempt, StateFailed)
+	d, err := k.currentRun(id, version, attempt, StateFailed)
 	if err != nil {
 		return nil, err
 	}
@@ -224,13 +220,14 @@ type Garbage struct {
 	Blobs    []string `json:"blobs,omitempty"`
 }
 
-// GarbageBetween tells what before refers to and after (nil: gone) does not.
+// GarbageBetween returns the bulk data that before refers to and after does not. after is nil for
+// a deleted document.
 func GarbageBetween(before, after *Document) Garbage {
 	if before == nil {
 		return Garbage{}
 	}
 	if before.Past != nil || after != nil && after.Past != nil {
-		was, is := before.bulk(), after.bulk()
+		was, is := before.bulkRefs(), after.bulkRefs()
 		return Garbage{Attempts: except(was.Attempts, is.Attempts), Blobs: except(was.Blobs, is.Blobs)}
 	}
 	wasAttempts, wasBlobs := before.refs()
@@ -265,7 +262,7 @@ func (d *Document) refs() (attempts, blobs refs) {
 		return attempts, blobs
 	}
 	attempts.add(d.Attempt)
-	if d.Source.File == "" { // else it is the tenant's
+	if d.Source.File == "" { // otherwise the tenant owns the blob
 		blobs.add(d.Source.Blob)
 	}
 	for _, l := range []*Live{d.Live, d.Next, d.Former} {

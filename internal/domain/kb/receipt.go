@@ -51,7 +51,7 @@ type signature struct {
 	Sig   []byte `json:"sig"`
 }
 
-// ErrReceipt is a receipt that is not what its signature says, or none at all.
+// ErrReceipt means that a receipt is malformed or does not match its signature.
 var ErrReceipt = errors.New("kb: invalid erasure receipt")
 
 // SigningKeyID names a key in envelopes.
@@ -104,20 +104,20 @@ func parseReceipt(data []byte) (e envelope, r Receipt, err error) {
 	if len(data) > maxReceipt {
 		return e, r, fmt.Errorf("%w: too long", ErrReceipt)
 	}
-	if err := strictly(data, &e); err != nil {
+	if err := decodeStrict(data, &e); err != nil {
 		return e, r, fmt.Errorf("%w: %w", ErrReceipt, err)
 	}
 	if e.PayloadType != receiptType || len(e.Signatures) == 0 {
 		return e, r, fmt.Errorf("%w: not an erasure receipt", ErrReceipt)
 	}
-	if err := strictly(e.Payload, &r); err != nil {
+	if err := decodeStrict(e.Payload, &r); err != nil {
 		return e, r, fmt.Errorf("%w: %w", ErrReceipt, err)
 	}
 	return e, r, nil
 }
 
-// strictly decodes one JSON value with no unknown names and nothing behind it.
-func strictly(data []byte, v any) error {
+// decodeStrict decodes one JSON value, rejecting unknown fields and trailing data.
+func decodeStrict(data []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {

@@ -1,17 +1,17 @@
 package kb
 
-// A page that is added again is fetched again, as the next version of its document. That
-// version begins with the bytes that are there. When the page still has them, all that was
-// made of them holds, and only what was not made yet is.
+// Adding a URL again refetches it as the next version of its document. That version starts with
+// the stored bytes. If the page is unchanged, all results derived from them are reused, and only
+// unfinished work is done.
 
-// refetches reports whether the next version of d begins with the bytes that it has.
-// One that comes with others, or is to be processed in another way, begins anew.
+// refetches reports whether the next version of d starts with the stored bytes. A version with
+// other bytes or other processing settings starts from scratch.
 func (d *Document) refetches(r AddRequest) bool {
 	return r.Source.Blob == "" && r.Source.URL != "" && r.Source.URL == d.Source.URL && d.Source.Blob != "" && r.OnDuplicate != DuplicateNewVersion &&
 		(r.MediaType == "" || r.MediaType == d.MediaType) && (r.Chunking == nil || r.Chunking.same(d.Chunking))
 }
 
-// refetch makes the version e of d begin with what is there.
+// refetch makes version e start with the stored source of d.
 func (d *Document) refetch(e *DocumentAdded) {
 	e.Refetch, e.Source = true, d.Source
 	if e.Chunking == nil {
@@ -19,8 +19,8 @@ func (d *Document) refetch(e *DocumentAdded) {
 	}
 }
 
-// takeOver leaves to a version that begins with the bytes of the former what was made of them.
-func (d *Document) takeOver(former *Document) {
+// inheritWork lets a refetched version reuse the results of the previous one.
+func (d *Document) inheritWork(former *Document) {
 	d.Kept = former.Kept || former.State == StateReady || former.State == StateReadyEmpty
 	if !former.State.Pending() || former.Chunked == 0 {
 		return
@@ -32,8 +32,8 @@ func (d *Document) takeOver(former *Document) {
 	}
 }
 
-// sameBytes decides what it means that a page has not changed.
-func (d *Document) sameBytes(s Source, mediaType string) []Event {
+// unchangedEvents returns the events for a page whose content has not changed.
+func (d *Document) unchangedEvents(s Source, mediaType string) []Event {
 	s.Blob, s.Size = d.Source.Blob, d.Source.Size
 	if d.Kept {
 		return []Event{&DocumentUnchanged{ID: d.ID, Version: d.Version, Source: s, Chunks: d.Live.Chunks}}
@@ -41,7 +41,7 @@ func (d *Document) sameBytes(s Source, mediaType string) []Event {
 	return []Event{&DocumentFetched{ID: d.ID, Version: d.Version, Source: s, MediaType: mediaType}}
 }
 
-// applyFetched takes the bytes of a page. What was made of others is over.
+// applyFetched records a page's fetched bytes, and discards results derived from other bytes.
 func applyFetched(d *Document, e *DocumentFetched) {
 	if e.Source.Blob != d.Source.Blob && d.Chunked > 0 {
 		d.Attempt, d.Chunked, d.Model, d.Content = "", 0, "", Content{}
@@ -53,7 +53,7 @@ func applyFetched(d *Document, e *DocumentFetched) {
 	d.MediaType, d.Name = firstOf(d.MediaType, e.MediaType), firstOf(d.Name, e.Name)
 }
 
-// applyUnchanged makes what searches see the newest version.
+// applyUnchanged assigns the searchable content to the newest version.
 func applyUnchanged(d *Document, e *DocumentUnchanged) {
 	live := *d.Live
 	live.Version = d.Version

@@ -16,14 +16,14 @@ const (
 	FromLastVersion RetentionBasis = 2
 )
 
-// Retention is how long a knowledge base keeps its documents. It holds for those
-// that are there too: a shorter one erases at once what is older.
+// Retention is how long a knowledge base keeps documents. It also applies to existing documents,
+// so shortening it immediately erases older ones.
 type Retention struct {
-	MaxAge time.Duration  `json:"max_age,omitempty"` // 0: for ever
+	MaxAge time.Duration  `json:"max_age,omitempty"` // 0 means forever
 	From   RetentionBasis `json:"from,omitempty"`
 }
 
-// Bounds of what may be asked for.
+// Bounds of a retention period.
 const (
 	MinRetention = time.Second
 	MaxRetention = 100 * 366 * 24 * time.Hour
@@ -42,8 +42,8 @@ func (r Retention) Validate() error {
 	return nil
 }
 
-// set changes the retention along a mask path. What it is counted from stays as it is
-// unless the request says it: another start may erase documents at once.
+// set updates the retention along a mask path. The basis changes only if the request sets it,
+// because another basis may erase documents immediately.
 func (r *Retention) set(path string, to Retention) {
 	switch {
 	case path == "retention.from":
@@ -57,8 +57,8 @@ func (r *Retention) set(path string, to Retention) {
 	}
 }
 
-// ExpiryOf is when a document's time is over: the earlier of its own end and the
-// one the retention sets. The zero time: never.
+// ExpiryOf returns the earlier of a document's own expiry and the one set by the retention; zero
+// means never.
 func (r Retention) ExpiryOf(d *Document) time.Time {
 	own := d.ExpireAt
 	if r.MaxAge == 0 {
@@ -75,7 +75,7 @@ func (r Retention) ExpiryOf(d *Document) time.Time {
 	return own
 }
 
-// ExpiredAt reports whether the document's time is over.
+// ExpiredAt reports whether the document has expired at now.
 func (r Retention) ExpiredAt(d *Document, now time.Time) bool {
 	end := r.ExpiryOf(d)
 	return !end.IsZero() && !end.After(now)
@@ -84,16 +84,16 @@ func (r Retention) ExpiredAt(d *Document, now time.Time) bool {
 // Retention is how long documents are kept.
 func (k *KB) Retention() Retention { return k.retention }
 
-// Expired reports whether the document's time is over.
+// Expired reports whether the document has expired.
 func (k *KB) Expired(d *Document, now time.Time) bool {
 	return d != nil && k.retention.ExpiredAt(d, now)
 }
 
-// NextExpiry is when the next document's time is over; the zero time: never.
+// NextExpiry returns when the next document expires; zero means never.
 func (k *KB) NextExpiry() time.Time {
 	for len(k.expiring) > 0 {
 		e := k.expiring[0]
-		if k.expires(e) {
+		if k.isCurrentExpiry(e) {
 			return e.at
 		}
 		heap.Pop(&k.expiring)
@@ -101,14 +101,14 @@ func (k *KB) NextExpiry() time.Time {
 	return time.Time{}
 }
 
-// Expire decides the deletion of documents whose time is over, of limit at most.
+// Expire decides the deletion of up to limit expired documents.
 func (k *KB) Expire(now time.Time, limit int) []Event {
 	if k.phase != PhaseActive {
 		return nil
 	}
 	var events []Event
 	var taken []expiry
-	seen := make(map[string]bool) // a time that was left and came back is noted twice
+	seen := make(map[string]bool) // an expiry that was changed and changed back has two entries
 	for len(events) < limit {
 		at := k.NextExpiry()
 		if at.IsZero() || at.After(now) {
@@ -121,27 +121,26 @@ func (k *KB) Expire(now time.Time, limit int) []Event {
 		seen[e.id], taken = true, append(taken, e)
 		events = append(events, &DocumentDeleteRequested{ID: e.id, Expired: true})
 	}
-	// Decided is not applied: until it is, they are still due.
+	// The documents remain due until the events are applied.
 	for _, e := range taken {
 		heap.Push(&k.expiring, e)
 	}
 	return events
 }
 
-// expiry is when a document's time is over. One that is not true any more is
-// dropped when it comes up.
+// expiry is an entry of the expiry heap. Stale entries are dropped when they reach the top.
 type expiry struct {
 	at time.Time
 	id string
 }
 
-// expires reports whether e is true of a document.
-func (k *KB) expires(e expiry) bool {
+// isCurrentExpiry reports whether e still matches its document.
+func (k *KB) isCurrentExpiry(e expiry) bool {
 	d := k.Document(e.id)
 	return d != nil && d.State != StateDeleting && k.retention.ExpiryOf(d).Equal(e.at)
 }
 
-// schedule notes when a document's time is over, after old became now.
+// schedule updates the expiry heap after old changed to now.
 func (k *KB) schedule(old, now *Document) {
 	if now == nil || now.State == StateDeleting {
 		return
@@ -156,8 +155,7 @@ func (k *KB) schedule(old, now *Document) {
 	}
 }
 
-// reschedule makes the order of expiry again: the retention changed, or too much
-// of it is not true any more.
+// reschedule rebuilds the expiry heap after a retention change, or when it has too many stale entries.
 func (k *KB) reschedule() {
 	k.expiring = nil
 	for _, d := range k.docs {

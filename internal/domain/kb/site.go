@@ -11,36 +11,36 @@ import (
 	"time"
 )
 
-// Site is a web site whose pages a knowledge base has. Values are immutable once in a
-// [KB]; Apply replaces them.
+// Site is a website that is synced into a knowledge base. Values are immutable once in a [KB];
+// Apply replaces them.
 type Site struct {
 	ID      string        `json:"id"`
 	Address string        `json:"address"`
-	Pages   int           `json:"pages,omitempty"` // taken at most; 0: the built-in limit
-	Every   time.Duration `json:"every,omitempty"` // between the beginnings of two runs; 0: when asked to
+	Pages   int           `json:"pages,omitempty"` // maximum number of pages; 0 means the built-in limit
+	Every   time.Duration `json:"every,omitempty"` // interval between the starts of two runs; 0 means on demand
 	Paused  bool          `json:"paused,omitempty"`
 	Created time.Time     `json:"created"`
 	Updated time.Time     `json:"updated"`
-	Runs    []*SiteRun    `json:"runs,omitempty"`   // oldest first; the last may be under way
-	Checked time.Time     `json:"checked,omitzero"` // when the last run began in which no page failed
-	Fetched time.Time     `json:"fetched,omitzero"` // when the last such run began that asked for each page
+	Runs    []*SiteRun    `json:"runs,omitempty"`   // oldest first; the last may be in progress
+	Checked time.Time     `json:"checked,omitzero"` // start of the last run without failed pages
+	Fetched time.Time     `json:"fetched,omitzero"` // start of the last such run that fetched every page
 }
 
 // Bounds of sites.
 const (
-	MaxSites        = 100 // of a knowledge base
-	MaxSiteRuns     = 20  // that are kept
+	MaxSites        = 100 // per knowledge base
+	MaxSiteRuns     = 20  // retained per site
 	MaxSitePages    = 100_000
 	MinSiteInterval = time.Minute
 	MaxSiteInterval = 366 * 24 * time.Hour
-	// allPagesEvery is how long a site is believed which pages are unchanged.
-	allPagesEvery = 7 * 24 * time.Hour
+	// fullSyncInterval is how long a site's claims that pages are unchanged are trusted.
+	fullSyncInterval = 7 * 24 * time.Hour
 )
 
 // Sites are the sites of the knowledge base in order of their ids.
 func (k *KB) Sites() []*Site { return k.sites }
 
-// Site gives a site, nil when it is not there.
+// Site returns a site, nil when it is not there.
 func (k *KB) Site(id string) *Site {
 	for _, s := range k.sites {
 		if s.ID == id {
@@ -61,24 +61,24 @@ func (k *KB) FindSite(id string) (*Site, error) {
 	return nil, Errorf(CodeNotFound, ReasonSiteNotFound, "site %q does not exist in knowledge base %q", id, k.id).With("site", id)
 }
 
-// SiteAt gives the site at an address, or what it would be if nobody follows it yet; pages
-// counts if it is not 0.
+// SiteAt returns the site with an address, or the one that would be created. A non-zero pages
+// overrides its page limit.
 func (k *KB) SiteAt(address string, pages int) (Site, error) {
 	s := Site{Address: address, Pages: pages}
 	if err := s.check(); err != nil {
 		return s, err
 	}
-	s.Address = plainAddress(address)
-	for _, there := range k.sites {
-		if there.Address == s.Address {
-			s = *there
+	s.Address = canonicalAddress(address)
+	for _, found := range k.sites {
+		if found.Address == s.Address {
+			s = *found
 			s.Pages = cmp.Or(pages, s.Pages)
 		}
 	}
 	return s, nil
 }
 
-// CreateSite decides to follow a site; nothing but Address must be set.
+// CreateSite decides to add a site. Only Address is required.
 func (k *KB) CreateSite(s Site) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (k *KB) CreateSite(s Site) ([]Event, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	s.Address = plainAddress(s.Address)
+	s.Address = canonicalAddress(s.Address)
 	for _, other := range k.sites {
 		if other.Address == s.Address || other.ID == s.ID {
 			return nil, Errorf(CodeAlreadyExists, ReasonSiteExists, "site %q already exists for %s", other.ID, other.Address).With("site", other.ID)
@@ -97,7 +97,7 @@ func (k *KB) CreateSite(s Site) ([]Event, error) {
 	}
 	if s.ID == "" {
 		if s.ID = siteID(s.Address); k.Site(s.ID) != nil {
-			s.ID = idFrom(s.ID, s.Address)
+			s.ID = deriveID(s.ID, s.Address)
 		}
 	}
 	return []Event{s.set()}, nil
@@ -122,8 +122,8 @@ func (s *Site) check() error {
 	return nil
 }
 
-// plainAddress writes an address that was checked in the one way that sites are told apart by.
-func plainAddress(address string) string {
+// canonicalAddress normalizes a validated address for comparison.
+func canonicalAddress(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
 		return address
@@ -137,8 +137,8 @@ func plainAddress(address string) string {
 
 var notInID = regexp.MustCompile(`[^a-z0-9]+`)
 
-// siteID makes an id of an address: docs-example-com-guide. The same address has the same
-// id each time, so that a site that is made again knows its documents.
+// siteID derives an id such as docs-example-com-guide from an address. It is deterministic, so a
+// recreated site recognizes its documents.
 func siteID(address string) string {
 	_, rest, _ := strings.Cut(strings.ToLower(address), "://")
 	id := strings.Trim(notInID.ReplaceAllString(rest, "-"), "-")
@@ -152,7 +152,7 @@ func siteID(address string) string {
 	return id
 }
 
-// UpdateSite decides how a site is followed along mask paths.
+// UpdateSite decides a change of a site's settings along mask paths.
 func (k *KB) UpdateSite(id string, to Site, mask []string) ([]Event, error) {
 	old, err := k.FindSite(id)
 	if err != nil {
@@ -183,7 +183,7 @@ func (k *KB) UpdateSite(id string, to Site, mask []string) ([]Event, error) {
 	return []Event{s.set()}, nil
 }
 
-// DeleteSite decides to follow a site no more, and to delete its documents if asked to.
+// DeleteSite decides to remove a site and, optionally, its documents.
 func (k *KB) DeleteSite(id string, documents bool) ([]Event, error) {
 	if _, err := k.FindSite(id); err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (k *KB) DeleteSite(id string, documents bool) ([]Event, error) {
 	return append(events, &SiteRemoved{ID: id}), nil
 }
 
-// documentsOf visits the documents that a site brought.
+// documentsOf visits the documents that a site added.
 func (k *KB) documentsOf(site string) func(func(*Document) bool) {
 	return func(yield func(*Document) bool) {
 		for d := range k.All {
@@ -208,7 +208,7 @@ func (k *KB) documentsOf(site string) func(func(*Document) bool) {
 	}
 }
 
-// SiteCounts counts the documents that a site brought by their states.
+// SiteCounts counts a site's documents by state.
 func (k *KB) SiteCounts(site string) map[DocumentState]int {
 	counts := make(map[DocumentState]int)
 	for d := range k.documentsOf(site) {
@@ -247,9 +247,9 @@ func (k *KB) applySite(at time.Time, e Event) {
 }
 
 func (k *KB) putSite(s *Site) {
-	at, there := slices.BinarySearchFunc(k.sites, s.ID, func(s *Site, id string) int { return cmp.Compare(s.ID, id) })
+	at, found := slices.BinarySearchFunc(k.sites, s.ID, func(s *Site, id string) int { return cmp.Compare(s.ID, id) })
 	k.sites = slices.Clone(k.sites)
-	if there {
+	if found {
 		k.sites[at] = s
 		return
 	}

@@ -4,7 +4,7 @@ import "time"
 
 // Events of a site.
 type (
-	// SiteSet makes a site, or changes how it is followed.
+	// SiteSet creates a site or changes its settings.
 	SiteSet struct {
 		ID      string        `json:"id"`
 		Address string        `json:"address"`
@@ -12,18 +12,18 @@ type (
 		Every   time.Duration `json:"every,omitempty"`
 		Paused  bool          `json:"paused,omitempty"`
 	}
-	// SiteRemoved ends following a site.
+	// SiteRemoved removes a site.
 	SiteRemoved struct {
 		ID string `json:"id"`
 	}
-	// SiteRunBegun says that a run is under way, until SiteRunEnded.
+	// SiteRunBegun records that a run is in progress, until SiteRunEnded.
 	SiteRunBegun struct {
 		Site string `json:"site"`
 		Run  int64  `json:"run"`
 		All  bool   `json:"all,omitempty"`
 		SiteRunRequest
 	}
-	// SiteRunEnded says what a run came to.
+	// SiteRunEnded records the result of a run.
 	SiteRunEnded struct {
 		Site string `json:"site"`
 		Run  int64  `json:"run"`

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// SiteRun is one comparison of a site with the knowledge base.
+// SiteRun is one sync of a site.
 type SiteRun struct {
 	Number int64     `json:"number"`
 	Begun  time.Time `json:"begun"`
 	Ended  time.Time `json:"ended,omitzero"`
-	All    bool      `json:"all,omitempty"` // asks for pages too that the site says are unchanged
+	All    bool      `json:"all,omitempty"` // also fetches pages that the site reports as unchanged
 	SiteRunRequest
 	New     int `json:"new,omitempty"`
 	Changed int `json:"changed,omitempty"`
@@ -19,19 +19,19 @@ type SiteRun struct {
 	SiteResult
 }
 
-// SiteRunRequest is how a run is to be done.
+// SiteRunRequest holds the options of a run.
 type SiteRunRequest struct {
-	Force bool   `json:"force,omitempty"` // delete documents also when none would stay
-	By    string `json:"by,omitempty"`    // who asked; "": the schedule
+	Force bool   `json:"force,omitempty"` // delete documents even if none would remain
+	By    string `json:"by,omitempty"`    // who requested it; "" for a scheduled run
 }
 
-// SiteResult is what a run tells at its end. What it added, changed and deleted is known
-// from the events of documents, also if the run was cut off and begun anew.
+// SiteResult is the final report of a run. The added, changed and deleted counts come from
+// document events instead, so they survive an interrupted run.
 type SiteResult struct {
 	Unchanged int            `json:"unchanged,omitempty"`
 	Failed    int            `json:"failed,omitempty"`
 	Forbidden int            `json:"forbidden,omitempty"` // by robots.txt
-	Error     *DocumentError `json:"error,omitempty"`     // why it did not do all
+	Error     *DocumentError `json:"error,omitempty"`     // why the run is incomplete
 	Notes     []string       `json:"notes,omitempty"`
 	Failures  []PageFailure  `json:"failures,omitempty"` // the first ones
 }
@@ -43,7 +43,7 @@ type PageFailure struct {
 	Message string `json:"message,omitempty"`
 }
 
-// ReasonSiteEmpty is a run that would have deleted all that the site brought.
+// ReasonSiteEmpty marks a run that would have deleted all of the site's documents.
 const ReasonSiteEmpty = "SITE_EMPTY"
 
 // Last is the newest run, nil when there was none.
@@ -54,7 +54,7 @@ func (s *Site) Last() *SiteRun {
 	return s.Runs[len(s.Runs)-1]
 }
 
-// Running is the run under way, nil when there is none.
+// Running is the run in progress, nil when there is none.
 func (s *Site) Running() *SiteRun {
 	if r := s.Last(); r != nil && r.Ended.IsZero() {
 		return r
@@ -62,7 +62,7 @@ func (s *Site) Running() *SiteRun {
 	return nil
 }
 
-// Next is when the schedule begins a run; the zero time: it does not, or one is under way.
+// Next returns the start of the next scheduled run. It is zero if none is scheduled or one is in progress.
 func (s *Site) Next() time.Time {
 	switch last := s.Last(); {
 	case s.Every == 0 || s.Paused || s.Running() != nil:
@@ -74,7 +74,7 @@ func (s *Site) Next() time.Time {
 	}
 }
 
-// NextSiteRun is when the schedule of any site begins a run; the zero time: never.
+// NextSiteRun is when the schedule of any site begins a run; zero means never.
 func (k *KB) NextSiteRun() (next time.Time) {
 	for _, s := range k.sites {
 		if at := s.Next(); !at.IsZero() && (next.IsZero() || at.Before(next)) {
@@ -84,13 +84,13 @@ func (k *KB) NextSiteRun() (next time.Time) {
 	return next
 }
 
-// SiteRunning reports whether a run of any site is under way.
+// SiteRunning reports whether a run of any site is in progress.
 func (k *KB) SiteRunning() bool {
 	return slices.ContainsFunc(k.sites, func(s *Site) bool { return s.Running() != nil })
 }
 
-// BeginSiteRun decides to begin a run; nothing if one is under way that does what is asked.
-// What people ask for looks at each page; the schedule does so once in a while.
+// BeginSiteRun decides to start a run, unless an equivalent one is in progress. A manual run
+// fetches every page; a scheduled run does so periodically.
 func (k *KB) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, error) {
 	s, err := k.FindSite(id)
 	if err != nil {
@@ -103,7 +103,7 @@ func (k *KB) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, 
 		}
 		return nil, nil
 	}
-	all := r.By != "" || now.Sub(s.Fetched) >= allPagesEvery
+	all := r.By != "" || now.Sub(s.Fetched) >= fullSyncInterval
 	e := &SiteRunBegun{Site: id, Run: 1, All: all, SiteRunRequest: r}
 	if last := s.Last(); last != nil {
 		e.Run = last.Number + 1
@@ -111,7 +111,7 @@ func (k *KB) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, 
 	return []Event{e}, nil
 }
 
-// DueSiteRuns decides the runs that the schedules want now.
+// DueSiteRuns decides to start the scheduled runs that are due.
 func (k *KB) DueSiteRuns(now time.Time) (events []Event) {
 	if k.phase != PhaseActive {
 		return nil
@@ -127,9 +127,10 @@ func (k *KB) DueSiteRuns(now time.Time) (events []Event) {
 	return events
 }
 
-// EndSiteRun decides what a run comes to: the documents of pages that are gone are deleted,
-// unless none would stay of several that were there before. gone are ids of documents. r.Unchanged counts the pages
-// that are as they should be: what the run brought, also before it was cut off, is taken off.
+// EndSiteRun decides the result of a run. It deletes the documents listed in gone, unless that
+// would delete several and leave none from before the run. r.Unchanged is passed as the number of
+// up-to-date pages; those that the run added or changed, even before an interruption, are
+// subtracted.
 func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Event, error) {
 	s := k.Site(id)
 	if k.phase != PhaseActive || s == nil || s.Running() == nil || s.Running().Number != run {
@@ -156,8 +157,8 @@ func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Ev
 	return append(events, &SiteRunEnded{Site: id, Run: run, SiteResult: r}), nil
 }
 
-// MoveSitePage decides that a document of a site follows its page to another address, which
-// no document has; name "" keeps the one that it has.
+// MoveSitePage decides to move a site's document to a new URL, which must be unused. An empty name
+// keeps the current one.
 func (k *KB) MoveSitePage(site string, run int64, id, address, name string) ([]Event, error) {
 	if err := k.checkSiteRun(site, run); err != nil {
 		return nil, err
@@ -173,7 +174,7 @@ func (k *KB) MoveSitePage(site string, run int64, id, address, name string) ([]E
 	return events, err
 }
 
-// checkSiteRun refuses what comes from a run that is over.
+// checkSiteRun rejects a request from a run that has ended.
 func (k *KB) checkSiteRun(site string, run int64) error {
 	if s := k.Site(site); site != "" && (s == nil || s.Running() == nil || s.Running().Number != run) {
 		return Errorf(CodeAborted, ReasonSiteNotFound, "run %d of site %q has ended", run, site).With("site", site)

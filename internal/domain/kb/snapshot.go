@@ -22,20 +22,20 @@ type image struct {
 	Revision      int64        `json:"revision"`
 	FirstSeq      int64        `json:"first_seq,omitempty"`
 	Importing     string       `json:"importing,omitempty"`
-	Model         string       `json:"model,omitempty"`       // of the generation that serves
-	Generations   *generations `json:"generations,omitempty"` // nil: there was never another
+	Model         string       `json:"model,omitempty"`       // model of the serving generation
+	Generations   *generations `json:"generations,omitempty"` // nil if only the first generation ever existed
 	Erasure       *Erasure     `json:"erasure,omitempty"`
 	Created       time.Time    `json:"created,omitzero"`
 	Updated       time.Time    `json:"updated,omitzero"`
 	Changed       time.Time    `json:"changed,omitzero"`
-	Origins       bool         `json:"origins,omitempty"` // documents tell their origin: not so in the first release
+	Origins       bool         `json:"origins,omitempty"` // documents include their origin; false in the first release
 	Sites         []*Site      `json:"sites,omitempty"`
 	Filling       Filling      `json:"filling,omitzero"`
 
 	Labels   map[string]string `json:"labels,omitempty"`
 	Idle     time.Duration     `json:"idle,omitempty"`
 	IdleFrom time.Time         `json:"idle_from,omitzero"`
-	Keeping  keeping           `json:"keeping,omitzero"`
+	Keeping  versionRetention  `json:"keeping,omitzero"`
 
 	Feedback  []FeedbackMark `json:"feedback,omitempty"`
 	Tests     *testSet       `json:"tests,omitempty"`
@@ -54,9 +54,9 @@ func (im image) encode() ([]byte, error) { return json.Marshal(im) }
 func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
 	im := image{Format: imageFormat, Phase: k.phase, UID: k.uid, DisplayName: k.name, Description: k.descr,
 		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
-		Created: k.created, Updated: k.updated, Origins: true, Sites: k.sites, Filling: k.filling, Feedback: k.feedback, Documents: slices.Collect(k.All),
-		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.tests, Remarks: k.remarks, Changed: k.changed, Keeping: k.keeping}
-	if g := k.generations; !g.plain() {
+		Created: k.created, Updated: k.updated, Origins: true, Sites: k.sites, Filling: k.initialLoad, Feedback: k.feedback, Documents: slices.Collect(k.All),
+		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.tests, Remarks: k.remarks, Changed: k.changed, Keeping: k.versions}
+	if g := k.generations; !g.isInitial() {
 		im.Generations = &g
 	}
 	return func() ([]byte, error) {
@@ -78,10 +78,10 @@ func Restore(id string, data []byte) (*KB, error) {
 		return nil, fmt.Errorf("kb: snapshot format %d is unknown to this release", im.Format)
 	}
 	k := &KB{id: id, phase: im.Phase, uid: im.UID, name: im.DisplayName, descr: im.Description, config: im.Config,
-		configVersion: im.ConfigVersion, workspace: im.Workspace, retention: im.Retention, listed: im.Listed, revision: im.Revision, firstSeq: im.FirstSeq, importing: im.Importing, erasure: im.Erasure, created: im.Created, updated: im.Updated, sites: im.Sites, filling: im.Filling, feedback: im.Feedback,
-		labels: im.Labels, idle: im.Idle, idleFrom: im.IdleFrom, tests: im.Tests, remarks: im.Remarks, changed: im.Changed, keeping: im.Keeping}
-	if k.keeping.Oldest == 0 && im.Phase == PhaseActive { // earlier releases did not note since when a version is seen
-		k.keeping.Oldest = im.Revision
+		configVersion: im.ConfigVersion, workspace: im.Workspace, retention: im.Retention, listed: im.Listed, revision: im.Revision, firstSeq: im.FirstSeq, importing: im.Importing, erasure: im.Erasure, created: im.Created, updated: im.Updated, sites: im.Sites, initialLoad: im.Filling, feedback: im.Feedback,
+		labels: im.Labels, idle: im.Idle, idleFrom: im.IdleFrom, tests: im.Tests, remarks: im.Remarks, changed: im.Changed, versions: im.Keeping}
+	if k.versions.Oldest == 0 && im.Phase == PhaseActive { // earlier releases did not record when a version became searchable
+		k.versions.Oldest = im.Revision
 	}
 	if im.Generations != nil {
 		k.generations = *im.Generations
@@ -91,7 +91,7 @@ func Restore(id string, data []byte) (*KB, error) {
 	if len(im.Documents) > 0 {
 		k.docs = make([]*Document, 0, len(im.Documents))
 	}
-	if len(im.Documents) > fewDocs {
+	if len(im.Documents) > maxLinearScan {
 		k.lookup = newLookup(len(im.Documents))
 	}
 	last := int64(0)
@@ -108,6 +108,6 @@ func Restore(id string, data []byte) (*KB, error) {
 		}
 		k.insert(d)
 	}
-	k.filledBefore()
+	k.assumeInitialLoadDone()
 	return k, nil
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// fieldCoder moves fields into a record or out of one, so that one list of them serves both ways.
+// fieldCoder encodes or decodes fields, so that one field list serves both directions.
 type fieldCoder interface {
 	number(*int64)
 	count(*int)
@@ -20,29 +20,29 @@ type fieldCoder interface {
 	live(**Live)
 }
 
-// fieldWriter empties each field that it writes: what is left of a value has not been written.
-// It changes nothing that a field points to.
+// fieldWriter zeroes each field that it encodes, so whatever remains in the value is unencoded. It
+// never modifies data that a field points to.
 type fieldWriter struct {
 	out  []byte
 	rest Live
 }
 
-func taken[T any](field *T) (v T) {
+func takeAndZero[T any](field *T) (v T) {
 	v, *field = *field, v
 	return v
 }
 
 func (w *fieldWriter) put(n int64) { w.out = binary.AppendVarint(w.out, n) }
 
-func (w *fieldWriter) number(n *int64) { w.put(taken(n)) }
+func (w *fieldWriter) number(n *int64) { w.put(takeAndZero(n)) }
 
-func (w *fieldWriter) count(n *int) { w.put(int64(taken(n))) }
+func (w *fieldWriter) count(n *int) { w.put(int64(takeAndZero(n))) }
 
-func (w *fieldWriter) small(n *uint8) { w.put(int64(taken(n))) }
+func (w *fieldWriter) small(n *uint8) { w.put(int64(takeAndZero(n))) }
 
-func (w *fieldWriter) flag(b *bool) { w.whether(taken(b)) }
+func (w *fieldWriter) flag(b *bool) { w.putBool(takeAndZero(b)) }
 
-func (w *fieldWriter) whether(b bool) bool {
+func (w *fieldWriter) putBool(b bool) bool {
 	if b {
 		w.put(1)
 	} else {
@@ -53,25 +53,25 @@ func (w *fieldWriter) whether(b bool) bool {
 
 func (w *fieldWriter) text(s *string) {
 	w.put(int64(len(*s)))
-	w.out = append(w.out, taken(s)...)
+	w.out = append(w.out, takeAndZero(s)...)
 }
 
 func (w *fieldWriter) time(field *time.Time) {
-	t := taken(field)
+	t := takeAndZero(field)
 	w.put(t.Unix())
 	w.put(int64(t.Nanosecond()))
 }
 
 func (w *fieldWriter) numbers(list *[]int64) {
 	w.put(int64(len(*list)))
-	for _, n := range taken(list) {
+	for _, n := range takeAndZero(list) {
 		w.put(n)
 	}
 }
 
 func (w *fieldWriter) metadata(values *map[string]string, types *ValueTypes) {
-	writeMap(w, taken(values), func(s string) { w.text(&s) })
-	writeMap(w, taken(types), func(t ValueType) { w.put(int64(t)) })
+	writeMap(w, takeAndZero(values), func(s string) { w.text(&s) })
+	writeMap(w, takeAndZero(types), func(t ValueType) { w.put(int64(t)) })
 }
 
 func writeMap[V any](w *fieldWriter, m map[string]V, write func(V)) {
@@ -86,16 +86,16 @@ func writeMap[V any](w *fieldWriter, m map[string]V, write func(V)) {
 }
 
 func (w *fieldWriter) live(l **Live) {
-	if !w.whether(*l != nil) {
+	if !w.putBool(*l != nil) {
 		return
 	}
-	w.rest = *taken(l)
+	w.rest = *takeAndZero(l)
 	if w.rest.common(w); !isZero(&w.rest) {
 		*l = new(w.rest)
 	}
 }
 
-// fieldReader reads one record. After its end all is zero, and failed says so.
+// fieldReader decodes one record. Reading past the end yields zero values and sets failed.
 type fieldReader struct {
 	in     []byte // what is left
 	texts  string // the whole record: its texts share one allocation
@@ -112,7 +112,7 @@ func (r *fieldReader) next() int64 {
 	return n
 }
 
-// length reads how many things follow, each of a byte at least.
+// length reads an element count. Each element takes at least one byte.
 func (r *fieldReader) length() int {
 	n := r.next()
 	if n < 0 || n > int64(len(r.in)) {
@@ -172,7 +172,7 @@ func (r *fieldReader) live(l **Live) {
 	if r.next() == 0 {
 		return
 	}
-	if *l == nil { // else it has its rare fields
+	if *l == nil { // otherwise it already holds its rare fields
 		*l = new(Live)
 	}
 	(*l).common(r)

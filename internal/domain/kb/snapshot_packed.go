@@ -8,10 +8,10 @@ import (
 	"reflect"
 )
 
-// A packed snapshot is read several times as fast as JSON, for which the first answer of a large
-// knowledge base waits. It is packedMark and then records, each after its length: the JSON of
-// the image without its documents, and two for each document. The first is the JSON of its rare
-// fields, and mostly empty; the second has the common ones, see [Document.common].
+// A packed snapshot decodes several times faster than JSON, which shortens the cold start of a
+// large knowledge base. It consists of packedMark followed by length-prefixed records: the JSON of
+// the image without documents, then two records per document. The first is the JSON of its rare
+// fields and is usually empty. The second holds the common fields; see [Document.common].
 const packedMark = "\x00kb1"
 
 var errPacked = errors.New("a record is truncated or too long")
@@ -19,8 +19,8 @@ var errPacked = errors.New("a record is truncated or too long")
 // FreezePacked is Freeze in the packed form, which the first release cannot read.
 func (k *KB) FreezePacked() func() ([]byte, error) { return k.freeze(image.pack) }
 
-// common names the fields that most documents have. Its order is the stored form: another list
-// needs another mark. A field that is not named here is kept as a rare one.
+// common lists the fields that most documents have. The order is the stored format, so changing
+// the list requires a new packedMark. Unlisted fields are stored as rare fields.
 func (d *Document) common(c fieldCoder) {
 	c.text(&d.ID)
 	c.text(&d.Name)
@@ -91,7 +91,7 @@ func (im image) pack() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	const usual = 480 // bytes of a document
+	const usual = 480 // typical bytes per document
 	out := appendRecord(append(make([]byte, 0, len(head)+usual*len(docs)), packedMark...), head)
 	var w fieldWriter
 	var rest Document
@@ -145,7 +145,7 @@ func appendRecord(b, record []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(record))), record...)
 }
 
-// cutRecord gives nothing of a record that is cut off.
+// cutRecord splits off the first record. It returns nil if the record is truncated.
 func cutRecord(b []byte) (record, rest []byte) {
 	n, used := binary.Uvarint(b)
 	if used <= 0 || n > uint64(len(b)-used) {

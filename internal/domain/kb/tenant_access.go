@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Most of each that a tenant may have: all of it is in its grain's memory.
+// Limits per tenant. All of these are held in the grain's memory.
 const (
 	maxKeys       = 1000
 	maxBindings   = 10_000
 	maxWorkspaces = 1000
 )
 
-// APIKey is a key as it is kept: its text is nowhere.
+// APIKey is the stored form of an API key. The secret itself is never stored.
 type APIKey struct {
 	ID          string    `json:"id"`
 	DisplayName string    `json:"display_name,omitempty"`
@@ -44,8 +44,8 @@ func compareBindings(a, b Binding) int {
 		strings.Compare(a.Grant.KnowledgeBase, b.Grant.KnowledgeBase))
 }
 
-// place finds an element by its id, or where it would be.
-func place[T any](all []T, id string, idOf func(T) string) (int, bool) {
+// searchByID returns the index of an element, or its insertion point.
+func searchByID[T any](all []T, id string, idOf func(T) string) (int, bool) {
 	return slices.BinarySearchFunc(all, id, func(e T, id string) int { return strings.Compare(idOf(e), id) })
 }
 
@@ -54,56 +54,55 @@ func workspaceID(w Workspace) string { return w.ID }
 
 // Key finds an API key that was not revoked.
 func (t *Tenant) Key(id string) (APIKey, bool) {
-	at, found := place(t.keys, id, keyID)
+	at, found := searchByID(t.keys, id, keyID)
 	if !found {
 		return APIKey{}, false
 	}
 	return t.keys[at], true
 }
 
-// Keys gives up to limit keys with id > after, by id, and whether more follow.
+// Keys returns up to limit keys with id > after, by id, and whether more follow.
 func (t *Tenant) Keys(after string, limit int) (page []APIKey, more bool) {
 	return pageOf(t.keys, after, limit, keyID)
 }
 
 // Workspace finds a workspace.
 func (t *Tenant) Workspace(id string) (Workspace, bool) {
-	if at, found := place(t.workspaces, id, workspaceID); found {
+	if at, found := searchByID(t.workspaces, id, workspaceID); found {
 		return t.workspaces[at], true
 	}
 	return Workspace{ID: id}, id == DefaultWorkspace
 }
 
-// VisibleWorkspace finds a workspace that somebody with these grants may know of.
+// VisibleWorkspace returns a workspace if the grants allow seeing it.
 func (t *Tenant) VisibleWorkspace(grants []Grant, id string) (Workspace, error) {
 	w, found := t.Workspace(id)
-	if !found || !knowsWorkspace(grants, id) {
+	if !found || !canSeeWorkspace(grants, id) {
 		return Workspace{}, noWorkspace(id)
 	}
 	return w, nil
 }
 
-// knowsWorkspace reports whether grants hold in a workspace, or in some of it.
-func knowsWorkspace(grants []Grant, id string) bool {
+// canSeeWorkspace reports whether the grants apply to a workspace or to part of it.
+func canSeeWorkspace(grants []Grant, id string) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool {
 		return g.Role.Covers(RoleViewer) && (g.Workspace == id || g.Workspace == "" && g.KnowledgeBase == "")
 	})
 }
 
-// Workspaces gives up to limit workspaces with id > after that somebody with these
-// grants may know of, by id, and whether more follow. The default one is there
-// without having been made.
+// Workspaces returns up to limit workspaces with id > after that the grants allow seeing, ordered
+// by id, and whether more follow. The default workspace exists implicitly.
 func (t *Tenant) Workspaces(grants []Grant, after string, limit int) (page []Workspace, more bool) {
 	all := slices.Clone(t.workspaces)
-	if at, found := place(all, DefaultWorkspace, workspaceID); !found {
+	if at, found := searchByID(all, DefaultWorkspace, workspaceID); !found {
 		all = slices.Insert(all, at, Workspace{ID: DefaultWorkspace})
 	}
-	all = slices.DeleteFunc(all, func(w Workspace) bool { return !knowsWorkspace(grants, w.ID) })
+	all = slices.DeleteFunc(all, func(w Workspace) bool { return !canSeeWorkspace(grants, w.ID) })
 	return pageOf(all, after, limit, workspaceID)
 }
 
 func pageOf[T any](all []T, after string, limit int, idOf func(T) string) (page []T, more bool) {
-	at, found := place(all, after, idOf)
+	at, found := searchByID(all, after, idOf)
 	if found {
 		at++
 	}
@@ -136,9 +135,8 @@ func (t *Tenant) GrantsOf(subject string) []Grant {
 	return grants
 }
 
-// covered refuses to give more than the giver has: every grant must lie inside
-// one of the giver's.
-func covered(giver, given []Grant) error {
+// checkNoEscalation prevents privilege escalation: every given grant must be covered by one of the giver's.
+func checkNoEscalation(giver, given []Grant) error {
 	for _, g := range given {
 		if !slices.ContainsFunc(giver, func(have Grant) bool {
 			return have.Role.Covers(g.Role) && (have.Workspace == "" || have.Workspace == g.Workspace) &&
@@ -164,7 +162,7 @@ func (t *Tenant) checkGrant(g Grant) error {
 }
 
 func (t *Tenant) hasWorkspace(id string) bool {
-	_, found := place(t.workspaces, id, workspaceID)
+	_, found := searchByID(t.workspaces, id, workspaceID)
 	return found || id == DefaultWorkspace
 }
 
@@ -172,8 +170,8 @@ func noWorkspace(id string) *Error {
 	return Errorf(CodeNotFound, ReasonWorkspaceNotFound, "workspace %q does not exist", id).With("workspace", id)
 }
 
-// CreateKey decides a new key of somebody who has giver. A knowledge base it names
-// need not exist yet.
+// CreateKey decides a new API key for a caller with the grants giver. Knowledge bases that it
+// names need not exist yet.
 func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]Event, error) {
 	switch {
 	case len(t.keys) >= maxKeys:
@@ -188,7 +186,7 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]Event, err
 			return nil, err
 		}
 	}
-	if err := covered(giver, k.Grants); err != nil {
+	if err := checkNoEscalation(giver, k.Grants); err != nil {
 		return nil, err
 	}
 	if have, taken := t.Key(k.ID); taken && !bytes.Equal(have.MAC, k.MAC) {
@@ -203,7 +201,7 @@ func tooMany(what string, most int) *Error {
 	return Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant can have at most %d %s", most, what)
 }
 
-// RevokeKey decides the end of a key; nothing when there is none.
+// RevokeKey decides to revoke a key. It returns no events for an unknown key.
 func (t *Tenant) RevokeKey(id string) []Event {
 	if _, found := t.Key(id); !found {
 		return nil
@@ -211,12 +209,12 @@ func (t *Tenant) RevokeKey(id string) []Event {
 	return []Event{&KeyRevoked{ID: id}}
 }
 
-// Bind decides a role of a subject, in the place of the one it has there.
+// Bind decides a role binding, replacing the subject's role in the same scope.
 func (t *Tenant) Bind(giver []Grant, b Binding) ([]Event, error) {
 	if err := t.checkGrant(b.Grant); err != nil {
 		return nil, err
 	}
-	if err := covered(giver, []Grant{b.Grant}); err != nil {
+	if err := checkNoEscalation(giver, []Grant{b.Grant}); err != nil {
 		return nil, err
 	}
 	at, found := slices.BinarySearchFunc(t.bindings, b, compareBindings)
@@ -224,8 +222,8 @@ func (t *Tenant) Bind(giver []Grant, b Binding) ([]Event, error) {
 	case found && t.bindings[at] == b:
 		return nil, nil
 	case found:
-		// To replace a stronger role is to take it away, which needs it, too.
-		if err := covered(giver, []Grant{t.bindings[at].Grant}); err != nil {
+		// Replacing a role revokes it, so the caller must hold that role too.
+		if err := checkNoEscalation(giver, []Grant{t.bindings[at].Grant}); err != nil {
 			return nil, err
 		}
 	case len(t.bindings) >= maxBindings:
@@ -234,13 +232,13 @@ func (t *Tenant) Bind(giver []Grant, b Binding) ([]Event, error) {
 	return []Event{&RoleBound{Binding: b}}, nil
 }
 
-// Unbind decides that a subject has no role there any more; nothing when it has none.
+// Unbind decides to remove a role binding. It returns no events if there is none.
 func (t *Tenant) Unbind(giver []Grant, b Binding) ([]Event, error) {
 	at, found := slices.BinarySearchFunc(t.bindings, b, compareBindings)
 	if !found {
 		return nil, nil
 	}
-	if err := covered(giver, []Grant{t.bindings[at].Grant}); err != nil {
+	if err := checkNoEscalation(giver, []Grant{t.bindings[at].Grant}); err != nil {
 		return nil, err
 	}
 	return []Event{&RoleUnbound{Binding: t.bindings[at]}}, nil
@@ -259,9 +257,9 @@ func (t *Tenant) CreateWorkspace(w Workspace) ([]Event, error) {
 	return []Event{&WorkspaceSet{Workspace: w}}, nil
 }
 
-// RenameWorkspace decides a new display name; nothing when it has it.
+// RenameWorkspace decides a new display name; no events when it has it.
 func (t *Tenant) RenameWorkspace(id, displayName string) ([]Event, error) {
-	at, found := place(t.workspaces, id, workspaceID)
+	at, found := searchByID(t.workspaces, id, workspaceID)
 	switch {
 	case !found && id != DefaultWorkspace:
 		return nil, noWorkspace(id)
@@ -275,12 +273,12 @@ func (t *Tenant) RenameWorkspace(id, displayName string) ([]Event, error) {
 	return []Event{&WorkspaceSet{Workspace: w}}, nil
 }
 
-// DeleteWorkspace decides the end of an empty workspace; nothing when there is none.
+// DeleteWorkspace decides to delete an empty workspace. It returns no events for an unknown one.
 func (t *Tenant) DeleteWorkspace(id string) ([]Event, error) {
 	if id == DefaultWorkspace {
 		return nil, Errorf(CodeFailedPrecondition, ReasonWorkspaceNotEmpty, "the default workspace cannot be deleted")
 	}
-	if _, found := place(t.workspaces, id, workspaceID); !found {
+	if _, found := searchByID(t.workspaces, id, workspaceID); !found {
 		return nil, nil
 	}
 	if slices.ContainsFunc(t.kbs, func(e KBEntry) bool { return WorkspaceOr(e.Workspace) == id }) {
@@ -289,9 +287,9 @@ func (t *Tenant) DeleteWorkspace(id string) ([]Event, error) {
 	return []Event{&WorkspaceRemoved{ID: id}}, nil
 }
 
-// ImportAccess decides the workspaces and role bindings of an archive that somebody who
-// has giver brings in: beside what there is, and in the place of what is there under the
-// same id or of the same subject in the same place.
+// ImportAccess decides to import an archive's workspaces and role bindings for a caller with the
+// grants giver. They are merged with the existing ones, and replace those with the same id, or the
+// same subject and scope.
 func (t *Tenant) ImportAccess(giver []Grant, workspaces []Workspace, bindings []Binding) ([]Event, error) {
 	next := &Tenant{id: t.id, workspaces: slices.Clone(t.workspaces), bindings: slices.Clone(t.bindings)}
 	var events []Event
@@ -306,8 +304,8 @@ func (t *Tenant) ImportAccess(giver []Grant, workspaces []Workspace, bindings []
 		decide := func() ([]Event, error) { return next.CreateWorkspace(w) }
 		if next.hasWorkspace(w.ID) {
 			decide = func() ([]Event, error) { return next.RenameWorkspace(w.ID, w.DisplayName) }
-			if _, there := place(next.workspaces, w.ID, workspaceID); !there && w.DisplayName == "" {
-				continue // the default one, as it is
+			if _, found := searchByID(next.workspaces, w.ID, workspaceID); !found && w.DisplayName == "" {
+				continue // the unmodified default workspace
 			}
 		}
 		if err := take(decide()); err != nil {
@@ -322,7 +320,7 @@ func (t *Tenant) ImportAccess(giver []Grant, workspaces []Workspace, bindings []
 	return events, nil
 }
 
-// applyAccess folds an event of the tenant's access; false when it is none.
+// applyAccess applies an access control event. It returns false for any other event.
 func (t *Tenant) applyAccess(e Event) bool {
 	switch e := e.(type) {
 	case *KeyCreated:
@@ -343,7 +341,7 @@ func (t *Tenant) applyAccess(e Event) bool {
 		t.workspaces = put(t.workspaces, e.Workspace, workspaceID)
 	case *WorkspaceRemoved:
 		t.workspaces = remove(t.workspaces, e.ID, workspaceID)
-		// Whoever makes one of the same name again gives its roles again.
+		// A recreated workspace must not inherit the old role bindings.
 		t.bindings = slices.DeleteFunc(t.bindings, func(b Binding) bool { return b.Grant.Workspace == e.ID })
 	default:
 		return false
@@ -352,7 +350,7 @@ func (t *Tenant) applyAccess(e Event) bool {
 }
 
 func put[T any](all []T, e T, idOf func(T) string) []T {
-	at, found := place(all, idOf(e), idOf)
+	at, found := searchByID(all, idOf(e), idOf)
 	if found {
 		all[at] = e
 		return all
@@ -361,7 +359,7 @@ func put[T any](all []T, e T, idOf func(T) string) []T {
 }
 
 func remove[T any](all []T, id string, idOf func(T) string) []T {
-	if at, found := place(all, id, idOf); found {
+	if at, found := searchByID(all, id, idOf); found {
 		return slices.Delete(all, at, at+1)
 	}
 	return all

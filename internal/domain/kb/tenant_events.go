@@ -2,14 +2,14 @@ package kb
 
 import "time"
 
-// Events of a tenant's life.
+// Tenant lifecycle events.
 type (
-	// TenantCreated is the explicit creation, or what is set of a tenant that came
-	// to be by its first use.
+	// TenantCreated creates a tenant explicitly, or configures one that was created implicitly by
+	// its first use.
 	TenantCreated struct {
 		DisplayName string `json:"display_name,omitempty"`
 		Tier        Tier   `json:"tier"`
-		Overrides   Limits `json:"overrides,omitzero"` // 0: the tier's
+		Overrides   Limits `json:"overrides,omitzero"` // a zero field uses the tier's limit
 	}
 	// TenantUpdated replaces what an operator sets.
 	TenantUpdated struct {
@@ -23,11 +23,11 @@ type (
 	}
 	// TenantResumed ends a suspension.
 	TenantResumed struct{}
-	// TenantDeleteRequested locks everybody out; at PurgeAt there is no way back.
+	// TenantDeleteRequested blocks all access. The deletion becomes irreversible at PurgeAt.
 	TenantDeleteRequested struct {
 		PurgeAt time.Time `json:"purge_at"`
 	}
-	// TenantUndeleted takes a deletion back.
+	// TenantUndeleted cancels a deletion.
 	TenantUndeleted struct{}
 	// TenantPurgeStarted begins the erasure.
 	TenantPurgeStarted struct{}
@@ -35,11 +35,11 @@ type (
 
 // Events of a tenant's access.
 type (
-	// KeyCreated makes an API key good.
+	// KeyCreated adds an API key.
 	KeyCreated struct {
 		Key APIKey `json:"key"`
 	}
-	// KeyRevoked ends it for good.
+	// KeyRevoked revokes an API key permanently.
 	KeyRevoked struct {
 		ID string `json:"id"`
 	}
@@ -47,7 +47,7 @@ type (
 	RoleBound struct {
 		Binding Binding `json:"binding"`
 	}
-	// RoleUnbound takes it away.
+	// RoleUnbound removes a role binding.
 	RoleUnbound struct {
 		Binding Binding `json:"binding"`
 	}
@@ -55,7 +55,7 @@ type (
 	WorkspaceSet struct {
 		Workspace Workspace `json:"workspace"`
 	}
-	// WorkspaceRemoved ends an empty workspace.
+	// WorkspaceRemoved deletes an empty workspace.
 	WorkspaceRemoved struct {
 		ID string `json:"id"`
 	}
@@ -67,7 +67,7 @@ type (
 	WebhookSet struct {
 		Webhook Webhook `json:"webhook"`
 	}
-	// WebhookRemoved ends it.
+	// WebhookRemoved deletes a webhook.
 	WebhookRemoved struct {
 		ID string `json:"id"`
 	}

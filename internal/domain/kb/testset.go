@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// What a knowledge base keeps of tests.
+// Limits of a knowledge base's test set.
 const (
 	MaxTestQuestions     = 200
 	MaxTestQueryBytes    = 1024
@@ -16,8 +16,8 @@ const (
 	MaxTestRuns          = 100 // the newest
 )
 
-// TestQuestion is a question whose answer is known: a hit of one of the documents that has the
-// phrase. It names no chunk, so that it outlasts new versions and other ways to cut them.
+// TestQuestion is a query with a known answer: a hit in one of the documents that contains the
+// phrase. It names no chunk, so it survives new versions and rechunking.
 type TestQuestion struct {
 	ID        string   `json:"id"`
 	Query     string   `json:"query"`
@@ -34,7 +34,7 @@ type TestScore struct {
 	MeanReciprocalRank float64 `json:"mean_reciprocal_rank"`
 }
 
-// TestRun is how the test questions were answered at one revision, with one setting.
+// TestRun is an evaluation of the test questions at one revision with one configuration.
 type TestRun struct {
 	Number        int             `json:"number"`
 	Label         string          `json:"label,omitempty"`
@@ -53,7 +53,7 @@ type TestResult struct {
 	Rank     int    `json:"rank,omitempty"`
 }
 
-// TestRunMark is a run, and where in the journal its results are.
+// TestRunMark is a run with the journal position of its results.
 type TestRunMark struct {
 	TestRun
 	Seq int64     `json:"seq"`
@@ -81,7 +81,7 @@ func (*TestRunRecorded) Type() string { return "test.run_recorded" }
 // testSet is the state of tests. It is replaced, never changed: a snapshot may be reading it.
 type testSet struct {
 	Questions []TestQuestion `json:"questions,omitempty"`
-	Added     int            `json:"added,omitempty"` // questions ever, so that no id is given twice
+	Added     int            `json:"added,omitempty"` // questions ever added, so that ids are not reused
 	Runs      []TestRunMark  `json:"runs,omitempty"`
 }
 
@@ -92,16 +92,16 @@ func (k *KB) testSet() testSet {
 	return *k.tests
 }
 
-// TestQuestions lists them, the oldest first. It is read only.
+// TestQuestions lists the test questions, oldest first. The caller must not modify the result.
 func (k *KB) TestQuestions() []TestQuestion { return k.testSet().Questions }
 
-// TestRuns lists the last runs, the oldest first. It is read only.
+// TestRuns lists the last runs, the oldest first. The result is read-only.
 func (k *KB) TestRuns() []TestRunMark { return k.testSet().Runs }
 
-// ContentRevision is the revision of the last event that is neither feedback nor of tests.
+// ContentRevision returns the revision of the last event that is not a feedback or test event.
 func (k *KB) ContentRevision() int64 { return k.revision - k.remarks }
 
-// countRemarks follows how many events in a row only say something about answers.
+// countRemarks counts consecutive feedback and test events.
 func (k *KB) countRemarks(e Event) {
 	switch e.(type) {
 	case *FeedbackGiven, *TestQuestionsChanged, *TestRunRecorded:
@@ -111,10 +111,10 @@ func (k *KB) countRemarks(e Event) {
 	}
 }
 
-// FoldText gives a text in lower case, with single spaces.
+// FoldText returns a text in lower case, with single spaces.
 func FoldText(text string) string { return strings.Join(strings.Fields(strings.ToLower(text)), " ") }
 
-// QuestionKey is the same for queries that differ only in case, spaces or the marks at their end.
+// QuestionKey normalizes a query's case, white space and trailing punctuation.
 func QuestionKey(query string) string { return strings.TrimRight(FoldText(query), " ?!.？！。") }
 
 // SetTestQuestions decides to add the questions without an id, and to replace the others.
@@ -126,7 +126,7 @@ func (k *KB) SetTestQuestions(questions []TestQuestion, archived bool) (*TestQue
 	set, e := k.testSet(), &TestQuestionsChanged{}
 	added := set.Added
 	for i, q := range questions {
-		var known []string // documents that need not be there
+		var known []string // documents that need not exist
 		switch at := set.find(q.ID); {
 		case q.ID == "":
 			added++
@@ -179,16 +179,16 @@ func (s testSet) check() error {
 	return nil
 }
 
-// DeleteTestQuestions decides to remove those of the questions that are there.
+// DeleteTestQuestions decides to delete questions. Unknown ids are ignored.
 func (k *KB) DeleteTestQuestions(ids []string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
 	}
-	there := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return k.testSet().find(id) < 0 })
-	if len(there) == 0 {
+	found := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return k.testSet().find(id) < 0 })
+	if len(found) == 0 {
 		return nil, nil
 	}
-	return []Event{&TestQuestionsChanged{Removed: there}}, nil
+	return []Event{&TestQuestionsChanged{Removed: found}}, nil
 }
 
 // RecordTestRun decides to keep a run under the next number.
@@ -197,7 +197,7 @@ func (k *KB) RecordTestRun(run TestRun, results []TestResult) ([]Event, error) {
 		return nil, err
 	}
 	if run.Revision < k.firstSeq {
-		return nil, k.NoKnowledgeBase() // it began in an earlier one of this name
+		return nil, k.NoKnowledgeBase() // the run began in a previous incarnation
 	}
 	run.Number = 1
 	if runs := k.TestRuns(); len(runs) > 0 {

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// UpdateRequest is what [KB.UpdateDocument] needs.
+// UpdateRequest is the input of [KB.UpdateDocument].
 type UpdateRequest struct {
 	ID       string
-	Revision int64 // that the document must still have; 0: any
+	Revision int64 // expected revision of the document; 0 matches any
 	Paths    []string
-	// Description has what the paths name. Types counts with "typed_metadata" only.
+	// Description holds the new values for Paths. Types applies only with "typed_metadata".
 	Description
 	Now time.Time
 }
@@ -73,15 +73,15 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 	return nil
 }
 
-// typesKept are the types of values whose text stays as it is: who writes back what was
-// read, and knows of no types, changes none.
+// typesKept returns the types of the values whose text is unchanged, so that a read-modify-write
+// by a client that ignores types preserves them.
 func typesKept(d *Document, metadata map[string]string) ValueTypes {
 	types := maps.Clone(d.Types)
 	maps.DeleteFunc(types, func(key string, _ ValueType) bool {
-		text, there := metadata[key]
-		return !there || text != d.Metadata[key]
+		text, found := metadata[key]
+		return !found || text != d.Metadata[key]
 	})
-	return ownMap(types)
+	return cloneOrNil(types)
 }
 
 func checkMetadata(field string, metadata map[string]string) error {
@@ -94,11 +94,11 @@ func checkMetadata(field string, metadata map[string]string) error {
 // MetadataEdit changes some metadata values and leaves the others.
 type MetadataEdit struct {
 	Set    map[string]string
-	Types  ValueTypes // of those in Set that are no text
+	Types  ValueTypes // types of the non-string values in Set
 	Remove []string
 }
 
-// EditMetadata decides such a change of a document.
+// EditMetadata decides a partial update of a document's metadata.
 func (k *KB) EditMetadata(id string, e MetadataEdit) ([]Event, error) {
 	d, err := k.Find(id)
 	if err != nil {

@@ -8,50 +8,50 @@ import (
 )
 
 const (
-	maxWebhooks = 20 // of a tenant
-	// maxSecrets bounds how many secrets of a webhook are good at a time.
+	maxWebhooks = 20 // per tenant
+	// maxSecrets limits how many secrets of a webhook are valid at once.
 	maxSecrets = 5
 )
 
 // Why a webhook is disabled. They are part of the API.
 const (
-	WebhookRequested = "REQUESTED" // somebody switched it off
-	WebhookGone      = "GONE"      // its address says that it is gone for good
-	WebhookFailing   = "FAILING"   // its address took nothing for too long
+	WebhookRequested = "REQUESTED" // disabled by a user
+	WebhookGone      = "GONE"      // the endpoint reported that it is permanently gone
+	WebhookFailing   = "FAILING"   // deliveries failed for too long
 )
 
-// Webhook is an address that is told what happens.
+// Webhook is an endpoint that receives event notifications.
 type Webhook struct {
 	ID          string `json:"id"`
 	URL         string `json:"url"`
 	DisplayName string `json:"display_name,omitempty"`
 	WebhookWish
 	Secrets    []WebhookSecret `json:"secrets"`            // the newest first
-	Disabled   string          `json:"disabled,omitempty"` // why; "": it is not
+	Disabled   string          `json:"disabled,omitempty"` // reason; "" if enabled
 	DisabledAt time.Time       `json:"disabled_at,omitzero"`
 	Created    time.Time       `json:"created"`
 	CreatedBy  string          `json:"created_by,omitempty"`
 }
 
-// WebhookWish is what somebody wants to hear of; empty lists are all there is.
+// WebhookWish selects the events to deliver. An empty list matches everything.
 type WebhookWish struct {
 	EventTypes     []string `json:"event_types,omitempty"`
 	KnowledgeBases []string `json:"knowledge_bases,omitempty"` // ids
 }
 
-// WebhookSecret is what a secret is made from, together with a key of the server's: whoever
-// reads the journal or its audit has no use of it.
+// WebhookSecret holds the salt from which a secret is derived with a server key, so the journal
+// and the audit log do not reveal the secret.
 type WebhookSecret struct {
 	Salt  []byte    `json:"salt"`
-	Until time.Time `json:"until,omitzero"` // zero: for good
+	Until time.Time `json:"until,omitzero"` // zero means no expiry
 }
 
-// Wants reports whether a type of event of a knowledge base is wanted.
+// Wants reports whether the filter matches an event type of a knowledge base.
 func (w WebhookWish) Wants(eventType, knowledgeBase string) bool {
 	return eventType != "" && (len(w.EventTypes) == 0 || slices.Contains(w.EventTypes, eventType)) && w.Covers(knowledgeBase)
 }
 
-// Covers reports whether anything of a knowledge base is wanted.
+// Covers reports whether the filter includes a knowledge base.
 func (w WebhookWish) Covers(knowledgeBase string) bool {
 	return len(w.KnowledgeBases) == 0 || slices.Contains(w.KnowledgeBases, knowledgeBase)
 }
@@ -69,20 +69,20 @@ const (
 	EventDocumentDeleted   = "document.deleted"
 )
 
-// WebhookEventTypes are all of them.
+// WebhookEventTypes lists all webhook event types.
 func WebhookEventTypes() []string {
 	return []string{EventDocumentReady, EventDocumentFailed, EventDocumentAdded, EventDocumentUpdated, EventDocumentCancelled, EventDocumentDeleted,
 		EventKBCreated, EventKBUpdated, EventKBDeleted}
 }
 
-// WebhookEventType is what webhooks are told of a stored event, by its type; "": nothing.
+// WebhookEventType maps a stored event type to its webhook event type, or to "" if it is not delivered.
 func WebhookEventType(stored string) string {
 	switch stored {
 	case (*Created)(nil).Type():
 		return EventKBCreated
 	case (*Updated)(nil).Type():
 		return EventKBUpdated
-	case (*KBUnregistered)(nil).Type(): // by the tenant: the journal of the knowledge base goes with it
+	case (*KBUnregistered)(nil).Type(): // a tenant event, because the knowledge base's journal is erased
 		return EventKBDeleted
 	case (*DocumentAdded)(nil).Type():
 		return EventDocumentAdded
@@ -94,7 +94,7 @@ func WebhookEventType(stored string) string {
 		return EventDocumentFailed
 	case (*DocumentCancelled)(nil).Type():
 		return EventDocumentCancelled
-	case (*DocumentDeleteRequested)(nil).Type(): // from here on nobody finds it
+	case (*DocumentDeleteRequested)(nil).Type(): // the document is invisible from this event on
 		return EventDocumentDeleted
 	}
 	return ""
@@ -104,7 +104,7 @@ func webhookID(w Webhook) string { return w.ID }
 
 // Webhook finds a webhook.
 func (t *Tenant) Webhook(id string) (Webhook, error) {
-	at, found := place(t.webhooks, id, webhookID)
+	at, found := searchByID(t.webhooks, id, webhookID)
 	if !found {
 		return Webhook{}, Errorf(CodeNotFound, ReasonWebhookNotFound, "webhook %q does not exist", id).With("webhook", id)
 	}
@@ -114,7 +114,7 @@ func (t *Tenant) Webhook(id string) (Webhook, error) {
 // Webhooks lists all webhooks by id.
 func (t *Tenant) Webhooks() []Webhook { return slices.Clone(t.webhooks) }
 
-// CreateWebhook decides a new webhook. Its address was judged before.
+// CreateWebhook decides a new webhook. The caller has validated its URL.
 func (t *Tenant) CreateWebhook(w Webhook) ([]Event, error) {
 	if err := w.check(); err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func CheckEventType(field, typ string) error {
 	return nil
 }
 
-// UpdateWebhook decides a change; nothing when nothing changes. edit gets a copy.
+// UpdateWebhook decides a change; no events when nothing changes. edit gets a copy.
 func (t *Tenant) UpdateWebhook(id string, edit func(*Webhook)) ([]Event, error) {
 	was, err := t.Webhook(id)
 	if err != nil {
@@ -168,7 +168,7 @@ func (t *Tenant) UpdateWebhook(id string, edit func(*Webhook)) ([]Event, error) 
 	return []Event{&WebhookSet{Webhook: w}}, nil
 }
 
-// Disable says why a webhook gets nothing from now on; "" has it hear of what happens again.
+// Disable disables the webhook for the given reason. An empty reason enables it again.
 func (w *Webhook) Disable(why string, now time.Time) {
 	if w.Disabled == why {
 		return
@@ -179,7 +179,7 @@ func (w *Webhook) Disable(why string, now time.Time) {
 	}
 }
 
-// RotateWebhook decides a new secret. The former one is good for a while, unless that is 0.
+// RotateWebhook decides a new secret. Previous secrets stay valid for at most keep.
 func (t *Tenant) RotateWebhook(id string, salt []byte, keep time.Duration, now time.Time) ([]Event, error) {
 	w, err := t.Webhook(id)
 	if err != nil {
@@ -198,7 +198,7 @@ func (t *Tenant) RotateWebhook(id string, salt []byte, keep time.Duration, now t
 	return []Event{&WebhookSet{Webhook: w}}, nil
 }
 
-// Salts are those of the secrets that are good at a time.
+// Salts returns the salts of the secrets that are valid at now.
 func (w *Webhook) Salts(now time.Time) [][]byte {
 	var salts [][]byte
 	for _, s := range w.Secrets {
@@ -209,7 +209,7 @@ func (w *Webhook) Salts(now time.Time) [][]byte {
 	return salts
 }
 
-// DeleteWebhook decides the end of a webhook; nothing when there is none.
+// DeleteWebhook decides to delete a webhook. It returns no events for an unknown one.
 func (t *Tenant) DeleteWebhook(id string) []Event {
 	if _, err := t.Webhook(id); err != nil {
 		return nil
@@ -217,7 +217,7 @@ func (t *Tenant) DeleteWebhook(id string) []Event {
 	return []Event{&WebhookRemoved{ID: id}}
 }
 
-// applyWebhooks folds an event of the tenant's webhooks; false when it is none.
+// applyWebhooks applies a webhook event. It returns false for any other event.
 func (t *Tenant) applyWebhooks(e Event) bool {
 	switch e := e.(type) {
 	case *WebhookSet:

@@ -10,8 +10,8 @@ const (
 	Better  Verdict = "better"
 	Worse   Verdict = "worse"
 	Same    Verdict = "same"
-	Changed Verdict = "changed" // the first hit is another, and nobody said which is right
-	Unsure  Verdict = "unsure"  // a weaker method than was asked for had to answer
+	Changed Verdict = "changed" // the first hit differs, and no expected answer is known
+	Unsure  Verdict = "unsure"  // a search fell back to a weaker mode
 )
 
 // Answer is what one search found.
@@ -28,7 +28,7 @@ type Answer struct {
 type Pair struct {
 	Query   string  `json:"query"`
 	Verdict Verdict `json:"verdict"`
-	Scored  bool    `json:"scored"` // its ranks count for the whole
+	Scored  bool    `json:"scored"` // its ranks count towards the overall score
 	Before  Answer  `json:"before"`
 	After   Answer  `json:"after"`
 }

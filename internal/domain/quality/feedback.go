@@ -6,20 +6,20 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Ratings from goodRating up praise, those from badRating down complain.
+// Ratings of at least goodRating are positive; ratings of at most badRating are negative.
 const (
 	goodRating = 4
 	badRating  = 2
 )
 
-// Unanswered reports whether feedback says that its query found nothing good. One wrong hit
-// does not: the next may have been right.
+// Unanswered reports whether feedback says that its query had no good result. One wrong hit does
+// not imply that, because another may have been right.
 func Unanswered(f kb.Feedback) bool {
 	return f.Query != "" && (f.Kind == kb.FeedbackMissing || f.Document == "" && f.Rating <= badRating)
 }
 
-// Suggest makes questions that the set does not have yet of feedback, which is given the newest
-// first. Of each hit the last word counts; a document answers if one of its hits does.
+// Suggest derives new test questions from feedback, which must be ordered newest first. The latest
+// feedback on each hit counts, and a document is expected if any of its hits was rated well.
 func Suggest(feedback []kb.Feedback, set []kb.TestQuestion) []kb.TestQuestion {
 	type hit struct {
 		question, document string
@@ -30,7 +30,7 @@ func Suggest(feedback []kb.Feedback, set []kb.TestQuestion) []kb.TestQuestion {
 		taken[kb.QuestionKey(q.Query)] = true
 	}
 	var out []kb.TestQuestion
-	judged, places := make(map[hit]bool), make(map[string]int)
+	judged, indexOf := make(map[hit]bool), make(map[string]int)
 	for _, f := range feedback {
 		whole := hit{kb.QuestionKey(f.Query), f.Document, -1}
 		h := whole
@@ -44,11 +44,11 @@ func Suggest(feedback []kb.Feedback, set []kb.TestQuestion) []kb.TestQuestion {
 		if f.Rating < goodRating {
 			continue
 		}
-		if _, ok := places[h.question]; !ok {
-			places[h.question] = len(out)
+		if _, ok := indexOf[h.question]; !ok {
+			indexOf[h.question] = len(out)
 			out = append(out, kb.TestQuestion{Query: f.Query})
 		}
-		if q := &out[places[h.question]]; len(q.Documents) < kb.MaxExpectedDocuments && !slices.Contains(q.Documents, f.Document) {
+		if q := &out[indexOf[h.question]]; len(q.Documents) < kb.MaxExpectedDocuments && !slices.Contains(q.Documents, f.Document) {
 			q.Documents = append(q.Documents, f.Document)
 		}
 	}

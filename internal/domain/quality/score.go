@@ -1,5 +1,5 @@
-// Package quality judges searches by questions whose answers are known, and makes such questions
-// of feedback. Its functions are pure: who searches, and in which revision, is the caller's matter.
+// Package quality evaluates search relevance with test questions, and derives such questions from
+// feedback. Its functions are pure: the caller runs the searches and chooses the revision.
 package quality
 
 import (
@@ -12,13 +12,13 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Hit is what a hit is judged by.
+// Hit is the part of a search result that is evaluated.
 type Hit struct {
 	Document string // its id
 	Text     string
 }
 
-// Rank is the place of the first hit that answers the question, from 1; 0 when none does.
+// Rank returns the 1-based position of the first hit that answers the question, or 0.
 func Rank(q kb.TestQuestion, hits []Hit) int {
 	phrase := kb.FoldText(q.Phrase)
 	return 1 + slices.IndexFunc(hits, func(h Hit) bool {
@@ -47,7 +47,7 @@ func Score(results []kb.TestResult) kb.TestScore {
 	return kb.TestScore{Questions: len(results), HitRate: found / all, FirstHitRate: first / all, MeanRank: ranks / found, MeanReciprocalRank: reciprocal / all}
 }
 
-// Hash is the same for sets that ask and expect the same, whose scores can be compared.
+// Hash identifies a test set's queries and expectations. Scores are comparable if their hashes are equal.
 func Hash(questions []kb.TestQuestion) string {
 	lines := make([]string, len(questions))
 	for i, q := range questions {

@@ -13,13 +13,13 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Head is how far a chain had come.
+// Head is the last position of a chain.
 type Head struct {
 	Chain  string `json:"chain"` // journal/kb/handbook, accesses/node#boot
 	Seq    int64  `json:"seq"`
 	Hash   []byte `json:"hash,omitempty"`
-	Erased int64  `json:"erased,omitempty"` // what is up to there is erased, or retired
-	Anchor []byte `json:"anchor,omitempty"` // of a stream: the hash at Erased, from which it goes on
+	Erased int64  `json:"erased,omitempty"` // entries up to here were erased or removed by retention
+	Anchor []byte `json:"anchor,omitempty"` // streams only: the hash at Erased, from which the chain continues
 }
 
 const (
@@ -35,21 +35,22 @@ func sameHead(a, b Head) bool {
 	return a.Chain == b.Chain && a.Seq == b.Seq && a.Erased == b.Erased && bytes.Equal(a.Hash, b.Hash)
 }
 
-// body is what a checkpoint says. Heads are those that changed since the one before;
-// now and then (FullAt is the number of the last) all of them.
+// body is the signed content of a checkpoint. Heads lists the chains that changed since the
+// previous checkpoint. A periodic full checkpoint lists all; FullAt is the number of the latest
+// one.
 type body struct {
 	Tenant string    `json:"tenant"`
 	Number int64     `json:"number"`
 	Time   time.Time `json:"time"`
-	Prev   []byte    `json:"prev,omitempty"` // hash of the checkpoint before
+	Prev   []byte    `json:"prev,omitempty"` // hash of the previous checkpoint
 	FullAt int64     `json:"full_at"`
 	Heads  []Head    `json:"heads"`
 	Chains int       `json:"chains"` // number of all chains
-	// Ended are streams of which everything is retired; they are no chains any more. Those
-	// that ended since the full checkpoint before are in a full one, too.
+	// Ended lists streams that retention removed completely; they no longer count as chains. A
+	// full checkpoint repeats those that ended since the previous full one.
 	Ended []Head `json:"ended,omitempty"`
-	Base  int64  `json:"base,omitempty"` // checkpoints before it are retired
-	Root  []byte `json:"root"`           // over the heads of all chains
+	Base  int64  `json:"base,omitempty"` // earlier checkpoints were removed by retention
+	Root  []byte `json:"root"`           // digest of the heads of all chains
 }
 
 // fullEvery bounds how many checkpoints are read to know all heads.
@@ -82,8 +83,8 @@ func parseBody(c journal.Checkpoint) (body, error) {
 	return b, nil
 }
 
-// signed are the bytes under a checkpoint's signature.
-func signed(b []byte) []byte { return append([]byte("granary audit checkpoint 1\x00"), b...) }
+// signedBytes returns the message that a checkpoint's signature covers.
+func signedBytes(b []byte) []byte { return append([]byte("granary audit checkpoint 1\x00"), b...) }
 
 // hashOf is the hash of a checkpoint, which the next one names.
 func hashOf(c journal.Checkpoint) []byte {

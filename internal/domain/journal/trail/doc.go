@@ -1,18 +1,17 @@
-// Package trail proves that the audit of a tenant is whole: it makes signed
-// checkpoints over its chains, exports them, and verifies an export, on a server or far
-// from one. It reads the ports of package journal only, and needs no network.
+// Package trail makes a tenant's audit log tamper-evident. It creates signed checkpoints over the
+// tenant's hash chains, exports them, and verifies an export on a server or offline. It uses only
+// the interfaces of package journal and needs no network.
 //
-// Authority: chains (journals and streams of accesses) show that nothing inside them
-// was changed. They do not show that they were not made again, or cut: that is what
-// checkpoints are for. A checkpoint names the head of every chain, the checkpoint
-// before it, and is signed with a key that the database does not have.
+// Hash chains (journals and access streams) prove that no entry was modified. They cannot prove
+// that a chain was not rebuilt or truncated; checkpoints do. A checkpoint contains the head of
+// every chain and the hash of the previous checkpoint, and is signed with a key that the database
+// does not have.
 //
-// What a verifier finds: the first link that does not hold and what is wrong with it, a
-// removed beginning, middle or end, a missing chain, a checkpoint that is missing,
-// changed, signed by somebody else or older than the one before it. What it cannot
-// find alone is a database set back as a whole to an earlier moment: who wants to know
-// keeps the number and hash of the last checkpoint somewhere else (Report.Last).
+// The verifier reports the first broken link and its cause; a removed beginning, middle or end; a
+// missing chain; and a checkpoint that is missing, modified, signed with another key or older than
+// its predecessor. It cannot detect a rollback of the whole database on its own. To detect that,
+// keep the number and hash of the last checkpoint elsewhere (Report.Last).
 //
-// Erasing a journal is no break: its chain goes on from the anchor in the owner row.
-// Erasures are reported, for whoever verifies to compare with the accesses.
+// Erasing a journal does not break its chain, which continues from the anchor in the owner row.
+// Erasures are reported so that an auditor can compare them with the access records.
 package trail

@@ -8,9 +8,10 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Export gives everything of a tenant's audit to emit, in the order of Item. With data,
-// events carry what they say, which may name documents; without, its hash, which is
-// enough to verify. What changes meanwhile is in it or not, and is no break.
+// Export passes a tenant's whole audit log to emit, in the order described at Item. With data,
+// events include their payload, which may name documents. Otherwise they include only its hash,
+// which suffices for verification. Concurrent changes may or may not be included, and never make
+// verification fail.
 func Export(ctx context.Context, s Store, keys PublicKeys, tenant string, data bool, emit func(Item) error) error {
 	x := &exporter{ctx: ctx, store: s, tenant: tenant, data: data, emit: emit}
 	public, err := keys.PEM()
@@ -55,7 +56,7 @@ func (x *exporter) put(i Item) error {
 	return x.emit(i)
 }
 
-// checkpoints begins with the one from which on they are kept.
+// checkpoints exports the checkpoints, starting at the first retained one.
 func (x *exporter) checkpoints() error {
 	after := int64(0)
 	last, ok, err := Last(x.ctx, x.store, x.tenant)
@@ -66,7 +67,7 @@ func (x *exporter) checkpoints() error {
 		after = max(b.Base-1, 0)
 	}
 	for {
-		page, err := x.store.Checkpoints(x.ctx, x.tenant, after, pageLength)
+		page, err := x.store.Checkpoints(x.ctx, x.tenant, after, pageSize)
 		if err != nil {
 			return err
 		}
@@ -76,14 +77,14 @@ func (x *exporter) checkpoints() error {
 			}
 			after = c.Number
 		}
-		if len(page) < pageLength {
+		if len(page) < pageSize {
 			return nil
 		}
 	}
 }
 
-// journal exports one journal. The row is read before the events and again after them,
-// so that what was added or erased meanwhile is told from what was taken away.
+// journal exports one journal. The owner row is read before and after the events, so that
+// concurrent appends and erasures can be distinguished from tampering.
 func (x *exporter) journal(listed journal.Owner) error {
 	begin := exportJournal(listed)
 	snap, err := x.store.LoadSnapshot(x.ctx, listed.Identity)
@@ -101,9 +102,9 @@ func (x *exporter) journal(listed journal.Owner) error {
 		return err
 	}
 	for after := listed.Erased; ; {
-		page, err := x.store.Events(x.ctx, listed.Identity, after, pageLength)
+		page, err := x.store.Events(x.ctx, listed.Identity, after, pageSize)
 		if errors.Is(err, journal.ErrCorrupt) {
-			page, err = x.oneByOne(listed, after)
+			page, err = x.skipUnreadable(listed, after)
 		}
 		if err != nil {
 			return err
@@ -120,7 +121,7 @@ func (x *exporter) journal(listed journal.Owner) error {
 	}
 	now, err := x.store.Owner(x.ctx, listed.Identity)
 	if errors.Is(err, journal.ErrNotFound) {
-		now, err = listed, nil // taken away while we read: the next export misses it
+		now, err = listed, nil // deleted during the export; the next export reports it as missing
 	}
 	if err != nil {
 		return err
@@ -128,9 +129,9 @@ func (x *exporter) journal(listed journal.Owner) error {
 	return x.put(Item{JournalEnd: exportJournal(now)})
 }
 
-// oneByOne reads a page with rows that do not open: it names them, and gives the next
-// row that does.
-func (x *exporter) oneByOne(o journal.Owner, after int64) ([]journal.Event, error) {
+// skipUnreadable re-reads a page that has undecryptable rows. It reports each of them and returns
+// the next readable row.
+func (x *exporter) skipUnreadable(o journal.Owner, after int64) ([]journal.Event, error) {
 	for ; after < o.Head; after++ {
 		page, err := x.store.Events(x.ctx, o.Identity, after, 1)
 		if err == nil {
@@ -151,7 +152,7 @@ func (x *exporter) stream(h journal.StreamHead) error {
 		return err
 	}
 	for after := int64(0); ; {
-		page, err := x.store.StreamAccesses(x.ctx, x.tenant, h.Stream, after, pageLength)
+		page, err := x.store.StreamAccesses(x.ctx, x.tenant, h.Stream, after, pageSize)
 		if err != nil {
 			return err
 		}
@@ -161,7 +162,7 @@ func (x *exporter) stream(h journal.StreamHead) error {
 			}
 			after = a.Seq
 		}
-		if len(page) < pageLength {
+		if len(page) < pageSize {
 			return nil
 		}
 	}

@@ -9,9 +9,9 @@ import (
 // Format names the format of an export: lines of JSON, each one Item.
 const Format = "granary audit 1"
 
-// Item is one line of an export; one field is set. An export is: the header, the
-// checkpoints, then each journal (its row, its events, how far it was at the end) and
-// each stream (its head, its records), then the end.
+// Item is one line of an export; exactly one field is set. An export consists of the header, the
+// checkpoints, each journal (owner row, events, owner row again), each stream (head, records), and
+// the end marker.
 type Item struct {
 	Header     *Header     `json:"header,omitempty"`
 	Checkpoint *Checkpoint `json:"checkpoint,omitempty"`
@@ -29,7 +29,7 @@ type Header struct {
 	Format     string    `json:"format"`
 	Tenant     string    `json:"tenant"` // the scope, see [journal.AuditScope]
 	Time       time.Time `json:"time"`
-	PublicKeys string    `json:"public_keys"` // PEM; who verifies should have them from elsewhere
+	PublicKeys string    `json:"public_keys"` // PEM; an auditor should obtain them independently
 	// Checkpoints is the number of the last checkpoint, Hash is its hash.
 	Checkpoints int64  `json:"checkpoints"`
 	Hash        []byte `json:"hash,omitempty"`
@@ -51,14 +51,15 @@ type Journal struct {
 	Hash   []byte `json:"hash,omitempty"`
 	Erased int64  `json:"erased,omitempty"`
 	Anchor []byte `json:"anchor,omitempty"`
-	// Former: events up to there were of a former tenant of the name.
+	// Former is the last sequence number that belongs to a previous tenant with the same name.
 	Former int64 `json:"former,omitempty"`
-	// Snapshot is the place of the stored snapshot, and the hash it says stands there.
+	// Snapshot is the sequence number of the stored snapshot, and SnapshotHash the event hash
+	// recorded in it.
 	Snapshot     int64  `json:"snapshot,omitempty"`
 	SnapshotHash []byte `json:"snapshot_hash,omitempty"`
 }
 
-// Event is an event of the journal before it.
+// Event is an event of the preceding Journal item.
 type Event struct {
 	Seq        int64     `json:"seq"`
 	Time       time.Time `json:"time"`
@@ -78,7 +79,7 @@ type Stream struct {
 	Hash   []byte `json:"hash"`
 }
 
-// Access is a record of the stream before it.
+// Access is a record of the preceding Stream item.
 type Access struct {
 	Seq        int64     `json:"seq"`
 	Time       time.Time `json:"time"`
@@ -97,15 +98,15 @@ type Access struct {
 	Hash       []byte    `json:"hash"`
 }
 
-// Unreadable is a row that does not open: its seal or its checksum does not hold.
+// Unreadable is a row that fails decryption or its checksum.
 type Unreadable struct {
 	Chain string `json:"chain"`
 	Seq   int64  `json:"seq"`
 }
 
-// End ends an export. An export without it was cut.
+// End is the end marker. An export without it is truncated.
 type End struct {
-	Items int64 `json:"items"` // before this one
+	Items int64 `json:"items"` // number of preceding items
 }
 
 func exportEvent(e journal.Event, data bool) *Event {

@@ -13,7 +13,7 @@ import (
 	"log/slog"
 )
 
-// ErrKey is every text that is no key of the audit.
+// ErrKey means that the input is not a valid audit key.
 var ErrKey = errors.New("trail: not an Ed25519 key in PEM")
 
 // Signer signs checkpoints. It prints as [redacted].
@@ -51,8 +51,8 @@ func NewKeyPEM() ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// ParseSigner reads a signing key (PEM, PKCS #8). Public keys in the same text are of
-// earlier signing keys: what they signed is still verified.
+// ParseSigner parses a signing key (PEM, PKCS #8). Public keys in the same text belong to previous
+// signing keys, whose signatures remain valid.
 func ParseSigner(text []byte) (*Signer, error) {
 	s := &Signer{public: PublicKeys{}}
 	for rest := text; ; {
@@ -115,7 +115,7 @@ func (p PublicKeys) add(der []byte) error {
 	return nil
 }
 
-// PEM gives the keys as text; the order is that of their ids.
+// PEM encodes the keys, ordered by id.
 func (p PublicKeys) PEM() ([]byte, error) {
 	var out []byte
 	for _, id := range sortedKeys(p) {
@@ -128,9 +128,9 @@ func (p PublicKeys) PEM() ([]byte, error) {
 	return out, nil
 }
 
-// Public gives the keys whose signatures are good: the signer's own and earlier ones.
+// Public returns the trusted keys: the signer's own and the previous ones.
 func (s *Signer) Public() PublicKeys { return s.public }
 
 func (s *Signer) id() string { return keyID(s.key.Public().(ed25519.PublicKey)) }
 
-func (s *Signer) sign(b []byte) []byte { return ed25519.Sign(s.key, signed(b)) }
+func (s *Signer) sign(b []byte) []byte { return ed25519.Sign(s.key, signedBytes(b)) }

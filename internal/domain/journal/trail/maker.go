@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Store is what is read of a tenant's audit, and where checkpoints go.
+// Store reads a tenant's audit log and stores its checkpoints.
 type Store interface {
 	journal.AuditStore
 	journal.Directory
@@ -23,25 +23,25 @@ type Store interface {
 	Owner(ctx context.Context, id journal.Identity) (journal.Owner, error)
 }
 
-const pageLength = 500
+const pageSize = 500
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// Maker makes checkpoints. Safe for concurrent use, on any number of nodes: the store
-// takes one of each number.
+// Maker creates checkpoints. It is safe for concurrent use on any number of nodes, because the
+// store accepts each checkpoint number once.
 type Maker struct {
 	Store  Store
 	Signer *Signer
 	Now    func() time.Time // nil is time.Now
 }
 
-// Make makes the next checkpoint of a tenant if anything changed since the last, and
-// gives the last there is then; ok is false when there is none. It does not sign what
-// contradicts the last one: journal.ErrChain.
+// Make creates a tenant's next checkpoint if anything changed, and returns the latest one; ok is
+// false if there is none. If the audit log contradicts the last checkpoint, Make signs nothing and
+// returns journal.ErrChain.
 func (m *Maker) Make(ctx context.Context, tenant string) (c journal.Checkpoint, ok bool, err error) {
 	for range 5 {
 		var last journal.Checkpoint
-		last, before, err := m.folded(ctx, tenant)
+		last, before, err := m.loadState(ctx, tenant)
 		if err != nil {
 			return c, false, err
 		}
@@ -59,18 +59,18 @@ func (m *Maker) Make(ctx context.Context, tenant string) (c journal.Checkpoint, 
 	return c, false, fmt.Errorf("%w: tenant %s", journal.ErrCheckpoint, tenant)
 }
 
-// state is what all checkpoints up to the last say together.
+// state is the cumulative content of all checkpoints up to the last.
 type state struct {
 	heads  heads
 	fullAt int64
 	time   time.Time
 	base   int64
-	ended  heads  // streams of which everything is retired, that are remembered yet
-	recent []Head // of those, the ones since the last full checkpoint
+	ended  heads  // fully removed streams that are still tracked
+	recent []Head // those that ended since the last full checkpoint
 }
 
-// take adds what the next checkpoint says.
-func (s *state) take(b body) {
+// apply folds the next checkpoint into the state.
+func (s *state) apply(b body) {
 	for _, h := range b.Ended {
 		delete(s.heads, h.Chain)
 		s.ended[h.Chain] = h
@@ -86,8 +86,8 @@ func (s *state) take(b body) {
 	}
 }
 
-// folded reads the last checkpoint and what it stands for.
-func (m *Maker) folded(ctx context.Context, tenant string) (last journal.Checkpoint, s state, err error) {
+// loadState reads the last checkpoint and the cumulative state at it.
+func (m *Maker) loadState(ctx context.Context, tenant string) (last journal.Checkpoint, s state, err error) {
 	s.heads, s.ended = heads{}, heads{}
 	head, err := m.Store.CheckpointHead(ctx, tenant)
 	if err != nil || head.Seq == 0 {
@@ -107,7 +107,7 @@ func (m *Maker) folded(ctx context.Context, tenant string) (last journal.Checkpo
 	}
 	s.fullAt, s.time = b.FullAt, b.Time
 	for after := b.FullAt - 1; after < last.Number; {
-		if page, err = m.Store.Checkpoints(ctx, tenant, after, pageLength); err != nil {
+		if page, err = m.Store.Checkpoints(ctx, tenant, after, pageSize); err != nil {
 			return last, s, err
 		}
 		if len(page) == 0 || page[0].Number != after+1 {
@@ -117,7 +117,7 @@ func (m *Maker) folded(ctx context.Context, tenant string) (last journal.Checkpo
 			if b, err = parseBody(c); err != nil {
 				return last, s, err
 			}
-			s.take(b)
+			s.apply(b)
 			if after = c.Number; after == last.Number {
 				break
 			}
@@ -131,22 +131,22 @@ func (m *Maker) folded(ctx context.Context, tenant string) (last journal.Checkpo
 
 // next makes the checkpoint after last; changed is false when there is nothing new.
 func (m *Maker) next(ctx context.Context, tenant string, last journal.Checkpoint, before state, r retirement) (c journal.Checkpoint, changed bool, err error) {
-	now, err := m.current(ctx, tenant)
+	now, err := m.currentHeads(ctx, tenant)
 	if err != nil {
 		return c, false, err
 	}
-	all := maps.Clone(before.heads) // a chain that is gone stays: its absence is to be noticed
-	var news, ended []Head
+	all := maps.Clone(before.heads) // a missing chain is kept, so that verification detects its absence
+	var changedHeads, ended []Head
 	for _, chain := range sortedKeys(now) {
 		h, was := now[chain], before.heads[chain]
 		if over, there := before.ended[chain]; there && h.Seq <= over.Seq {
-			continue // it goes soon
+			continue // about to be deleted
 		}
-		r.carry(&h, was, before.ended[chain])
+		r.setAnchor(&h, was, before.ended[chain])
 		if sameHead(h, was) && !r.ends[chain] {
 			continue
 		}
-		if err := m.continues(ctx, tenant, was, h); err != nil {
+		if err := m.checkContinuity(ctx, tenant, was, h); err != nil {
 			return c, false, err
 		}
 		if r.ends[chain] && h.Seq == h.Erased {
@@ -155,18 +155,18 @@ func (m *Maker) next(ctx context.Context, tenant string, last journal.Checkpoint
 			continue
 		}
 		all[chain] = h
-		news = append(news, h)
+		changedHeads = append(changedHeads, h)
 	}
-	if len(news)+len(ended) == 0 && r.base <= before.base {
+	if len(changedHeads)+len(ended) == 0 && r.base <= before.base {
 		return c, false, nil
 	}
 	b := body{Tenant: tenant, Number: last.Number + 1, Time: m.now().Truncate(time.Microsecond), FullAt: before.fullAt,
-		Heads: news, Chains: len(all), Root: all.root(), Ended: ended, Base: max(r.base, before.base)}
+		Heads: changedHeads, Chains: len(all), Root: all.root(), Ended: ended, Base: max(r.base, before.base)}
 	if last.Number > 0 {
 		b.Prev = hashOf(last)
 	}
 	if b.Time.Before(before.time) {
-		b.Time = before.time // clocks of nodes differ
+		b.Time = before.time // tolerate clock skew between nodes
 	}
 	if last.Number == 0 || b.Number-b.FullAt >= fullEvery {
 		b.FullAt, b.Heads, b.Ended = b.Number, nil, append(slices.DeleteFunc(before.recent, func(h Head) bool {
@@ -193,8 +193,8 @@ func (m *Maker) now() time.Time {
 	return m.Now().UTC()
 }
 
-// current reads the heads of all chains.
-func (m *Maker) current(ctx context.Context, tenant string) (heads, error) {
+// currentHeads reads the heads of all chains.
+func (m *Maker) currentHeads(ctx context.Context, tenant string) (heads, error) {
 	out := heads{}
 	err := eachOwner(ctx, m.Store, tenant, func(o journal.Owner) error {
 		if o.Head > 0 {
@@ -212,8 +212,8 @@ func (m *Maker) current(ctx context.Context, tenant string) (heads, error) {
 	return out, err
 }
 
-// continues checks that a chain still has the link the last checkpoint has of it.
-func (m *Maker) continues(ctx context.Context, tenant string, was, now Head) error {
+// checkContinuity verifies that a chain still contains the link recorded in the last checkpoint.
+func (m *Maker) checkContinuity(ctx context.Context, tenant string, was, now Head) error {
 	if was.Seq == 0 {
 		return nil
 	}
@@ -228,7 +228,7 @@ func (m *Maker) continues(ctx context.Context, tenant string, was, now Head) err
 	if err != nil || bytes.Equal(hash, was.Hash) {
 		return err
 	}
-	if strings.HasPrefix(was.Chain, journalPrefix) { // unless it was erased just now
+	if strings.HasPrefix(was.Chain, journalPrefix) { // the journal may have been erased concurrently
 		if o, err := m.Store.Owner(ctx, identityOf(tenant, was.Chain)); err != nil || o.Erased >= was.Seq {
 			return err
 		}
@@ -236,7 +236,7 @@ func (m *Maker) continues(ctx context.Context, tenant string, was, now Head) err
 	return broken
 }
 
-// identityOf is the grain whose journal a chain is.
+// identityOf returns the grain that owns a journal chain.
 func identityOf(scope, chain string) journal.Identity {
 	tenant, _ := journal.ParseAuditScope(scope)
 	kind, id, _ := strings.Cut(strings.TrimPrefix(chain, journalPrefix), "/")
@@ -258,15 +258,15 @@ func (m *Maker) hashAt(ctx context.Context, tenant string, h Head) ([]byte, erro
 	return page[0].Hash, nil
 }
 
-// eachOwner goes through the grains of a tenant. The tenant "" has none. To the first
-// tenant of a name belong the journals of all that follow, since they are one chain with
-// its own; to a later one what is beyond its predecessors'.
+// eachOwner visits the grains of a tenant. The tenant "" has none. The first tenant of a name
+// includes the journals of its successors, because they continue the same chains. A later tenant
+// includes only journals that extend beyond its predecessors' events.
 func eachOwner(ctx context.Context, s journal.Directory, scope string, do func(journal.Owner) error) error {
 	if scope == "" {
 		return nil
 	}
 	tenant, since := journal.ParseAuditScope(scope)
-	for q := (journal.OwnerQuery{Tenant: tenant, Limit: pageLength}); ; {
+	for q := (journal.OwnerQuery{Tenant: tenant, Limit: pageSize}); ; {
 		page, err := s.Owners(ctx, q)
 		if err != nil {
 			return err
@@ -279,7 +279,7 @@ func eachOwner(ctx context.Context, s journal.Directory, scope string, do func(j
 				return err
 			}
 		}
-		if len(page) < pageLength {
+		if len(page) < pageSize {
 			return nil
 		}
 		q.After = page[len(page)-1].Identity
@@ -288,7 +288,7 @@ func eachOwner(ctx context.Context, s journal.Directory, scope string, do func(j
 
 func eachStream(ctx context.Context, s journal.AuditStore, tenant string, do func(journal.StreamHead) error) error {
 	for after := ""; ; {
-		page, err := s.Streams(ctx, tenant, after, pageLength)
+		page, err := s.Streams(ctx, tenant, after, pageSize)
 		if err != nil {
 			return err
 		}
@@ -297,14 +297,14 @@ func eachStream(ctx context.Context, s journal.AuditStore, tenant string, do fun
 				return err
 			}
 		}
-		if len(page) < pageLength {
+		if len(page) < pageSize {
 			return nil
 		}
 		after = page[len(page)-1].Stream
 	}
 }
 
-// Last gives the last checkpoint of a tenant; ok is false when there is none.
+// Last returns the last checkpoint of a tenant; ok is false when there is none.
 func Last(ctx context.Context, s journal.AuditStore, tenant string) (c journal.Checkpoint, ok bool, err error) {
 	head, err := s.CheckpointHead(ctx, tenant)
 	if err != nil || head.Seq == 0 {

@@ -15,20 +15,20 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Problem is one thing that is wrong with an audit.
+// Problem is one verification failure.
 type Problem struct {
 	Chain string `json:"chain"` // the chain, "checkpoints", or "export"
-	Seq   int64  `json:"seq"`   // of the event, record or checkpoint; of an item in an export
+	Seq   int64  `json:"seq"`   // position of the event, record, checkpoint or export item
 	What  string `json:"what"`
 }
 
 // String is the problem in one line.
 func (p Problem) String() string { return fmt.Sprintf("%s %d: %s", p.Chain, p.Seq, p.What) }
 
-// Erasure is a journal that was erased: no break, but something to compare.
+// Erasure reports an erased journal. It is not a failure, but an auditor should check it.
 type Erasure struct {
 	Chain string `json:"chain"`
-	Seq   int64  `json:"seq"` // up to here
+	Seq   int64  `json:"seq"` // last erased sequence number
 }
 
 // Report is what a verification found.
@@ -43,17 +43,17 @@ type Report struct {
 	Streams     int64 `json:"streams"`
 	Accesses    int64 `json:"accesses"`
 	Checkpoints int64 `json:"checkpoints"`
-	// Uncovered counts what came after the last checkpoint, and only its chains vouch for.
+	// Uncovered counts the entries after the last checkpoint, which only their hash chains protect.
 	Uncovered int64 `json:"uncovered"`
-	// Retired counts accesses that were retired: signed checkpoints say how many and what
-	// goes on behind them. First is the checkpoint from which on the rest is proved, and
-	// FirstTime when it was made; 1 when none was retired.
+	// Retired counts the access records removed by retention, as attested by signed checkpoints.
+	// First is the checkpoint from which the rest is verified (1 if none was retired), and
+	// FirstTime is when it was created.
 	Retired   int64     `json:"retired,omitempty"`
 	First     int64     `json:"first"`
 	FirstTime time.Time `json:"first_time"`
 
-	// Last is the last checkpoint, and LastHash its hash: kept elsewhere, they show
-	// that the whole database was not set back.
+	// Last is the number of the last checkpoint, and LastHash its hash. Stored elsewhere, they
+	// reveal a rollback of the whole database.
 	Last     int64     `json:"last"`
 	LastHash []byte    `json:"last_hash,omitempty"`
 	LastTime time.Time `json:"last_time"`
@@ -61,8 +61,8 @@ type Report struct {
 	hashes map[int64][]byte // of all checkpoints
 }
 
-// Expect compares with a checkpoint that is known from before, as number:hash in hex. A
-// store that was set back does not have it.
+// Expect checks that the audit log contains a previously recorded checkpoint, given as number:hash
+// in hex. A store that was rolled back does not contain it.
 func (r *Report) Expect(known string) {
 	number, hash, ok := strings.Cut(known, ":")
 	n, err := strconv.ParseInt(number, 10, 64)
@@ -80,13 +80,13 @@ func (r *Report) Good() bool { return len(r.Problems) == 0 }
 
 const maxProblems = 100
 
-// mark is what a checkpoint says of a place in a chain.
-type mark struct {
+// attestedHash is the hash that a checkpoint records for a position in a chain.
+type attestedHash struct {
 	hash       []byte
 	checkpoint int64
 }
 
-// Verifier takes the items of an export one by one.
+// Verifier verifies an export item by item.
 type Verifier struct {
 	keys   PublicKeys
 	report Report
@@ -94,31 +94,31 @@ type Verifier struct {
 	ended  bool
 	begun  bool
 
-	prev  []byte // hash of the last checkpoint
-	last  body
-	folds heads
-	over  heads // streams of which everything is retired
-	marks map[string]map[int64]mark
-	want  Header // what the header says of the checkpoints
-	noted bool   // their end was compared with it
+	prev         []byte // hash of the last checkpoint
+	last         body
+	heads        heads
+	endedStreams heads // streams that retention removed completely
+	attested     map[string]map[int64]attestedHash
+	want         Header // the checkpoint head that the header declares
+	lastChecked  bool   // the last checkpoint was compared with want
 
-	cur  *walk
+	cur  *chainCursor
 	seen map[string]bool
 }
 
-// walk is the chain being read.
-type walk struct {
+// chainCursor is the position in the chain being verified.
+type chainCursor struct {
 	chain  string
-	row    Journal // of a journal, as it was before its events
-	stream Stream  // of a stream
-	from   int64   // of a stream: what is up to there is retired
+	row    Journal // journals only: the owner row before the events
+	stream Stream  // streams only
+	from   int64   // streams only: records up to here are retired
 	at     journal.Chain
-	broken bool // the next link is compared with what the record before says of itself
+	broken bool // the previous hash is unknown, so the next link cannot be checked
 }
 
-// NewVerifier trusts what keys have signed.
+// NewVerifier returns a verifier that trusts the given keys.
 func NewVerifier(keys PublicKeys) *Verifier {
-	return &Verifier{keys: keys, report: Report{hashes: make(map[int64][]byte)}, folds: heads{}, over: heads{}, marks: make(map[string]map[int64]mark), seen: make(map[string]bool)}
+	return &Verifier{keys: keys, report: Report{hashes: make(map[int64][]byte)}, heads: heads{}, endedStreams: heads{}, attested: make(map[string]map[int64]attestedHash), seen: make(map[string]bool)}
 }
 
 func (v *Verifier) problem(chain string, seq int64, format string, args ...any) {
@@ -129,7 +129,7 @@ func (v *Verifier) problem(chain string, seq int64, format string, args ...any) 
 	v.report.Problems = append(v.report.Problems, Problem{Chain: chain, Seq: seq, What: fmt.Sprintf(format, args...)})
 }
 
-// Add takes the next item.
+// Add verifies the next item.
 func (v *Verifier) Add(i Item) {
 	if v.ended {
 		v.problem("export", v.items, "unexpected data after the end marker")
@@ -193,7 +193,7 @@ func (v *Verifier) checkpoint(c Checkpoint) {
 	switch {
 	case !known:
 		v.problem("checkpoints", c.Number, "signed with the unknown key %q", c.KeyID)
-	case !ed25519.Verify(key, signed(c.Body), c.Signature):
+	case !ed25519.Verify(key, signedBytes(c.Body), c.Signature):
 		v.problem("checkpoints", c.Number, "invalid checkpoint signature")
 	}
 	b, err := parseBody(full)
@@ -221,38 +221,38 @@ func (v *Verifier) checkpoint(c Checkpoint) {
 	v.last, v.report.LastTime = b, b.Time
 }
 
-// fold takes over what a checkpoint says of the chains.
+// fold applies the chain heads of a checkpoint.
 func (v *Verifier) fold(b body) {
 	for _, h := range b.Ended {
-		if v.folds[h.Chain].Seq <= h.Seq {
-			delete(v.folds, h.Chain)
-			v.over[h.Chain] = h
+		if v.heads[h.Chain].Seq <= h.Seq {
+			delete(v.heads, h.Chain)
+			v.endedStreams[h.Chain] = h
 		}
 	}
 	for _, h := range b.Heads {
-		was := v.folds[h.Chain]
-		if h.Seq < was.Seq || h.Erased < max(was.Erased, v.over[h.Chain].Seq) {
+		was := v.heads[h.Chain]
+		if h.Seq < was.Seq || h.Erased < max(was.Erased, v.endedStreams[h.Chain].Seq) {
 			v.problem("checkpoints", b.Number, "%s moves backwards from %d to %d", h.Chain, was.Seq, h.Seq)
 		}
-		v.folds[h.Chain] = h
-		if v.marks[h.Chain] == nil {
-			v.marks[h.Chain] = make(map[int64]mark)
+		v.heads[h.Chain] = h
+		if v.attested[h.Chain] == nil {
+			v.attested[h.Chain] = make(map[int64]attestedHash)
 		}
-		if _, there := v.marks[h.Chain][h.Seq]; !there {
-			v.marks[h.Chain][h.Seq] = mark{h.Hash, b.Number}
+		if _, there := v.attested[h.Chain][h.Seq]; !there {
+			v.attested[h.Chain][h.Seq] = attestedHash{h.Hash, b.Number}
 		}
 	}
-	if b.Chains != len(v.folds) || !bytes.Equal(b.Root, v.folds.root()) {
+	if b.Chains != len(v.heads) || !bytes.Equal(b.Root, v.heads.root()) {
 		v.problem("checkpoints", b.Number, "the chain heads do not match the checkpoint's digest")
 	}
 }
 
-// checkpointsEnd compares the checkpoints with what was noted when the last was made.
-func (v *Verifier) checkpointsEnd() {
-	if v.noted {
+// checkLastCheckpoint compares the exported checkpoints with the head that the store recorded.
+func (v *Verifier) checkLastCheckpoint() {
+	if v.lastChecked {
 		return
 	}
-	v.noted = true
+	v.lastChecked = true
 	if first := v.report.First; first > 1 && first > v.last.Base {
 		v.problem("checkpoints", 1, "missing up to %d, and no checkpoint records their removal by retention", first-1)
 	}
@@ -266,15 +266,15 @@ func (v *Verifier) checkpointsEnd() {
 	}
 }
 
-// open begins a chain.
-func (v *Verifier) open(w *walk) {
-	v.checkpointsEnd()
-	v.shut()
+// openChain starts verifying a chain.
+func (v *Verifier) openChain(w *chainCursor) {
+	v.checkLastCheckpoint()
+	v.closeChain()
 	v.cur, v.seen[w.chain] = w, true
 }
 
-// shut ends the chain before. A stream ends where the next item begins.
-func (v *Verifier) shut() {
+// closeChain finishes the current chain. A stream has no end marker; the next item ends it.
+func (v *Verifier) closeChain() {
 	w := v.cur
 	v.cur = nil
 	switch {
@@ -285,42 +285,42 @@ func (v *Verifier) shut() {
 		if w.at.Seq < w.stream.Seq {
 			v.problem(w.chain, w.at.Seq+1, "the tail is missing: the stream head is at %d", w.stream.Seq)
 		}
-		v.tail(w)
+		v.checkTail(w)
 	}
 }
 
-// compare holds the place a chain has reached against the checkpoints.
+// compare checks the current position of a chain against the checkpoints.
 func (v *Verifier) compare(seq int64, hash []byte) {
-	m, ok := v.marks[v.cur.chain][seq]
+	m, ok := v.attested[v.cur.chain][seq]
 	if ok && !bytes.Equal(m.hash, hash) {
 		v.problem(v.cur.chain, seq, "does not match checkpoint %d", m.checkpoint)
 	}
-	if ok && seq == v.folds[v.cur.chain].Seq {
+	if ok && seq == v.heads[v.cur.chain].Seq {
 		v.report.Uncovered -= seq - v.cur.from
 	}
 }
 
-// end of all.
+// end handles the end marker of the export.
 func (v *Verifier) end(e End) {
-	v.checkpointsEnd()
-	v.shut()
+	v.checkLastCheckpoint()
+	v.closeChain()
 	v.ended = true
 	if e.Items != v.items {
 		v.problem("export", v.items, "found %d of %d items", v.items, e.Items)
 	}
-	for _, chain := range sortedKeys(v.over) {
+	for _, chain := range sortedKeys(v.endedStreams) {
 		if !v.seen[chain] {
-			v.report.Retired += v.over[chain].Seq
+			v.report.Retired += v.endedStreams[chain].Seq
 		}
 	}
-	for _, chain := range sortedKeys(v.folds) {
+	for _, chain := range sortedKeys(v.heads) {
 		if !v.seen[chain] {
-			v.problem(chain, 1, "the chain is missing: checkpoint %d covers it up to %d", v.marks[chain][v.folds[chain].Seq].checkpoint, v.folds[chain].Seq)
+			v.problem(chain, 1, "the chain is missing: checkpoint %d covers it up to %d", v.attested[chain][v.heads[chain].Seq].checkpoint, v.heads[chain].Seq)
 		}
 	}
 }
 
-// Report gives what was found, when all items were added.
+// Report returns the result. Call it after all items were added.
 func (v *Verifier) Report() *Report {
 	if !v.ended {
 		v.problem("export", v.items, "truncated: the end marker is missing")
@@ -330,8 +330,8 @@ func (v *Verifier) Report() *Report {
 	return &v.report
 }
 
-// Read verifies an export that was written to a file. Errors are of reading; what is
-// wrong with the audit is in the report.
+// Read verifies an export file. It returns an error only if the input cannot be read; verification
+// failures are in the report.
 func Read(r io.Reader, keys PublicKeys) (*Report, error) {
 	v := NewVerifier(keys)
 	d := json.NewDecoder(r)

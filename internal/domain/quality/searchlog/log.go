@@ -1,8 +1,8 @@
-// Package searchlog counts the searches of one knowledge base by the hour, and remembers the
-// questions that found nothing good.
+// Package searchlog keeps hourly search counts for one knowledge base, and the queries that had no
+// good result.
 //
-// A search only adds to memory. What has gathered is added to one stored value a minute later, so
-// a crash loses that minute. The value is bounded: [Days] of hours, and [MaxQuestions].
+// A search only updates memory. Pending counts are merged into one stored value after a minute, so
+// a crash loses up to a minute. The value is bounded by [Days] and [MaxQuestions].
 package searchlog
 
 import (
@@ -20,21 +20,21 @@ const (
 	Days          = 30
 	MaxQuestions  = 200
 	maxQueryBytes = 512
-	kept          = Days * 24 * time.Hour
+	retention     = Days * 24 * time.Hour
 )
 
-// Count is of the searches in some time.
+// Count aggregates the searches of a period.
 type Count struct {
 	Searches   int64         `json:"n"`
 	Unanswered int64         `json:"u,omitempty"`
-	Took       time.Duration `json:"t"` // all together
+	Took       time.Duration `json:"t"` // total latency
 }
 
 func (c Count) plus(o Count) Count {
 	return Count{c.Searches + o.Searches, c.Unanswered + o.Unanswered, c.Took + o.Took}
 }
 
-// Question found nothing good.
+// Question is a query that had no good result.
 type Question struct {
 	Query    string    `json:"query"`
 	Searches int64     `json:"searches,omitempty"`
@@ -42,7 +42,7 @@ type Question struct {
 	Last     time.Time `json:"last"`
 }
 
-// Log is what is known of searches. Its JSON is the stored form.
+// Log holds the search statistics. Its JSON is the stored format.
 type Log struct {
 	Hours     map[int64]Count     `json:"hours,omitempty"`     // since 1970
 	Questions map[string]Question `json:"questions,omitempty"` // by kb.QuestionKey
@@ -80,7 +80,7 @@ func (l *Log) count(hour int64, c Count) {
 	l.Hours[hour] = l.Hours[hour].plus(c)
 }
 
-func (l *Log) ask(key string, q Question) {
+func (l *Log) addQuestion(key string, q Question) {
 	if l.Questions == nil {
 		l.Questions = make(map[string]Question)
 	}
@@ -91,8 +91,8 @@ func (l *Log) ask(key string, q Question) {
 		}
 	}
 	l.Questions[key] = q
-	if len(l.Questions) > 2*MaxQuestions { // seldom, so that it costs a search little
-		l.thin()
+	if len(l.Questions) > 2*MaxQuestions { // amortized, to keep searches cheap
+		l.prune()
 	}
 }
 
@@ -101,13 +101,13 @@ func (l *Log) add(more Log) {
 		l.count(hour, c)
 	}
 	for key, q := range more.Questions {
-		l.ask(key, q)
+		l.addQuestion(key, q)
 	}
 }
 
-// thin gives half of the room to the most frequent questions and half to the newest, which could
-// never become frequent otherwise.
-func (l *Log) thin() {
+// prune keeps the most frequent questions in half of the capacity and the newest in the other
+// half. Otherwise a new question could never become frequent.
+func (l *Log) prune() {
 	if len(l.Questions) <= MaxQuestions {
 		return
 	}
@@ -119,14 +119,14 @@ func (l *Log) thin() {
 }
 
 func (l *Log) expire(now time.Time) {
-	oldest := now.Add(-kept)
+	oldest := now.Add(-retention)
 	maps.DeleteFunc(l.Hours, func(hour int64, _ Count) bool { return hour < hourOf(oldest) })
 	maps.DeleteFunc(l.Questions, func(_ string, q Question) bool { return q.Last.Before(oldest) })
 }
 
-// shortened is as much of a query as is kept. Control characters, which take six bytes in JSON,
-// become spaces, and the copy lets go of a long query.
-func shortened(query string) string {
+// truncateQuery returns the stored form of a query. Control characters, which take six bytes in
+// JSON, become spaces. The copy releases the memory of a long query.
+func truncateQuery(query string) string {
 	if query = strings.TrimSpace(query); len(query) > maxQueryBytes {
 		query = strings.Clone(strings.ToValidUTF8(query[:maxQueryBytes], ""))
 	}

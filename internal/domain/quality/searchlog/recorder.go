@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// saveAfter is how long searches gather in memory.
+// saveAfter is how long counts are buffered in memory.
 const saveAfter = time.Minute
 
 // Config says where a log is stored.
@@ -20,16 +20,16 @@ type Config struct {
 	Shelf journal.Shelf
 	Scope journal.Scope
 	Now   func() time.Time
-	// MayWrite is asked before each write, since the shelf has no fence.
+	// MayWrite is called before each write, because the store is not fenced.
 	MayWrite func(context.Context) error
-	// Due is called when it is time to Save. It must not wait.
+	// Due is called when it is time to call Save. It must not block.
 	Due func()
 }
 
 // Recorder keeps the log of a knowledge base. It is safe for concurrent use.
 type Recorder struct {
-	cfg  Config
-	turn chan struct{} // full while somebody is at the stored value
+	cfg      Config
+	storeSem chan struct{} // semaphore for the stored value
 
 	mu      sync.Mutex
 	pending Log
@@ -38,32 +38,32 @@ type Recorder struct {
 }
 
 // New makes a recorder. It reads nothing until it has to.
-func New(cfg Config) *Recorder { return &Recorder{cfg: cfg, turn: make(chan struct{}, 1)} }
+func New(cfg Config) *Recorder { return &Recorder{cfg: cfg, storeSem: make(chan struct{}, 1)} }
 
 func (r *Recorder) key() string { return "searches/" + r.cfg.Scope.UID }
 
-// Searched notes a search.
+// Searched records a search.
 func (r *Recorder) Searched(query string, took time.Duration, answered bool) {
 	now, c := r.cfg.Now(), Count{Searches: 1, Took: took}
 	if !answered {
 		c.Unanswered = 1
-		r.ask(Question{Query: shortened(query), Searches: 1, Last: now})
+		r.addQuestion(Question{Query: truncateQuery(query), Searches: 1, Last: now})
 	}
-	r.note(func(l *Log) { l.count(hourOf(now), c) })
+	r.update(func(l *Log) { l.count(hourOf(now), c) })
 }
 
-// Reported notes that somebody says a query found nothing good.
+// Reported records feedback that a query had no good result.
 func (r *Recorder) Reported(query string) {
-	r.ask(Question{Query: shortened(query), Reports: 1, Last: r.cfg.Now()})
+	r.addQuestion(Question{Query: truncateQuery(query), Reports: 1, Last: r.cfg.Now()})
 }
 
-func (r *Recorder) ask(q Question) {
+func (r *Recorder) addQuestion(q Question) {
 	if key := kb.QuestionKey(q.Query); key != "" {
-		r.note(func(l *Log) { l.ask(key, q) })
+		r.update(func(l *Log) { l.addQuestion(key, q) })
 	}
 }
 
-func (r *Recorder) note(change func(*Log)) {
+func (r *Recorder) update(change func(*Log)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -79,12 +79,12 @@ func (r *Recorder) note(change func(*Log)) {
 func (r *Recorder) Unsaved() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.pending.empty() || len(r.turn) > 0
+	return !r.pending.empty() || len(r.storeSem) > 0
 }
 
-// Read gives the log, with what is not saved yet.
+// Read returns the log, with what is not saved yet.
 func (r *Recorder) Read(ctx context.Context) (l Log, err error) {
-	err = r.inTurn(ctx, func() error {
+	err = r.withStoreLock(ctx, func() error {
 		if l, err = r.load(ctx); err != nil {
 			return err
 		}
@@ -93,23 +93,23 @@ func (r *Recorder) Read(ctx context.Context) (l Log, err error) {
 		l.add(r.pending)
 		return nil
 	})
-	l.thin()
+	l.prune()
 	return l, err
 }
 
-// Save stores what has gathered, and forgets the questions named. What cannot be stored is
+// Save stores the pending counts and removes the given questions. On failure, the counts become
 // pending again.
 func (r *Recorder) Save(ctx context.Context, forget ...string) error {
 	more, closed := Log{}, false
-	err := r.inTurn(ctx, func() error {
+	err := r.withStoreLock(ctx, func() error {
 		if more, closed = r.takePending(); closed || more.empty() && len(forget) == 0 {
 			return nil
 		}
 		return r.store(ctx, more, forget)
 	})
 	if err != nil {
-		since, _ := r.takePending() // with its timer, which may have run out
-		r.note(func(l *Log) { l.add(more); l.add(since) })
+		since, _ := r.takePending() // also resets the timer, which may have fired
+		r.update(func(l *Log) { l.add(more); l.add(since) })
 	}
 	return err
 }
@@ -122,10 +122,10 @@ func (r *Recorder) Close() {
 	r.takePending()
 }
 
-// Erase closes the recorder and removes the log, after a write that is under way.
+// Erase closes the recorder and removes the log, after a write that is in progress.
 func (r *Recorder) Erase(ctx context.Context) error {
 	r.Close()
-	return r.inTurn(ctx, func() error { return r.cfg.Shelf.DropShelf(ctx, r.cfg.Scope.Tenant, r.key()) })
+	return r.withStoreLock(ctx, func() error { return r.cfg.Shelf.DropShelf(ctx, r.cfg.Scope.Tenant, r.key()) })
 }
 
 func (r *Recorder) takePending() (l Log, closed bool) {
@@ -138,10 +138,10 @@ func (r *Recorder) takePending() (l Log, closed bool) {
 	return l, r.closed
 }
 
-func (r *Recorder) inTurn(ctx context.Context, f func() error) error {
+func (r *Recorder) withStoreLock(ctx context.Context, f func() error) error {
 	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
+	case r.storeSem <- struct{}{}:
+		defer func() { <-r.storeSem }()
 		return f()
 	case <-ctx.Done():
 		return ctx.Err()
@@ -151,7 +151,7 @@ func (r *Recorder) inTurn(ctx context.Context, f func() error) error {
 func (r *Recorder) load(ctx context.Context) (l Log, err error) {
 	data, err := r.cfg.Shelf.GetShelf(ctx, r.cfg.Scope.Tenant, r.key())
 	if errors.Is(err, journal.ErrNotFound) || errors.Is(err, journal.ErrCorrupt) {
-		return Log{}, nil // counting begins anew
+		return Log{}, nil // start counting from zero
 	}
 	if err != nil {
 		return Log{}, err
@@ -170,15 +170,15 @@ func (r *Recorder) store(ctx context.Context, more Log, forget []string) error {
 		return err
 	}
 	l.add(more)
-	l.thin()
+	l.prune()
 	for _, query := range forget {
-		delete(l.Questions, kb.QuestionKey(shortened(query)))
+		delete(l.Questions, kb.QuestionKey(truncateQuery(query)))
 	}
 	var data bytes.Buffer
 	encoder := json.NewEncoder(&data)
-	encoder.SetEscapeHTML(false) // or queries full of markup would not fit on the shelf
+	encoder.SetEscapeHTML(false) // otherwise queries with markup could exceed the value size limit
 	if err := encoder.Encode(l); err != nil {
 		return err
 	}
-	return r.cfg.Shelf.PutShelf(ctx, r.cfg.Scope.Tenant, r.key(), data.Bytes(), kept)
+	return r.cfg.Shelf.PutShelf(ctx, r.cfg.Scope.Tenant, r.key(), data.Bytes(), retention)
 }

@@ -2,7 +2,7 @@ package kb
 
 import "time"
 
-// Meter is something counted in windows of time. Windows are aligned to the clock (UTC).
+// Meter is a rate-limited quantity, counted in fixed windows that are aligned to UTC.
 type Meter string
 
 // The meters (requirement B4).
@@ -15,7 +15,7 @@ const (
 	MeterVectors Meter = "vector-operations"
 )
 
-// Period is the length of the meter's windows; 0 for what is no meter.
+// Period returns the length of the meter's windows, or 0 for an unknown meter.
 func (m Meter) Period() time.Duration {
 	switch m {
 	case MeterCalls:
@@ -37,7 +37,7 @@ func (m Meter) Base(l Limits) int64 {
 	return 0
 }
 
-// Reason is that of a refusal.
+// Reason returns the error reason for exceeding the limit.
 func (m Meter) Reason() string {
 	if m == MeterVectors {
 		return ReasonVectorLimit
@@ -45,7 +45,7 @@ func (m Meter) Reason() string {
 	return ReasonCallLimit
 }
 
-// window gives the number of the window a time lies in.
+// window returns the number of the window a time lies in.
 func (m Meter) window(t time.Time) int64 {
 	n, p := t.UnixNano(), int64(m.Period())
 	if n < 0 {
@@ -55,68 +55,67 @@ func (m Meter) window(t time.Time) int64 {
 }
 
 const (
-	// burstShare: the bank holds at most this part of the limit (B5).
+	// burstShare caps the bank of burst tokens at 1/burstShare of the limit (B5).
 	burstShare = 2
-	// bankShare: this part of what a window left unused goes to the bank. So it takes two
-	// idle windows to fill, and a tenant that was created a minute ago has not saved up.
+	// bankShare sends 1/bankShare of a window's unused tokens to the bank. The bank thus takes two
+	// idle windows to fill, and a new tenant has no burst.
 	bankShare = 4
-	// leaseShare: one lease is at most this part of the limit, which bounds what a lost
-	// node's unused tokens cost.
+	// leaseShare caps a lease at 1/leaseShare of the limit, which bounds the tokens lost with a node.
 	leaseShare = 64
-	// reserveShare: so much of the limit is made durable ahead at most; it is lost when the
-	// tenant's owner crashes.
+	// reserveShare caps the durable reservation ahead at 1/reserveShare of the limit. It is lost
+	// if the tenant's owner crashes.
 	reserveShare = 32
-	// SearchShare is the part of a window that work which waits (documents) leaves to searches.
+	// SearchShare reserves 1/SearchShare of a window for searches; ingestion cannot use it.
 	SearchShare = 5
-	// aheadWindows: a window is kept although the clock is this far behind it, since the
-	// last owner's clock may have been ahead. Beyond it that clock was wrong.
-	aheadWindows = 10
-	// mostLease bounds a lease where there is no limit to speak of.
-	mostLease = 1 << 16
-	// scarceRetry is the time after which tokens may have come back that others hold.
+	// maxSkewWindows is how many windows the clock may lag behind the stored window, because the
+	// previous owner's clock may have been ahead. Beyond that, the previous clock is assumed
+	// wrong.
+	maxSkewWindows = 10
+	// maxLease caps a lease when the limit is effectively unlimited.
+	maxLease = 1 << 16
+	// scarceRetry is the retry delay when other nodes hold unused tokens that they may return.
 	scarceRetry = 2 * time.Second
 )
 
-// RateRecord is what must be durable of a meter before tokens are handed out.
+// RateRecord is the state of a meter that must be durable before tokens are granted.
 type RateRecord struct {
 	Window   int64
 	Reserved int64 // tokens that may have been handed out in this window
 	Bank     int64 // what the window may use beyond the limit
 }
 
-// Rate is one meter of one tenant, as its owner keeps it: it grants tokens of the current
-// window in blocks to the nodes that hold them. At no time more tokens are granted than
-// were durably reserved, nor more reserved than the limit and the bank allow; so what was
-// granted never exceeds them, whoever crashes. Not safe for concurrent use.
+// Rate is the owner's state for one meter of one tenant. It leases blocks of the current window's
+// tokens to nodes. It never grants more than is durably reserved, and never reserves more than the
+// limit plus the bank, so the bound holds across crashes. It is not safe for concurrent use.
 //
 //	used ≤ granted ≤ reserved (durable) ≤ limit + bank ≤ 1.5 × limit
 type Rate struct {
-	meter   Meter
-	window  int64
-	bank    int64
-	durable int64 // reserved, as committed
-	asked   int64 // reserved, with the commit under way
-	granted int64
-	dirty   bool // the window has no durable record yet
-	began   bool // there is a window
-	holders map[string]*tokenHolder
+	meter     Meter
+	window    int64
+	bank      int64
+	durable   int64 // reserved, as committed
+	reserving int64 // reserved, including the commit in flight
+	granted   int64
+	dirty     bool // the window has no durable record yet
+	began     bool // a window has started
+	holders   map[string]*tokenHolder
 }
 
-// tokenHolder is what a node has of the current window.
+// tokenHolder is one node's share of the current window.
 type tokenHolder struct {
 	seq    int64
 	held   int64
 	used   int64
-	credit int64 // charged, of all it ever told
-	known  bool  // has spoken to this owner before
+	credit int64 // cumulative credit charged
+	known  bool  // has contacted this owner before
 }
 
-// NewRate makes a meter from what is durable; nil when nothing is.
+// NewRate restores a meter from its stored record, which may be nil.
 func NewRate(m Meter, rec *RateRecord) *Rate {
 	r := &Rate{meter: m, dirty: true}
 	if rec != nil {
-		// Who holds what is not durable: all that was reserved may have been used.
-		*r = Rate{meter: m, window: rec.Window, bank: rec.Bank, durable: rec.Reserved, asked: rec.Reserved, granted: rec.Reserved, began: true}
+		// Leases are not durable, so all reserved tokens count as used.
+		*r = Rate{meter: m, window: rec.Window, bank: rec.Bank, durable: rec.Reserved, reserving: rec.Reserved, granted: rec.Reserved, began: true}
 	}
 	return r
 }
@@ -126,21 +125,21 @@ func (r *Rate) Roll(now time.Time, base int64) {
 	w := r.meter.window(now)
 	switch {
 	case !r.began:
-		r.enter(w, 0, 0)
+		r.startWindow(w, 0, 0)
 	case w > r.window:
-		r.enter(w, r.nextBank(w, base), max(0, r.granted-r.total(base)))
-	case w < r.window-aheadWindows:
-		// What the wrong clock's window used is used in this one.
-		r.enter(w, r.bank, r.granted)
+		r.startWindow(w, r.nextBank(w, base), max(0, r.granted-r.total(base)))
+	case w < r.window-maxSkewWindows:
+		// Usage under the wrong clock carries over to this window.
+		r.startWindow(w, r.bank, r.granted)
 	}
 }
 
-// enter begins a window with what is owed from before.
-func (r *Rate) enter(window, bank, owed int64) {
+// startWindow starts a window with the debt carried over.
+func (r *Rate) startWindow(window, bank, owed int64) {
 	r.window, r.bank, r.began, r.dirty = window, bank, true, true
-	r.granted, r.durable, r.asked = owed, owed, owed
-	// A holder that is met again can give nothing back of what it had: nothing is lost by
-	// forgetting those of the last window, dead nodes among them.
+	r.granted, r.durable, r.reserving = owed, owed, owed
+	// Holders cannot return tokens of an earlier window, so they can be forgotten. This also drops
+	// dead nodes.
 	r.holders = nil
 }
 
@@ -155,8 +154,8 @@ func (r *Rate) nextBank(w, base int64) int64 {
 // total is what the window may use.
 func (r *Rate) total(base int64) int64 { return base + min(r.bank, base/burstShare) }
 
-// room is what is left to grant to a request; what is owed makes it negative.
-func (r *Rate) room(base int64, background bool) int64 {
+// remaining returns the tokens available to a request. Debt makes it negative.
+func (r *Rate) remaining(base int64, background bool) int64 {
 	room := r.total(base) - r.granted
 	if background {
 		room -= base / SearchShare
@@ -164,22 +163,20 @@ func (r *Rate) room(base int64, background bool) int64 {
 	return room
 }
 
-// TokenRequest is a node's word about the tokens of one meter it holds. It is absolute:
-// one that is lost, or comes twice or late, neither leaks nor doubles tokens.
+// TokenRequest is a node's report of the tokens that it holds for one meter. Its values are
+// absolute, so a lost, duplicated or delayed request neither leaks nor doubles tokens.
 type TokenRequest struct {
-	Holder string // one life of a node
-	// Known: the holder has had an answer of this owner. Only then can it give back: a
-	// message that was on its way since before this owner took over may be older than what
-	// the last owner granted.
+	Holder string // a node incarnation
+	// Known means that the holder has had a reply from this owner. Only then may it return tokens:
+	// a message sent before the takeover may predate the previous owner's last grant.
 	Known bool
 	Seq   int64 // rises with each request of the holder
-	// Window, Held and Used: the holder uses no more than Held tokens of the window from
-	// now on, until it hears the answer; Used of them are used.
+	// The holder uses at most Held tokens of Window until it receives the reply, and has used Used of them.
 	Window, Held, Used int64
-	Want               int64 // so many more
-	Background         bool  // work that waits: leaves a part to what does not
-	// Credit are the calls the holder ever let through without a token because no owner
-	// could be reached; Charged of them were charged as far as it knows.
+	Want               int64 // additional tokens requested
+	Background         bool  // background work, which cannot use the share reserved for searches
+	// Credit is the cumulative number of calls that the holder admitted without a token while no
+	// owner was reachable. Charged is how many of them it knows to be charged.
 	Credit, Charged int64
 }
 
@@ -191,26 +188,26 @@ type TokenLease struct {
 	Held      int64         // tokens of the window that the holder may use in all
 	Base      int64         // the limit
 	Remaining int64         // left to grant to anybody, burst included
-	Charged   int64         // credit charged
+	Charged   int64         // cumulative credit charged
 	// RetryAfter is when there may be tokens again, if none was left for this request.
 	RetryAfter time.Duration
 }
 
-// Lease answers a request in the current window, or tells what must be committed first:
-// then nothing has changed, and the request is to be asked again.
+// Lease answers a request in the current window. If it returns a record instead, nothing was
+// granted: commit the record and repeat the request.
 func (r *Rate) Lease(q TokenRequest, now time.Time, base int64) (TokenLease, *RateRecord) {
 	h := r.holder(q)
 	if h.known && q.Seq <= h.seq {
-		return r.again(h, q, now, base), nil
+		return r.replayLease(h, q, now, base), nil
 	}
-	held, used := q.in(r.window)
+	held, used := q.heldIn(r.window)
 	back, owed := int64(0), max(0, q.Credit-max(h.credit, q.Charged))
 	if q.Known && h.known {
 		back = max(0, h.held-held)
 	}
 	want := int64(0)
 	if q.Want > 0 {
-		want = min(q.Want, r.block(base, back-owed, q.Background))
+		want = min(q.Want, r.leaseSize(base, back-owed, q.Background))
 	}
 	if need := r.granted - back + owed + want; need > r.durable {
 		return TokenLease{}, r.reserve(need, base)
@@ -226,29 +223,29 @@ func (r *Rate) Lease(q TokenRequest, now time.Time, base int64) (TokenLease, *Ra
 	return out, nil
 }
 
-// again answers a request that came before, or whose holder has asked again since.
-func (r *Rate) again(h *tokenHolder, q TokenRequest, now time.Time, base int64) TokenLease {
+// replayLease answers a duplicate or superseded request.
+func (r *Rate) replayLease(h *tokenHolder, q TokenRequest, now time.Time, base int64) TokenLease {
 	out := r.lease(h, q, now, base)
 	if q.Seq < h.seq {
-		out.Held, _ = q.in(r.window) // nobody listens
+		out.Held, _ = q.heldIn(r.window) // the holder ignores this reply
 	}
 	return out
 }
 
 func (r *Rate) lease(h *tokenHolder, q TokenRequest, now time.Time, base int64) TokenLease {
 	return TokenLease{Seq: q.Seq, Window: r.window, Left: r.left(now), Held: h.held, Base: base,
-		Remaining: max(0, r.room(base, false)), Charged: h.credit}
+		Remaining: max(0, r.remaining(base, false)), Charged: h.credit}
 }
 
-// in is what the holder has of a window.
-func (q TokenRequest) in(window int64) (held, used int64) {
+// heldIn returns the holder's tokens in a window.
+func (q TokenRequest) heldIn(window int64) (held, used int64) {
 	if q.Window != window {
 		return 0, 0
 	}
 	return max(0, q.Held), max(0, q.Used)
 }
 
-// holder finds who asks.
+// holder returns the requester's state, creating it if needed.
 func (r *Rate) holder(q TokenRequest) *tokenHolder {
 	if r.holders == nil {
 		r.holders = make(map[string]*tokenHolder)
@@ -261,45 +258,45 @@ func (r *Rate) holder(q TokenRequest) *tokenHolder {
 	return h
 }
 
-// block bounds one lease: a small part of the limit, and less and less of it the closer
-// the limit is, so that the last tokens can be had through any node.
-func (r *Rate) block(base, back int64, background bool) int64 {
-	room := r.room(base, background) + back
+// leaseSize caps a lease at a small fraction of the limit. Leases shrink near the limit, so that
+// the last tokens are available through any node.
+func (r *Rate) leaseSize(base, back int64, background bool) int64 {
+	room := r.remaining(base, background) + back
 	if room <= 0 {
 		return 0
 	}
-	return max(1, min(base/leaseShare, mostLease, room/int64(2*len(r.holders)+2)))
+	return max(1, min(base/leaseShare, maxLease, room/int64(2*len(r.holders)+2)))
 }
 
 // reserve is what to commit so that need tokens can be granted.
 func (r *Rate) reserve(need, base int64) *RateRecord {
 	ahead := min(base/reserveShare, max(0, r.total(base)-need)/8)
-	rec := &RateRecord{Window: r.window, Reserved: max(need+ahead, r.asked), Bank: r.bank}
-	r.asked = rec.Reserved
+	rec := &RateRecord{Window: r.window, Reserved: max(need+ahead, r.reserving), Bank: r.bank}
+	r.reserving = rec.Reserved
 	return rec
 }
 
-// Committed takes a record that is durable now.
+// Committed records that rec is durable.
 func (r *Rate) Committed(rec RateRecord) {
 	if rec.Window == r.window {
 		r.durable, r.dirty = max(r.durable, rec.Reserved), false
 	}
 }
 
-// Spare gives up what was reserved and not granted: the record to commit, nil when there
-// is nothing to give up. Nothing is granted after it until another reservation.
+// Spare releases the tokens that are reserved but not granted. It returns the record to commit, or
+// nil if there are none. Further grants need a new reservation.
 func (r *Rate) Spare(now time.Time) *RateRecord {
 	if r.dirty || r.durable <= r.granted || r.meter.window(now) > r.window {
 		return nil
 	}
-	r.durable, r.asked = r.granted, r.granted
+	r.durable, r.reserving = r.granted, r.granted
 	return &RateRecord{Window: r.window, Reserved: r.granted, Bank: r.bank}
 }
 
 // TokenState is what a node knows of a meter after a request.
 type TokenState struct {
 	Base      int64         // the limit in a window; 0: not known
-	Remaining int64         // left of it at this node and with the owner, as heard last, burst included
+	Remaining int64         // at this node and, as last reported, at the owner, including burst
 	Reset     time.Duration // until the window ends
 }
 
@@ -307,7 +304,7 @@ func (r *Rate) left(now time.Time) time.Duration {
 	return time.Unix(0, (r.window+1)*int64(r.meter.Period())).Sub(now)
 }
 
-// unused are tokens that nodes hold and have not used, as far as they told.
+// unused returns the tokens that nodes last reported as held but unused.
 func (r *Rate) unused() int64 {
 	n := int64(0)
 	for _, h := range r.holders {
@@ -316,21 +313,21 @@ func (r *Rate) unused() int64 {
 	return n
 }
 
-// RateUsage is what a meter shows.
+// RateUsage is the current usage of a meter.
 type RateUsage struct {
 	Base, Bank    int64 // the limit, and what the window may use beyond it
 	Used          int64 // tokens of lost nodes count as used
-	GrantedUnused int64 // at nodes, as they told last
+	GrantedUnused int64 // held by nodes, as last reported
 	Remaining     int64 // left to grant
 	BurstLeft     int64 // of the bank
 	Start, Reset  time.Time
 }
 
-// Usage tells how the current window stands.
+// Usage returns the usage of the current window.
 func (r *Rate) Usage(base int64) RateUsage {
 	start := time.Unix(0, r.window*int64(r.meter.Period())).UTC()
 	unused := min(r.unused(), r.granted)
 	bank := r.total(base) - base
-	return RateUsage{Base: base, Bank: bank, Used: r.granted - unused, GrantedUnused: unused, Remaining: max(0, r.room(base, false)),
+	return RateUsage{Base: base, Bank: bank, Used: r.granted - unused, GrantedUnused: unused, Remaining: max(0, r.remaining(base, false)),
 		BurstLeft: max(0, bank-max(0, r.granted-base)), Start: start, Reset: start.Add(r.meter.Period())}
 }

@@ -4,18 +4,18 @@ import (
 	"time"
 )
 
-// TenantState is where a tenant is in its life.
+// TenantState is the lifecycle state of a tenant.
 type TenantState uint8
 
 // The states. The numbers are those of the API.
 const (
 	TenantActive  TenantState = iota + 1
-	TenantLocked              // suspended: nobody gets in, nothing is processed, nothing is lost
-	TenantDeleted             // as suspended, until it is undeleted or its time is over
-	TenantPurging             // being erased; there is no way back
+	TenantLocked              // suspended: no access and no processing, but data is kept
+	TenantDeleted             // like suspended, until it is undeleted or purged
+	TenantPurging             // being erased, irreversibly
 )
 
-// Admits refuses the users of a tenant that is not active.
+// Admits returns an error unless the tenant is active.
 func (s TenantState) Admits() error {
 	switch s {
 	case TenantLocked:
@@ -26,13 +26,13 @@ func (s TenantState) Admits() error {
 	return nil
 }
 
-// tenantLife is what operators decided of a tenant.
-type tenantLife struct {
+// tenantLifecycle holds the operator-controlled state of a tenant.
+type tenantLifecycle struct {
 	DisplayName string    `json:"display_name,omitempty"`
 	Tier        Tier      `json:"tier,omitempty"` // "": the server's default
 	Overrides   Limits    `json:"overrides,omitzero"`
-	Version     int64     `json:"version,omitempty"` // rises with each change of what is above
-	Reason      string    `json:"reason,omitempty"`  // of the suspension
+	Version     int64     `json:"version,omitempty"` // increases with each lifecycle event
+	Reason      string    `json:"reason,omitempty"`  // reason for the suspension
 	PurgeAt     time.Time `json:"purge_at,omitzero"`
 	Created     bool      `json:"created,omitempty"` // explicitly, by an operator
 	Suspended   bool      `json:"suspended,omitempty"`
@@ -43,7 +43,7 @@ type tenantLife struct {
 type TenantSpec struct {
 	DisplayName string
 	Tier        Tier
-	Overrides   Limits // 0: the tier's
+	Overrides   Limits // a zero field uses the tier's limit
 }
 
 func (s TenantSpec) check() error {
@@ -60,14 +60,14 @@ func (s TenantSpec) check() error {
 	return nil
 }
 
-// State is where the tenant is in its life.
+// State returns the tenant's lifecycle state.
 func (t *Tenant) State() TenantState {
 	switch {
-	case t.life.Purging:
+	case t.lifecycle.Purging:
 		return TenantPurging
-	case !t.life.PurgeAt.IsZero():
+	case !t.lifecycle.PurgeAt.IsZero():
 		return TenantDeleted
-	case t.life.Suspended:
+	case t.lifecycle.Suspended:
 		return TenantLocked
 	}
 	return TenantActive
@@ -75,25 +75,24 @@ func (t *Tenant) State() TenantState {
 
 // Spec is what an operator set, or the defaults.
 func (t *Tenant) Spec() TenantSpec {
-	return TenantSpec{DisplayName: t.life.DisplayName, Tier: t.Tier(), Overrides: t.life.Overrides}
+	return TenantSpec{DisplayName: t.lifecycle.DisplayName, Tier: t.Tier(), Overrides: t.lifecycle.Overrides}
 }
 
 // Explicit reports whether an operator created the tenant.
-func (t *Tenant) Explicit() bool { return t.life.Created }
+func (t *Tenant) Explicit() bool { return t.lifecycle.Created }
 
 // SuspendReason says why the tenant is suspended.
-func (t *Tenant) SuspendReason() string { return t.life.Reason }
+func (t *Tenant) SuspendReason() string { return t.lifecycle.Reason }
 
 // PurgeAt is when a deleted tenant is erased; zero when it is not deleted.
-func (t *Tenant) PurgeAt() time.Time { return t.life.PurgeAt }
+func (t *Tenant) PurgeAt() time.Time { return t.lifecycle.PurgeAt }
 
-// Create decides an explicit tenant. One that came to be by its use is taken over
-// with all it has.
+// Create decides to create a tenant explicitly. An implicitly created tenant is adopted with all its data.
 func (t *Tenant) Create(s TenantSpec) ([]Event, error) {
 	switch {
 	case t.State() == TenantPurging:
 		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
-	case t.life.Created || t.State() != TenantActive:
+	case t.lifecycle.Created || t.State() != TenantActive:
 		return nil, Errorf(CodeAlreadyExists, ReasonTenantExists, "tenant %q already exists", t.id).With("tenant", t.id)
 	}
 	if err := s.check(); err != nil {
@@ -102,16 +101,15 @@ func (t *Tenant) Create(s TenantSpec) ([]Event, error) {
 	return []Event{&TenantCreated{DisplayName: s.DisplayName, Tier: s.Tier, Overrides: s.Overrides}}, nil
 }
 
-// exists refuses what cannot be done to a tenant that is being erased, or that
-// nobody ever heard of.
+// exists fails for a tenant that is unknown or being erased.
 func (t *Tenant) exists() error {
-	if !t.Known() || t.life.Purging {
+	if !t.Known() || t.lifecycle.Purging {
 		return Errorf(CodeNotFound, ReasonTenantNotFound, "tenant %q does not exist", t.id).With("tenant", t.id)
 	}
 	return nil
 }
 
-// Update decides a change of what an operator sets; nothing when nothing changes.
+// Update decides a change of what an operator sets; no events when nothing changes.
 func (t *Tenant) Update(etag string, s TenantSpec) ([]Event, error) {
 	if err := t.exists(); err != nil {
 		return nil, err
@@ -128,7 +126,7 @@ func (t *Tenant) Update(etag string, s TenantSpec) ([]Event, error) {
 	return []Event{&TenantUpdated{DisplayName: s.DisplayName, Tier: s.Tier, Overrides: s.Overrides}}, nil
 }
 
-// Suspend decides that nobody gets in; nothing when it is so for that reason.
+// Suspend decides a suspension. It returns no events if the tenant is already suspended for that reason.
 func (t *Tenant) Suspend(etag, reason string) ([]Event, error) {
 	if err := t.exists(); err != nil {
 		return nil, err
@@ -136,13 +134,13 @@ func (t *Tenant) Suspend(etag, reason string) ([]Event, error) {
 	if err := checkEtag(etag, t.Etag()); err != nil {
 		return nil, err
 	}
-	if t.life.Suspended && t.life.Reason == reason {
+	if t.lifecycle.Suspended && t.lifecycle.Reason == reason {
 		return nil, nil
 	}
 	return []Event{&TenantSuspended{Reason: reason}}, nil
 }
 
-// Resume decides the end of a suspension; nothing when there is none.
+// Resume decides the end of a suspension; no events when there is none.
 func (t *Tenant) Resume(etag string) ([]Event, error) {
 	if err := t.exists(); err != nil {
 		return nil, err
@@ -150,13 +148,13 @@ func (t *Tenant) Resume(etag string) ([]Event, error) {
 	if err := checkEtag(etag, t.Etag()); err != nil {
 		return nil, err
 	}
-	if !t.life.Suspended {
+	if !t.lifecycle.Suspended {
 		return nil, nil
 	}
 	return []Event{&TenantResumed{}}, nil
 }
 
-// Delete decides the deletion, final at purgeAt; nothing when it is decided for
+// Delete decides the deletion, final at purgeAt; no events when it is decided for
 // that time or an earlier one.
 func (t *Tenant) Delete(etag string, purgeAt time.Time) ([]Event, error) {
 	if err := t.exists(); err != nil {
@@ -165,13 +163,13 @@ func (t *Tenant) Delete(etag string, purgeAt time.Time) ([]Event, error) {
 	if err := checkEtag(etag, t.Etag()); err != nil {
 		return nil, err
 	}
-	if !t.life.PurgeAt.IsZero() && !purgeAt.Before(t.life.PurgeAt) {
+	if !t.lifecycle.PurgeAt.IsZero() && !purgeAt.Before(t.lifecycle.PurgeAt) {
 		return nil, nil
 	}
 	return []Event{&TenantDeleteRequested{PurgeAt: purgeAt.UTC()}}, nil
 }
 
-// Undelete decides that a deleted tenant stays; nothing when it is not deleted.
+// Undelete decides that a deleted tenant stays; no events when it is not deleted.
 func (t *Tenant) Undelete(etag string) ([]Event, error) {
 	if err := t.exists(); err != nil {
 		return nil, err
@@ -179,7 +177,7 @@ func (t *Tenant) Undelete(etag string) ([]Event, error) {
 	if err := checkEtag(etag, t.Etag()); err != nil {
 		return nil, err
 	}
-	if t.life.PurgeAt.IsZero() {
+	if t.lifecycle.PurgeAt.IsZero() {
 		return nil, nil
 	}
 	return []Event{&TenantUndeleted{}}, nil
@@ -187,15 +185,15 @@ func (t *Tenant) Undelete(etag string) ([]Event, error) {
 
 // Purge decides that the erasure begins, when its time has come.
 func (t *Tenant) Purge(now time.Time) []Event {
-	if t.life.Purging || t.life.PurgeAt.IsZero() || now.Before(t.life.PurgeAt) {
+	if t.lifecycle.Purging || t.lifecycle.PurgeAt.IsZero() || now.Before(t.lifecycle.PurgeAt) {
 		return nil
 	}
 	return []Event{&TenantPurgeStarted{}}
 }
 
-// applyLife folds an event of the tenant's life; false when it is none.
-func (t *Tenant) applyLife(e Event) bool {
-	l := &t.life
+// applyLifecycle applies a lifecycle event. It returns false for any other event.
+func (t *Tenant) applyLifecycle(e Event) bool {
+	l := &t.lifecycle
 	switch e := e.(type) {
 	case *TenantCreated:
 		l.Created, l.DisplayName, l.Tier, l.Overrides = true, e.DisplayName, e.Tier, e.Overrides

@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// MaxFormerVersions is how many one document keeps. All are in memory with the state.
+// MaxFormerVersions limits the previous versions per document, because all are held in memory.
 const MaxFormerVersions = 1000
 
-// Past is what a document keeps of what searches saw of it before. It is part of the
-// document, so that whatever erases the one erases the other. It is immutable.
+// Past holds a document's previous versions. It is part of the document, so erasing the document
+// erases them too. It is immutable.
 type Past struct {
 	Versions []FormerVersion `json:"versions,omitempty"` // the oldest first; each lasted until the next began
-	// Seen is the input of the version that searches see, while that is not the newest.
+	// Seen is the input of the searchable version, if that is not the newest.
 	Seen *Input `json:"seen,omitempty"`
 }
 
-// FormerVersion is what searches saw of a document for a time.
+// FormerVersion is the searchable state of a document during a past period.
 type FormerVersion struct {
 	Shown    int64             `json:"shown"` // from this revision on
 	Ended    time.Time         `json:"ended"`
 	Name     string            `json:"name,omitempty"`
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Types    ValueTypes        `json:"types,omitempty"`
-	// Live is nil if only name or metadata changed. The content is that of the next one then,
-	// also after another generation has made it anew.
+	// Live is nil if only the name or metadata changed. The content is then that of the next
+	// version, even after a reindex.
 	Live  *Live  `json:"live,omitempty"`
-	Input *Input `json:"input,omitempty"` // of Live; nil: it was replaced before versions were kept
+	Input *Input `json:"input,omitempty"` // input of Live; nil if it was replaced before versions were retained
 }
 
-// Input is what a version is made of.
+// Input is the source and settings that a version is built from.
 type Input struct {
 	Source    Source          `json:"source"`
 	MediaType string          `json:"media_type,omitempty"`
@@ -41,8 +41,8 @@ func (d *Document) input() *Input {
 	return &Input{Source: d.Source, MediaType: d.MediaType, Chunking: d.Chunking}
 }
 
-// seenInput is that of the version which searches see; nil when it is not known.
-func (d *Document) seenInput() *Input {
+// liveInput returns the input of the searchable version, or nil if it is unknown.
+func (d *Document) liveInput() *Input {
 	if d.Live != nil && d.Live.Version == d.Version {
 		return d.input()
 	}
@@ -62,7 +62,7 @@ func (d *Document) setPast(versions []FormerVersion, seen *Input) {
 	}
 }
 
-// Present is the document without its past; nil for nil.
+// Present returns the document without its previous versions. It accepts nil.
 func (d *Document) Present() *Document {
 	if d == nil || d.Past == nil {
 		return d
@@ -72,8 +72,9 @@ func (d *Document) Present() *Document {
 	return c
 }
 
-// AsOf is the document as searches saw it at a revision that is kept: d itself if that is what
-// they see, and nil if they saw nothing of it or it is being erased. Its time ends when d's does.
+// AsOf returns the document as searches saw it at a retained revision, which may be d itself. It
+// returns nil if the document was not searchable then or is being erased. The result expires with
+// d.
 func (d *Document) AsOf(revision int64) *Document {
 	was, _ := d.asOf(revision)
 	return was
@@ -83,7 +84,7 @@ func (d *Document) asOf(revision int64) (*Document, *Input) {
 	if d == nil || d.Live == nil || d.State == StateDeleting {
 		return nil, nil
 	}
-	live, input := d.Live, d.seenInput()
+	live, input := d.Live, d.liveInput()
 	if d.Shown <= revision {
 		return d, input
 	}
@@ -105,7 +106,7 @@ func (d *Document) asOf(revision int64) (*Document, *Input) {
 	return nil, nil
 }
 
-// FormerContent finds a version that was replaced and is kept; else its Live is nil.
+// FormerContent returns a retained previous version. Its Live is nil if there is none.
 func (d *Document) FormerContent(version int64) FormerVersion {
 	for _, v := range d.past().Versions {
 		if v.Live != nil && v.Live.Version == version {
@@ -115,11 +116,11 @@ func (d *Document) FormerContent(version int64) FormerVersion {
 	return FormerVersion{}
 }
 
-func (d *Document) calledLike(o *Document) bool {
+func (d *Document) sameNameAndMetadata(o *Document) bool {
 	return d.Name == o.Name && maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
 }
 
-// pastSources are those that the past needs of the knowledge base's blobs, each once.
+// pastSources returns the distinct knowledge base blobs that previous versions refer to.
 func (d *Document) pastSources() (sources []Source) {
 	if d == nil || d.Past == nil {
 		return nil
@@ -137,7 +138,7 @@ func (d *Document) pastSources() (sources []Source) {
 	return sources
 }
 
-// FormerSources are those that are kept beside the source of the newest version.
+// FormerSources returns the retained sources other than the newest version's.
 func (d *Document) FormerSources() []Source {
 	return slices.DeleteFunc(d.pastSources(), func(s Source) bool { return s.Blob == d.Source.Blob })
 }
@@ -152,8 +153,8 @@ func (d *Document) formerBytes() (n int64) {
 // Stored is how many bytes of the tenant's storage the document takes.
 func (d *Document) Stored() int64 { return d.Source.Stored() + d.formerBytes() }
 
-// bulk lists all that a document and its past refer to; some of it twice.
-func (d *Document) bulk() Garbage {
+// bulkRefs lists the bulk data that a document and its previous versions refer to, possibly with duplicates.
+func (d *Document) bulkRefs() Garbage {
 	all := GarbageBetween(d.Present(), nil)
 	for _, v := range d.past().Versions {
 		if v.Live != nil {
@@ -166,7 +167,7 @@ func (d *Document) bulk() Garbage {
 	return all
 }
 
-// except gives the ids that are not needed, each once.
+// except returns the distinct ids that are not in needed.
 func except(ids, needed []string) (rest []string) {
 	skip := make(map[string]bool, len(needed))
 	for _, id := range needed {

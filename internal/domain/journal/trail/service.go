@@ -11,16 +11,16 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Desk is what a server does with audits: it answers for them, and makes checkpoints
-// at an interval. Safe for concurrent use.
+// Desk is the server's audit log service. It serves queries, exports and verification, and creates
+// checkpoints periodically. It is safe for concurrent use.
 type Desk struct {
 	Store  Store
 	Signer *Signer
 	Logger *slog.Logger
-	// Mine tells whether this node makes the checkpoints of a tenant; nil: of all.
-	// Two nodes that both do make no harm, only work.
+	// Mine reports whether this node creates a tenant's checkpoints; nil means all tenants. If two
+	// nodes both do, they only duplicate work.
 	Mine func(tenant string) bool
-	// Keep is how long accesses and checkpoints are kept; 0: for ever.
+	// Keep is the retention period of access records and checkpoints; 0 means forever.
 	Keep time.Duration
 
 	made, failed, broken atomic.Int64
@@ -28,9 +28,9 @@ type Desk struct {
 
 // Stats are the counters since the start.
 type Stats struct {
-	Made   int64 // rounds in which a tenant's checkpoint was there or was made
-	Failed int64 // the store did not answer
-	Broken int64 // refused: the audit contradicts the last checkpoint
+	Made   int64 // runs that created a checkpoint or found it up to date
+	Failed int64 // store errors
+	Broken int64 // refused because the audit log contradicts the last checkpoint
 }
 
 // Stats reads the counters.
@@ -45,16 +45,16 @@ func (d *Desk) Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.A
 	return d.Store.Accesses(ctx, q)
 }
 
-// Checkpoint gives the last checkpoint; with refresh it makes one first if anything
-// changed. An audit that contradicts its last checkpoint gets no new one.
+// Checkpoint returns the last checkpoint. With refresh it first creates one if anything changed.
+// An audit log that contradicts its last checkpoint gets no new one.
 func (d *Desk) Checkpoint(ctx context.Context, tenant string, refresh bool) (journal.Checkpoint, bool, error) {
 	if refresh {
-		return d.make(ctx, tenant)
+		return d.makeCheckpoint(ctx, tenant)
 	}
 	return Last(ctx, d.Store, tenant)
 }
 
-// Export gives an export line by line.
+// Export streams an export line by line.
 func (d *Desk) Export(ctx context.Context, tenant string, data bool, emit func(line []byte) error) error {
 	return Export(ctx, d.Store, d.Signer.Public(), tenant, data, func(i Item) error {
 		line, err := json.Marshal(i)
@@ -65,7 +65,7 @@ func (d *Desk) Export(ctx context.Context, tenant string, data bool, emit func(l
 	})
 }
 
-// Verify verifies what the store has.
+// Verify verifies the tenant's stored audit log.
 func (d *Desk) Verify(ctx context.Context, tenant string, progress func(items int64) error) (*Report, error) {
 	v := NewVerifier(d.Signer.Public())
 	err := Export(ctx, d.Store, d.Signer.Public(), tenant, true, func(i Item) error {
@@ -84,18 +84,18 @@ func (d *Desk) PublicKeys() (string, error) {
 	return string(text), err
 }
 
-func (d *Desk) make(ctx context.Context, tenant string) (journal.Checkpoint, bool, error) {
+func (d *Desk) makeCheckpoint(ctx context.Context, tenant string) (journal.Checkpoint, bool, error) {
 	c, ok, err := d.maker().Make(ctx, tenant)
 	if err != nil {
-		d.blame(ctx, tenant, err)
+		d.reportFailure(ctx, tenant, err)
 	} else {
 		d.made.Add(1)
 	}
 	return c, ok, err
 }
 
-// blame counts and tells what went wrong.
-func (d *Desk) blame(ctx context.Context, tenant string, err error) {
+// reportFailure counts and logs an error.
+func (d *Desk) reportFailure(ctx context.Context, tenant string, err error) {
 	switch {
 	case errors.Is(err, journal.ErrChain):
 		d.broken.Add(1)
@@ -107,7 +107,7 @@ func (d *Desk) blame(ctx context.Context, tenant string, err error) {
 	}
 }
 
-// Later lists since when later tenants have had the name of one: at most a hundred.
+// Later returns the start times of up to 100 later tenants with the same name.
 func (d *Desk) Later(ctx context.Context, tenant string) ([]time.Time, error) {
 	const most = 100
 	page, err := d.Store.AuditTenants(ctx, journal.LaterAuditScopes(tenant), most)
@@ -144,27 +144,27 @@ func (d *Desk) Run(ctx context.Context, every time.Duration) {
 	}
 }
 
-// Round makes the checkpoints that are due now.
+// Round creates the checkpoints that are due.
 func (d *Desk) Round(ctx context.Context) {
-	d.each(ctx, func(tenant string) { _, _, _ = d.make(ctx, tenant) }) // counted and logged
+	d.eachTenant(ctx, func(tenant string) { _, _, _ = d.makeCheckpoint(ctx, tenant) }) // counted and logged
 }
 
-// Retire retires what is older than it is kept.
+// Retire removes records that are older than the retention period.
 func (d *Desk) Retire(ctx context.Context) {
 	maker, before := d.maker(), time.Now().Add(-d.Keep)
-	d.each(ctx, func(tenant string) {
+	d.eachTenant(ctx, func(tenant string) {
 		for more := true; more && ctx.Err() == nil; {
 			var err error
 			if more, err = maker.Retire(ctx, tenant, before); err != nil {
-				d.blame(ctx, tenant, err)
+				d.reportFailure(ctx, tenant, err)
 				return
 			}
 		}
 	})
 }
 
-// each visits the tenants of this node.
-func (d *Desk) each(ctx context.Context, do func(tenant string)) {
+// eachTenant visits the tenants that this node is responsible for.
+func (d *Desk) eachTenant(ctx context.Context, do func(tenant string)) {
 	visit := func(tenant string) {
 		if name, _ := journal.ParseAuditScope(tenant); d.Mine == nil || d.Mine(name) {
 			do(tenant)
@@ -172,7 +172,7 @@ func (d *Desk) each(ctx context.Context, do func(tenant string)) {
 	}
 	visit("")
 	for after := ""; ctx.Err() == nil; {
-		page, err := d.Store.AuditTenants(ctx, after, pageLength)
+		page, err := d.Store.AuditTenants(ctx, after, pageSize)
 		if err != nil {
 			if ctx.Err() == nil {
 				d.failed.Add(1)
@@ -185,7 +185,7 @@ func (d *Desk) each(ctx context.Context, do func(tenant string)) {
 				visit(tenant)
 			}
 		}
-		if len(page) < pageLength {
+		if len(page) < pageSize {
 			return
 		}
 	}

@@ -21,7 +21,7 @@ func TestRoundedVectorsKeepLengthAndDirection(t *testing.T) {
 		for i := range v {
 			v[i] = float32(random.NormFloat64())
 		}
-		r := rounded(v)
+		r := quantize(v)
 		length, cosine := math.Sqrt(dot(r, r)/dot(v, v)), dot(r, v)/math.Sqrt(dot(r, r)*dot(v, v))
 		if math.Abs(length-1) > 2e-5 || cosine < 0.9999 || slices.Equal(r, v) {
 			t.Fatalf("length %v, cosine %v", length, cosine)
@@ -33,7 +33,7 @@ func TestVectorsThatWouldSufferAreNotRounded(t *testing.T) {
 	with := func(x float64) []float32 { return append(slices.Repeat([]float32{0.01}, 383), float32(x)) }
 	for name, v := range map[string][]float32{"short": with(0.011)[350:], "one large value": with(0.9), "zero": make([]float32, 384),
 		"infinite": with(math.Inf(1)), "no number": with(math.NaN())} {
-		if slices.Compare(rounded(v), v) != 0 {
+		if slices.Compare(quantize(v), v) != 0 {
 			t.Errorf("%s: changed", name)
 		}
 	}

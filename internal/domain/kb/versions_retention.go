@@ -6,52 +6,52 @@ import (
 	"time"
 )
 
-// keeping is how far back a knowledge base knows what searches saw.
-type keeping struct {
-	For      time.Duration `json:"for,omitempty"`     // so long a version is kept after it was replaced
-	Oldest   int64         `json:"oldest,omitempty"`  // revision of which nothing is lost but what was erased
-	Earliest time.Time     `json:"earliest,omitzero"` // no version that is kept ended before; zero: there is none
+// versionRetention tracks how far back point-in-time search reaches.
+type versionRetention struct {
+	For      time.Duration `json:"for,omitempty"`     // retention of a version after it is replaced
+	Oldest   int64         `json:"oldest,omitempty"`  // oldest revision that is complete, apart from erased documents
+	Earliest time.Time     `json:"earliest,omitzero"` // lower bound of the retained versions' end times; zero if there are none
 }
 
-// VersionsExpired gives up the former versions whose time is over when it happens.
+// VersionsExpired drops the previous versions that have expired at the time of the event.
 type VersionsExpired struct{}
 
 // Type names the event; see [Event].
 func (*VersionsExpired) Type() string { return "kb.versions_expired" }
 
 // KeepVersions is how long a version is kept after it was replaced; 0: not at all.
-func (k *KB) KeepVersions() time.Duration { return k.keeping.For }
+func (k *KB) KeepVersions() time.Duration { return k.versions.For }
 
-// OldestRevision is the first that [Document.AsOf] is true of.
-func (k *KB) OldestRevision() int64 { return k.keeping.Oldest }
+// OldestRevision returns the oldest revision for which [Document.AsOf] is accurate.
+func (k *KB) OldestRevision() int64 { return k.versions.Oldest }
 
-// FirstRevision is that of this incarnation's creation.
+// FirstRevision returns the revision that created this incarnation.
 func (k *KB) FirstRevision() int64 { return max(1, k.firstSeq) }
 
-// FormerVersions counts those that are kept.
+// FormerVersions counts the retained previous versions.
 func (k *KB) FormerVersions() int64 { return k.formerVersions }
 
-// FormerBytes is the sum of their sources' sizes.
+// FormerBytes returns the total source size of the retained previous versions.
 func (k *KB) FormerBytes() int64 { return k.formerBytes }
 
 // StoredBytes is what the knowledge base takes of its tenant's storage.
 func (k *KB) StoredBytes() int64 { return k.bytes + k.formerBytes }
 
-// CheckRevision fails unless it is known what searches saw at a revision, up to newest.
+// CheckRevision fails unless the revision is retained and not later than newest.
 func (k *KB) CheckRevision(revision, newest int64) error {
 	if revision > newest {
 		return Errorf(CodeFailedPrecondition, ReasonRevisionNotReached, "revision %d does not exist yet; the knowledge base is at revision %d", revision, newest).
 			With("revision", fmt.Sprint(newest))
 	}
-	if revision >= k.keeping.Oldest {
+	if revision >= k.versions.Oldest {
 		return nil
 	}
 	hint := ""
-	if k.keeping.For == 0 {
+	if k.versions.For == 0 {
 		hint = "; set keep_versions to retain previous versions from now on"
 	}
-	return Errorf(CodeFailedPrecondition, ReasonRevisionNotKept, "revision %d is no longer retained; the oldest available revision is %d%s", revision, k.keeping.Oldest, hint).
-		With("oldest_revision", fmt.Sprint(k.keeping.Oldest))
+	return Errorf(CodeFailedPrecondition, ReasonRevisionNotKept, "revision %d is no longer retained; the oldest available revision is %d%s", revision, k.versions.Oldest, hint).
+		With("oldest_revision", fmt.Sprint(k.versions.Oldest))
 }
 
 func checkKeepVersions(keep time.Duration) error {
@@ -61,10 +61,10 @@ func checkKeepVersions(keep time.Duration) error {
 	return nil
 }
 
-// remember notes in d, which is about to replace old, what searches see no more.
-func (k *KB) remember(old, d *Document, seq int64, at time.Time) {
+// retainPrevious records in d, which is about to replace old, the state that stops being searchable.
+func (k *KB) retainPrevious(old, d *Document, seq int64, at time.Time) {
 	if d.Live == nil {
-		d.Shown, d.Past = 0, nil // a first version that never got whole is part of no revision
+		d.Shown, d.Past = 0, nil // a first version that never completed belongs to no revision
 		return
 	}
 	if old.Live == nil || !old.Live.Embedded && old.Live.Attempt != d.Live.Attempt {
@@ -72,50 +72,50 @@ func (k *KB) remember(old, d *Document, seq int64, at time.Time) {
 		return
 	}
 	versions := old.past().Versions
-	if replaced := old.Live.Attempt != d.Live.Attempt; replaced || !d.calledLike(old) {
+	if replaced := old.Live.Attempt != d.Live.Attempt; replaced || !d.sameNameAndMetadata(old) {
 		v := FormerVersion{Shown: old.Shown, Ended: at, Name: old.Name, Metadata: old.Metadata, Types: old.Types}
 		if replaced {
-			v.Live, v.Input = old.Live, old.seenInput()
+			v.Live, v.Input = old.Live, old.liveInput()
 		}
 		d.Shown, versions = seq, append(slices.Clip(versions), v)
 	}
-	if k.keeping.For == 0 {
+	if k.versions.For == 0 {
 		k.keepLast(d, versions, 0, nil)
 		return
 	}
 	var seen *Input
 	if d.Live.Version != d.Version {
-		seen = old.seenInput()
+		seen = old.liveInput()
 	}
 	k.keepLast(d, versions, MaxFormerVersions, seen)
 }
 
-// keepLast gives d the last n of its former versions. Revisions that showed the others are lost.
+// keepLast gives d the last n previous versions. Revisions that depend on the others become unavailable.
 func (k *KB) keepLast(d *Document, versions []FormerVersion, n int, seen *Input) {
 	switch {
 	case len(versions) <= n:
 	case n == 0:
-		versions, k.keeping.Oldest = nil, max(k.keeping.Oldest, d.Shown)
+		versions, k.versions.Oldest = nil, max(k.versions.Oldest, d.Shown)
 	default:
 		versions = slices.Clone(versions[len(versions)-n:])
-		k.keeping.Oldest = max(k.keeping.Oldest, versions[0].Shown)
+		k.versions.Oldest = max(k.versions.Oldest, versions[0].Shown)
 	}
-	if len(versions) > 0 && (k.keeping.Earliest.IsZero() || versions[0].Ended.Before(k.keeping.Earliest)) {
-		k.keeping.Earliest = versions[0].Ended
+	if len(versions) > 0 && (k.versions.Earliest.IsZero() || versions[0].Ended.Before(k.versions.Earliest)) {
+		k.versions.Earliest = versions[0].Ended
 	}
 	d.setPast(versions, seen)
 }
 
-// VersionsDue is when former versions are given up next; the zero time: never. That takes a
-// look at all documents, so it waits a little for more to be over.
+// VersionsDue returns when previous versions are next expired; zero means never. Expiry scans all
+// documents, so it is delayed slightly to batch more versions.
 func (k *KB) VersionsDue() time.Time {
-	if k.keeping.Earliest.IsZero() {
+	if k.versions.Earliest.IsZero() {
 		return time.Time{}
 	}
-	return k.keeping.Earliest.Add(k.keeping.For + min(k.keeping.For/10, time.Hour))
+	return k.versions.Earliest.Add(k.versions.For + min(k.versions.For/10, time.Hour))
 }
 
-// ExpireVersions decides the end of former versions when that is due.
+// ExpireVersions decides the expiry of previous versions if it is due.
 func (k *KB) ExpireVersions(now time.Time) []Event {
 	if due := k.VersionsDue(); k.phase != PhaseActive || due.IsZero() || due.After(now) {
 		return nil
@@ -124,16 +124,16 @@ func (k *KB) ExpireVersions(now time.Time) []Event {
 }
 
 func (k *KB) applyVersionsExpired(at time.Time) {
-	k.keeping.Earliest = time.Time{}
-	k.each(func(d *Document) *Document {
+	k.versions.Earliest = time.Time{}
+	k.replaceAll(func(d *Document) *Document {
 		if d.Past == nil {
 			return d
 		}
 		stay, seen := d.Past.Versions, d.Past.Seen
-		if k.keeping.For == 0 {
+		if k.versions.For == 0 {
 			stay, seen = nil, nil
 		}
-		for len(stay) > 0 && !stay[0].Ended.Add(k.keeping.For).After(at) {
+		for len(stay) > 0 && !stay[0].Ended.Add(k.versions.For).After(at) {
 			stay = stay[1:]
 		}
 		c := d.clone()
@@ -147,11 +147,11 @@ func (k *KB) applyVersionsExpired(at time.Time) {
 
 // keepsSource reports whether the source of d's newest version stays when the next one comes.
 func (k *KB) keepsSource(d *Document) bool {
-	return k.keeping.For > 0 && (d.Live != nil && d.Live.Embedded && d.Live.Version == d.Version ||
+	return k.versions.For > 0 && (d.Live != nil && d.Live.Embedded && d.Live.Version == d.Version ||
 		slices.ContainsFunc(d.pastSources(), func(s Source) bool { return s.Blob == d.Source.Blob }))
 }
 
-// SearchableGeneration finds one that does not serve and has all documents.
+// SearchableGeneration returns a non-serving generation, provided that it is complete.
 func (k *KB) SearchableGeneration(id int64) (Generation, error) {
 	if former := k.generations.Former; former != nil && former.ID == id {
 		return *former, nil

@@ -2,8 +2,8 @@ package kb
 
 import "slices"
 
-// RestoreOutcome is what a restore does about a document. The numbers equal those of
-// granary.v1.RestoreOutcome; of erased documents the state knows nothing.
+// RestoreOutcome is the effect of a restore on one document. Values match
+// granary.v1.RestoreOutcome. The state has no record of erased documents.
 type RestoreOutcome uint8
 
 // The outcomes.
@@ -14,21 +14,20 @@ const (
 	RestoreNotKept RestoreOutcome = 5
 )
 
-// MaxRestoredListed is how many documents the answer to a restore names.
+// MaxRestoredListed limits the documents listed in a restore response.
 const MaxRestoredListed = 1000
 
-// Restored is a document that is not as it was.
+// Restored describes a document that differs from the target revision.
 type Restored struct {
 	ID, Name      string
 	Outcome       RestoreOutcome
-	FormerVersion int64 // that searches saw
-	Version       int64 // that has its content from now on
+	FormerVersion int64 // the version that was searchable at that revision
+	Version       int64 // the version that now has its content
 }
 
-// RestoreTo decides that the documents with these ids, or all, become what they were at a
-// revision. It takes no storage: the sources are there, and count already. Asked again, it
-// decides nothing more.
-func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events []Event, told []Restored, err error) {
+// RestoreTo decides to restore the given documents, or all, to a revision. It needs no additional
+// storage, because the retained sources already count. It is idempotent.
+func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events []Event, restored []Restored, err error) {
 	if err := k.Exists(); err != nil {
 		return nil, nil, err
 	}
@@ -44,16 +43,16 @@ func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events [
 		case d.State == StateDeleting:
 		case was != nil:
 			if more, r := d.restore(was, input); len(more) > 0 || r.Outcome == RestoreNotKept {
-				events, told = append(events, more...), append(told, r)
+				events, restored = append(events, more...), append(restored, r)
 			}
 		case d.CreatedSeq > revision && deleteNewer:
 			events = append(events, &DocumentDeleteRequested{ID: d.ID})
-			told = append(told, Restored{ID: d.ID, Name: d.Name, Outcome: RestoreDeleted})
+			restored = append(restored, Restored{ID: d.ID, Name: d.Name, Outcome: RestoreDeleted})
 		case d.CreatedSeq > revision || d.Live != nil:
-			told = append(told, Restored{ID: d.ID, Name: d.Name, Outcome: RestoreNewer})
+			restored = append(restored, Restored{ID: d.ID, Name: d.Name, Outcome: RestoreNewer})
 		}
 	}
-	return events, told, nil
+	return events, restored, nil
 }
 
 func (k *KB) toRestore(ids []string) (docs []*Document, err error) {
@@ -72,16 +71,16 @@ func (k *KB) toRestore(ids []string) (docs []*Document, err error) {
 	return docs, nil
 }
 
-// restore decides what makes d what it was. Origin and expiry stay: the one says which document
-// it is, and a former end of its time might erase it at once.
+// restore decides the events that return d to was. Origin and expiry are not restored: the origin
+// identifies the document, and an old expiry could erase it immediately.
 func (d *Document) restore(was *Document, input *Input) (events []Event, r Restored) {
 	r = Restored{ID: d.ID, Name: was.Name, Outcome: RestoreDone, FormerVersion: was.Live.Version, Version: d.Version}
-	if !d.comesTo(was, input) {
+	if !d.matchesContent(was, input) {
 		if d.State.Pending() {
 			events = append(events, &DocumentCancelled{ID: d.ID, Version: d.Version})
 		}
 		switch {
-		case input != nil && input.Source.File == d.Source.File: // else the deletion of a file would miss its document
+		case input != nil && input.Source.File == d.Source.File: // otherwise deleting a file would miss its document
 			r.Version++
 			return append(events, &DocumentAdded{ID: d.ID, Version: r.Version, Name: was.Name, MediaType: input.MediaType, Metadata: was.Metadata,
 				Types: was.Types, Source: input.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: input.Chunking, ExpireAt: d.ExpireAt}), r
@@ -89,9 +88,9 @@ func (d *Document) restore(was *Document, input *Input) (events []Event, r Resto
 			r.Outcome, r.Version = RestoreNotKept, 0
 			return nil, r
 		}
-		r.Version = d.Live.Version // searches see it still
+		r.Version = d.Live.Version // still searchable
 	}
-	if !d.calledLike(was) {
+	if !d.sameNameAndMetadata(was) {
 		is := d.description()
 		is.Name, is.Metadata, is.Types = was.Name, was.Metadata, was.Types
 		events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
@@ -99,8 +98,8 @@ func (d *Document) restore(was *Document, input *Input) (events []Event, r Resto
 	return events, r
 }
 
-// comesTo reports whether d has the content that it had, or will when it is processed.
-func (d *Document) comesTo(was *Document, input *Input) bool {
+// matchesContent reports whether d has the content of was, or will have it once processed.
+func (d *Document) matchesContent(was *Document, input *Input) bool {
 	if d.State == StateFailed || d.State == StateCancelled {
 		return was.Live == d.Live && (input == nil || input.Source.Blob == d.Source.Blob)
 	}

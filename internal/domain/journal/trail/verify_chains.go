@@ -7,9 +7,9 @@ import (
 )
 
 func (v *Verifier) journal(j Journal) {
-	w := &walk{row: j, chain: journalChain(journal.Identity{Kind: j.Kind, ID: j.ID})}
+	w := &chainCursor{row: j, chain: journalChain(journal.Identity{Kind: j.Kind, ID: j.ID})}
 	w.at = journal.Chain{Seq: j.Erased, Hash: j.Anchor}
-	v.open(w)
+	v.openChain(w)
 	v.report.Journals++
 	v.report.Uncovered += j.Head
 	if _, since := journal.ParseAuditScope(v.report.Tenant); j.Erased > 0 && (since.IsZero() || j.Erased > j.Former) {
@@ -18,7 +18,7 @@ func (v *Verifier) journal(j Journal) {
 	if j.Erased > 0 {
 		v.compare(j.Erased, j.Anchor)
 	}
-	if folded := v.folds[w.chain]; j.Erased < folded.Erased {
+	if folded := v.heads[w.chain]; j.Erased < folded.Erased {
 		v.problem(w.chain, j.Erased, "a checkpoint records it as erased up to %d", folded.Erased)
 	}
 }
@@ -31,14 +31,14 @@ func (v *Verifier) event(e *Event) {
 	}
 	v.report.Events++
 	if e.Seq != w.at.Seq+1 {
-		v.gap(w, e.Seq)
+		v.reportGap(w, e.Seq)
 	}
 	tenant, _ := journal.ParseAuditScope(v.report.Tenant)
 	id := journal.Identity{Kind: w.row.Kind, Tenant: tenant, ID: w.row.ID}
 	switch {
 	case len(e.Hash) == 0:
 		v.problem(w.chain, e.Seq, "the event has no hash")
-	case w.broken: // what it follows cannot be known
+	case w.broken: // the previous hash is unknown
 	case !bytes.Equal(e.link(w.at.Hash, id), e.Hash):
 		v.problem(w.chain, e.Seq, "hash mismatch: this event or an earlier one was modified")
 	}
@@ -51,8 +51,8 @@ func (v *Verifier) event(e *Event) {
 	}
 }
 
-// gap is where records are missing, or come twice.
-func (v *Verifier) gap(w *walk, seq int64) {
+// reportGap reports missing or duplicate records.
+func (v *Verifier) reportGap(w *chainCursor, seq int64) {
 	switch {
 	case seq <= w.at.Seq:
 		v.problem(w.chain, seq, "comes after %d", w.at.Seq)
@@ -64,7 +64,7 @@ func (v *Verifier) gap(w *walk, seq int64) {
 	w.broken = true
 }
 
-// step goes on to a record, whatever was wrong with it.
+// step advances to a record, even if it failed verification.
 func (v *Verifier) step(seq int64, hash []byte) {
 	v.cur.at, v.cur.broken = journal.Chain{Seq: seq, Hash: hash}, false
 	v.compare(seq, hash)
@@ -77,7 +77,7 @@ func (v *Verifier) journalEnd(end Journal) {
 		return
 	}
 	v.cur = nil
-	if end.Erased > w.row.Erased { // it was erased while it was read
+	if end.Erased > w.row.Erased { // erased during the export
 		v.report.Erased = append(v.report.Erased, Erasure{Chain: w.chain, Seq: end.Erased})
 		return
 	}
@@ -87,33 +87,33 @@ func (v *Verifier) journalEnd(end Journal) {
 	case w.at.Seq < w.row.Head:
 		v.problem(w.chain, w.at.Seq+1, "the tail is missing: the owner row is at %d", w.row.Head)
 	}
-	v.tail(w)
+	v.checkTail(w)
 	if w.row.Snapshot > w.at.Seq {
 		v.problem(w.chain, w.row.Snapshot, "the snapshot is ahead of the journal")
 	}
 }
 
-// tail tells what checkpoints have beyond the end of a chain.
-func (v *Verifier) tail(w *walk) {
-	if folded := v.folds[w.chain]; folded.Seq > w.at.Seq {
-		v.problem(w.chain, w.at.Seq+1, "the tail is missing: checkpoint %d is at %d", v.marks[w.chain][folded.Seq].checkpoint, folded.Seq)
+// checkTail reports a chain that ends before its checkpointed head.
+func (v *Verifier) checkTail(w *chainCursor) {
+	if folded := v.heads[w.chain]; folded.Seq > w.at.Seq {
+		v.problem(w.chain, w.at.Seq+1, "the tail is missing: checkpoint %d is at %d", v.attested[w.chain][folded.Seq].checkpoint, folded.Seq)
 	}
 }
 
-// retired is where a stream begins: behind what a checkpoint says is retired.
-func (v *Verifier) retired(chain string) journal.Chain {
-	at := journal.Chain{Seq: v.folds[chain].Erased, Hash: v.folds[chain].Anchor}
-	if over := v.over[chain]; over.Seq > at.Seq {
+// streamStart returns the position after the records that a checkpoint marks as retired.
+func (v *Verifier) streamStart(chain string) journal.Chain {
+	at := journal.Chain{Seq: v.heads[chain].Erased, Hash: v.heads[chain].Anchor}
+	if over := v.endedStreams[chain]; over.Seq > at.Seq {
 		at = journal.Chain{Seq: over.Seq, Hash: over.Hash}
 	}
 	return at
 }
 
 func (v *Verifier) stream(s Stream) {
-	w := &walk{stream: s, chain: streamChain(s.Stream)}
-	w.at = v.retired(w.chain)
+	w := &chainCursor{stream: s, chain: streamChain(s.Stream)}
+	w.at = v.streamStart(w.chain)
 	w.from = w.at.Seq
-	v.open(w)
+	v.openChain(w)
 	v.report.Streams++
 	v.report.Retired += w.from
 	v.report.Uncovered += max(0, s.Seq-w.from)
@@ -132,11 +132,11 @@ func (v *Verifier) access(a *Access) {
 		return
 	}
 	if a.Seq <= w.from {
-		return // it is retired, and goes soon
+		return // retired and about to be deleted
 	}
 	v.report.Accesses++
 	if a.Seq != w.at.Seq+1 {
-		v.gap(w, a.Seq)
+		v.reportGap(w, a.Seq)
 	}
 	if !w.broken && !bytes.Equal(a.link(w.at.Hash, v.report.Tenant, w.stream.Stream), a.Hash) {
 		v.problem(w.chain, a.Seq, "hash mismatch: this record or an earlier one was modified")

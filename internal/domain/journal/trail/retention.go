@@ -11,35 +11,35 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// How records come to their end. A signed checkpoint first says up to where each stream
-// is retired and with which hash it goes on, and from which checkpoint on checkpoints
-// are kept. An hour later, when exports that did not know of it are over, the rows go, in
-// bounded steps. Each step may be done twice, by several nodes too: what is removed is
-// only what a signed checkpoint says.
+// Retention works in two steps. First, a signed checkpoint records up to where each stream is
+// retired, the hash from which it continues, and the first retained checkpoint. An hour later,
+// when exports that predate it have finished, the rows are deleted in bounded batches. Every step
+// is idempotent and safe on several nodes, because only rows covered by a signed checkpoint are
+// deleted.
 //
-// Nothing is retired that does not follow from what is retired before it up to what the
-// last checkpoint has: a trail that was changed stays as it is.
+// Records are retired only if their chain verifies from the previously retired position up to the
+// last checkpoint, so a tampered audit log is left untouched.
 
 const (
 	retireGrace = time.Hour
-	retireRows  = 2000 // of one removal
-	retirePages = 40   // of records of one stream, and of checkpoints, that are looked at for one checkpoint
+	retireRows  = 2000 // per delete statement
+	retirePages = 40   // pages of one stream's records, or of checkpoints, scanned per checkpoint
 )
 
-// retirement is what a checkpoint is to say of what is retired.
+// retirement is the retention progress that the next checkpoint records.
 type retirement struct {
-	to   heads // per stream, how far, and the hash there
+	to   heads // per stream, the last retired position and its hash
 	ends map[string]bool
 	base int64
 }
 
-// carry tells a stream's head from where it goes on.
-func (r retirement) carry(h *Head, was, over Head) {
+// setAnchor sets the position from which a stream's chain continues.
+func (r retirement) setAnchor(h *Head, was, over Head) {
 	if !strings.HasPrefix(h.Chain, accessesPrefix) {
 		return
 	}
 	h.Erased, h.Anchor = was.Erased, was.Anchor
-	if over.Seq > h.Erased { // it had ended, and goes on
+	if over.Seq > h.Erased { // the stream had ended and has new records
 		h.Erased, h.Anchor = over.Seq, over.Hash
 	}
 	if to, there := r.to[h.Chain]; there && to.Seq > h.Erased {
@@ -47,21 +47,21 @@ func (r retirement) carry(h *Head, was, over Head) {
 	}
 }
 
-// Retire retires what is older than a moment. more tells that there is more to do at
-// once. It does not retire what does not verify: journal.ErrChain.
+// Retire retires records older than before. more reports whether it should be called again
+// immediately. Records that fail verification are kept, and journal.ErrChain is returned.
 func (m *Maker) Retire(ctx context.Context, tenant string, before time.Time) (more bool, err error) {
-	last, s, err := m.folded(ctx, tenant)
+	last, s, err := m.loadState(ctx, tenant)
 	if err != nil || last.Number == 0 {
 		return false, err
 	}
-	settled, err := m.settled(ctx, tenant, s.fullAt, last.Number)
+	settled, err := m.settledState(ctx, tenant, s.fullAt, last.Number)
 	if err != nil {
 		return false, err
 	}
-	if err := m.remove(ctx, tenant, settled); err != nil {
+	if err := m.deleteRetired(ctx, tenant, settled); err != nil {
 		return false, err
 	}
-	r, more, err := m.due(ctx, tenant, s, before)
+	r, more, err := m.findExpired(ctx, tenant, s, before)
 	if err != nil || len(r.to)+len(r.ends) == 0 && r.base <= s.base {
 		return false, err
 	}
@@ -70,17 +70,18 @@ func (m *Maker) Retire(ctx context.Context, tenant string, before time.Time) (mo
 		return false, err
 	}
 	err = m.Store.PutCheckpoint(ctx, c)
-	if errors.Is(err, journal.ErrCheckpoint) { // another was faster: the next round goes on
+	if errors.Is(err, journal.ErrCheckpoint) { // another node won; the next run continues
 		return false, nil
 	}
 	return more, err
 }
 
-// settled is what checkpoints say that every export under way knows of.
-func (m *Maker) settled(ctx context.Context, tenant string, from, to int64) (state, error) {
+// settledState returns the state of the checkpoints that are old enough for every running export
+// to know them.
+func (m *Maker) settledState(ctx context.Context, tenant string, from, to int64) (state, error) {
 	s, until := state{heads: heads{}, ended: heads{}}, m.now().Add(-retireGrace)
 	for after := from - 1; after < to; {
-		page, err := m.Store.Checkpoints(ctx, tenant, after, pageLength)
+		page, err := m.Store.Checkpoints(ctx, tenant, after, pageSize)
 		if err != nil || len(page) == 0 {
 			return s, err
 		}
@@ -89,15 +90,15 @@ func (m *Maker) settled(ctx context.Context, tenant string, from, to int64) (sta
 			if err != nil || b.Time.After(until) {
 				return s, err
 			}
-			s.take(b)
+			s.apply(b)
 			after = c.Number
 		}
 	}
 	return s, nil
 }
 
-// remove removes rows.
-func (m *Maker) remove(ctx context.Context, tenant string, s state) error {
+// deleteRetired deletes the rows that s marks as retired.
+func (m *Maker) deleteRetired(ctx context.Context, tenant string, s state) error {
 	for _, chain := range sortedKeys(s.heads) {
 		if h := s.heads[chain]; h.Erased > 0 && strings.HasPrefix(chain, accessesPrefix) {
 			if err := m.removeRecords(ctx, tenant, strings.TrimPrefix(chain, accessesPrefix), h.Erased); err != nil {
@@ -140,15 +141,15 @@ func repeat(ctx context.Context, step func() (left bool, err error)) error {
 	}
 }
 
-// due looks what is older than before. more: it did not look to the end.
-func (m *Maker) due(ctx context.Context, tenant string, s state, before time.Time) (r retirement, more bool, err error) {
+// findExpired finds the records older than before. more reports that the scan stopped early.
+func (m *Maker) findExpired(ctx context.Context, tenant string, s state, before time.Time) (r retirement, more bool, err error) {
 	r = retirement{to: heads{}, ends: map[string]bool{}, base: s.base}
 	err = eachStream(ctx, m.Store, tenant, func(stored journal.StreamHead) error {
 		h, there := s.heads[streamChain(stored.Stream)]
 		if !there {
 			return nil
 		}
-		to, left, err := m.dueOf(ctx, tenant, stored.Stream, h, before)
+		to, left, err := m.findExpiredRecords(ctx, tenant, stored.Stream, h, before)
 		if err != nil {
 			return err
 		}
@@ -164,18 +165,18 @@ func (m *Maker) due(ctx context.Context, tenant string, s state, before time.Tim
 	if err != nil {
 		return r, false, err
 	}
-	base, left, err := m.dueCheckpoints(ctx, tenant, s.base, before)
+	base, left, err := m.findExpiredCheckpoints(ctx, tenant, s.base, before)
 	r.base = max(base, r.base)
 	return r, more || left, err
 }
 
-// dueOf follows a stream from what is retired to the first record that is not old, and
-// no further than a checkpoint has it.
-func (m *Maker) dueOf(ctx context.Context, tenant, stream string, h Head, before time.Time) (to Head, left bool, err error) {
+// findExpiredRecords verifies a stream from its retired position to the first unexpired record,
+// but not beyond the checkpointed head h.
+func (m *Maker) findExpiredRecords(ctx context.Context, tenant, stream string, h Head, before time.Time) (to Head, left bool, err error) {
 	chain := journal.Chain{Seq: h.Erased, Hash: h.Anchor}
 	end := func() Head { return Head{Chain: h.Chain, Seq: chain.Seq, Hash: chain.Hash} }
 	for range retirePages {
-		page, err := m.Store.StreamAccesses(ctx, tenant, stream, chain.Seq, pageLength)
+		page, err := m.Store.StreamAccesses(ctx, tenant, stream, chain.Seq, pageSize)
 		if err != nil {
 			return to, false, err
 		}
@@ -190,18 +191,18 @@ func (m *Maker) dueOf(ctx context.Context, tenant, stream string, h Head, before
 				return to, false, fmt.Errorf("%w: %s of tenant %s does not match the last checkpoint", journal.ErrChain, h.Chain, tenant)
 			}
 		}
-		if len(page) < pageLength {
+		if len(page) < pageSize {
 			return end(), false, nil
 		}
 	}
 	return end(), true, nil
 }
 
-// dueCheckpoints gives the last full checkpoint that is old, if all up to it are there.
-func (m *Maker) dueCheckpoints(ctx context.Context, tenant string, base int64, before time.Time) (full int64, left bool, err error) {
+// findExpiredCheckpoints returns the last expired full checkpoint, provided that none before it is missing.
+func (m *Maker) findExpiredCheckpoints(ctx context.Context, tenant string, base int64, before time.Time) (full int64, left bool, err error) {
 	after, prev := max(base-1, 0), []byte(nil)
 	for range retirePages {
-		page, err := m.Store.Checkpoints(ctx, tenant, after, pageLength)
+		page, err := m.Store.Checkpoints(ctx, tenant, after, pageSize)
 		if err != nil {
 			return 0, false, err
 		}
@@ -217,7 +218,7 @@ func (m *Maker) dueCheckpoints(ctx context.Context, tenant string, base int64, b
 			}
 			full, after, prev = b.FullAt, c.Number, hashOf(c)
 		}
-		if len(page) < pageLength {
+		if len(page) < pageSize {
 			return full, false, nil
 		}
 	}

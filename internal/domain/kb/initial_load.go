@@ -1,0 +1,63 @@
+package kb
+
+import "time"
+
+// Filling records how long a new knowledge base took to become usable. It does not change once complete.
+type Filling struct {
+	Began time.Time `json:"began,omitzero"` // when the first document was accepted
+	// Ended is the first time at which a document was ready and none was pending.
+	Ended time.Time `json:"ended,omitzero"`
+}
+
+// Over reports whether the initial load is complete.
+func (f Filling) Over() bool { return !f.Ended.IsZero() }
+
+// Filling returns the timing of the initial load.
+func (k *KB) Filling() Filling { return k.initialLoad }
+
+// trackInitialLoad updates the initial load after each event.
+func (k *KB) trackInitialLoad(at time.Time) {
+	f := &k.initialLoad
+	if f.Over() || k.phase != PhaseActive || len(k.docs) == 0 {
+		return
+	}
+	if f.Began.IsZero() {
+		f.Began = at
+	}
+	if k.importing == "" && k.counts[StateReady] > 0 && k.Pending() == 0 {
+		f.Ended = at
+	}
+}
+
+// assumeInitialLoadDone handles snapshots of the first release, which did not track the initial
+// load. Its start is unknown, so it counts as complete.
+func (k *KB) assumeInitialLoadDone() {
+	if k.initialLoad.Began.IsZero() && len(k.docs) > 0 {
+		k.initialLoad = Filling{Began: k.created, Ended: k.created}
+	}
+}
+
+// Queue counts the pending documents by what they are waiting for.
+type Queue struct {
+	Waiting int64 // queued
+	Running int64
+	Again   int64 // waiting for a retry
+}
+
+// Queue counts the pending documents.
+func (k *KB) Queue() Queue {
+	if k.phase != PhaseActive {
+		return Queue{} // nothing is processed any more
+	}
+	q := Queue{Again: int64(k.retrying)}
+	q.Waiting = int64(k.counts[StateQueued]) - q.Again
+	for s := StateFetching; s <= StateIndexing; s++ {
+		q.Running += int64(k.counts[s])
+	}
+	return q
+}
+
+// awaitsRetry reports whether a document failed and has a retry scheduled.
+func (d *Document) awaitsRetry() bool {
+	return d != nil && d.State == StateQueued && !d.RetryAt.IsZero()
+}
