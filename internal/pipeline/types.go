@@ -1,8 +1,7 @@
-// Package pipeline holds the vocabulary that the processing steps share:
-// source validation → fetch → parse → chunk → embed. Each step is a plain
-// function (ctx, in) → out in a package of its own below this one; none knows
-// of actors, stores or transport. The supervised child that runs them lives in
-// package actors.
+// Package pipeline defines the types shared by the ingestion steps: source validation → fetch →
+// parse → chunk → embed. Each step is a plain function (ctx, in) → out in its own subpackage, with
+// no knowledge of actors, stores or transports. The supervised actor that runs them is under
+// actors/.
 package pipeline
 
 import (
@@ -10,7 +9,7 @@ import (
 	"fmt"
 )
 
-// BlockKind tells what a [Block] is, so that the chunker can keep structure.
+// BlockKind is the type of a [Block], which lets the chunker preserve structure.
 type BlockKind uint8
 
 // The kinds of block a parser emits.
@@ -32,33 +31,31 @@ type Block struct {
 	End   int // byte offset into Parsed.Text, exclusive
 	Page  int // 1-based page, slide or sheet; 0 when the format has none
 
-	// Header is where the lines that name the columns of a table end, a byte
-	// offset into Parsed.Text. It is 0 when there are none: the parsers of all
-	// formats but Markdown name the columns in each row.
+	// Header is the byte offset into Parsed.Text at which a table's header lines end, or 0 if it
+	// has none. Parsers of all formats but Markdown name the columns in each row instead.
 	Header int
 }
 
-// Parsed is what a parser makes of a source.
+// Parsed is a parser's output.
 type Parsed struct {
 	MediaType string            // the type that was parsed, e.g. "application/pdf"
 	Charset   string            // charset the source was decoded from; "" for binary formats
-	Language  string            // ISO 639-1 code, "" when it could not be told
+	Language  string            // ISO 639-1 code; "" if unknown
 	Title     string            // best title found, "" when none
 	Text      string            // extracted text, valid UTF-8, NFC not forced; offsets point into it
 	Blocks    []Block           // structure over Text
 	Pages     int               // number of pages, slides or sheets; 0 when the format has none
-	Metadata  map[string]string // what the file says of itself (author, created …)
+	Metadata  map[string]string // the file's own metadata (author, created …)
 	Warnings  []string          // what was skipped and why
 }
 
-// Chunk is one piece of a parsed document, ready to be embedded and indexed.
-// Text ends with Parsed.Text[Start:End]; what stands before that is repeated
-// from the head of a table whose rows the chunk goes on with, and is empty for
-// all else. Consecutive chunks may overlap by whole sentences, and what lies
-// between two chunks is white space only.
+// Chunk is one piece of a parsed document, ready to be embedded and indexed. Text ends with
+// Parsed.Text[Start:End]. Anything before that is the repeated header of a table that the chunk
+// continues. Consecutive chunks may overlap by whole sentences, and only white space lies between
+// them.
 type Chunk struct {
 	Ordinal  int      // 0-based position in the document
-	Text     string   // what a table's head repeats, and Parsed.Text[Start:End]
+	Text     string   // a repeated table header, if any, and Parsed.Text[Start:End]
 	Start    int      // byte offset into Parsed.Text, inclusive
 	End      int      // byte offset into Parsed.Text, exclusive
 	Page     int      // the page that it lies on, 0 when the format has none
@@ -73,8 +70,8 @@ type Space uint8
 // The built-in spaces. Remote models use SpaceModel.
 const (
 	SpaceModel  Space = 0 // the configured model (built-in: Universal Sentence Encoder Multilingual)
-	SpaceNGrams Space = 1 // hashed character n-grams, for what the model does not speak
-	SpaceSecond Space = 2 // a stronger model, by which the best candidates are scored anew
+	SpaceNGrams Space = 1 // hashed character n-grams, for languages that the model does not support
+	SpaceSecond Space = 2 // the rescoring model, applied to the top candidates
 )
 
 // Embedding is what an embedder makes of one chunk: one unit-length vector per
@@ -95,7 +92,7 @@ type QueryVector struct {
 type Error struct {
 	Stage     string // "fetch", "parse", "chunk", "embed", "index"
 	Reason    string // e.g. "ENCRYPTED_PDF", "ARCHIVE_TOO_LARGE", "ADDRESS_NOT_ALLOWED"
-	Message   string // for people; never a secret or a driver's text
+	Message   string // user-facing; never a secret or a driver's message
 	Retryable bool   // the same input may succeed later
 	Err       error  // cause, for logs only
 }
@@ -108,7 +105,7 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s: %s: %s", e.Stage, e.Reason, e.Message)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
 // ReasonOf returns the stable reason of err, or "INTERNAL".
@@ -119,7 +116,7 @@ func ReasonOf(err error) string {
 	return "INTERNAL"
 }
 
-// FailureOf is [ReasonOf] for who hears of successes, too: "" is one.
+// FailureOf is like [ReasonOf], but returns "" for a nil error.
 func FailureOf(err error) string {
 	if err == nil {
 		return ""

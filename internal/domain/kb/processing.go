@@ -43,7 +43,7 @@ type RetryPolicy struct {
 	Max      time.Duration // longest wait
 }
 
-// DefaultRetry returns up after about 20 minutes of waiting: 5 s, 10 s … 5 min.
+// DefaultRetry returns a policy that gives up after about 20 minutes of backoff: 5 s, 10 s … 5 min.
 func DefaultRetry() RetryPolicy {
 	return RetryPolicy{Attempts: 10, Initial: 5 * time.Second, Max: 5 * time.Minute}
 }

@@ -12,19 +12,19 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// Provider is a kind of service. All speak the protocol of OpenAI's chat completions.
+// Provider is a type of LLM service. All use OpenAI's chat completions protocol.
 type Provider string
 
 // The providers.
 const (
-	OpenAI Provider = "openai" // and everything that is compatible with it
+	OpenAI Provider = "openai" // and any compatible service
 	Ollama Provider = "ollama"
 )
 
-// Providers are all kinds, as people name them.
+// Providers lists the providers by their configuration names.
 func Providers() []Provider { return []Provider{OpenAI, Ollama} }
 
-var addresses = map[Provider]string{
+var defaultURLs = map[Provider]string{
 	OpenAI: "https://api.openai.com/v1",
 	Ollama: "http://localhost:11434/v1",
 }
@@ -38,34 +38,33 @@ const (
 )
 
 const (
-	mostTokens  = 1 << 17
-	leastPrompt = 2 << 10
-	mostPrompt  = 4 << 20
+	maxTokensLimit = 1 << 17
+	minPromptLimit = 2 << 10
+	maxPromptLimit = 4 << 20
 )
 
-// Operation is what breakers call the model's use.
+// Operation is the circuit breaker's name for LLM calls.
 const Operation = "answers"
 
 // Config describes a language model.
 type Config struct {
 	Provider  Provider
-	BaseURL   string // up to and without "/chat/completions"; "": where the provider is by default
-	Model     string // its name there
+	BaseURL   string // without "/chat/completions"; "" uses the provider's default
+	Model     string // the provider's model name
 	APIKey    service.Secret
-	Timeout   time.Duration // longest time for an answer
-	Silence   time.Duration // longest pause of the model, also before its first word
-	MaxTokens int           // longest answer
-	MaxPrompt int           // most bytes of passages and conversation that it reads
-	Breakers  *breaker.Set  // nil: it is always asked
+	Timeout   time.Duration // total time limit of an answer
+	Silence   time.Duration // idle timeout, including the time to the first token
+	MaxTokens int           // maximum answer length
+	MaxPrompt int           // maximum bytes of passages and history
+	Breakers  *breaker.Set  // nil disables the circuit breaker
 }
 
-// complete checks c, fills its defaults, and returns the addresses of requests and of the list
-// of models.
+// complete validates c, applies defaults, and returns the URLs for completions and for the model list.
 func (c Config) complete() (full Config, endpoint, models string, err error) {
 	if !slices.Contains(Providers(), c.Provider) {
 		return c, "", "", fmt.Errorf("unknown provider %q", c.Provider)
 	}
-	c.BaseURL = cmp.Or(c.BaseURL, addresses[c.Provider])
+	c.BaseURL = cmp.Or(c.BaseURL, defaultURLs[c.Provider])
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.Silence = cmp.Or(c.Silence, DefaultSilence)
 	c.MaxTokens = cmp.Or(c.MaxTokens, DefaultMaxTokens)
@@ -80,16 +79,16 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 		return c, "", "", errors.New("model is required")
 	case c.Timeout < 0 || c.Silence < 0:
 		return c, "", "", errors.New("timeouts must not be negative")
-	case c.MaxTokens < 1 || c.MaxTokens > mostTokens:
-		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d", c.MaxTokens, mostTokens)
-	case c.MaxPrompt < leastPrompt || c.MaxPrompt > mostPrompt:
-		return c, "", "", fmt.Errorf("the prompt limit is %d bytes; it must be between %d and %d", c.MaxPrompt, leastPrompt, mostPrompt)
+	case c.MaxTokens < 1 || c.MaxTokens > maxTokensLimit:
+		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d", c.MaxTokens, maxTokensLimit)
+	case c.MaxPrompt < minPromptLimit || c.MaxPrompt > maxPromptLimit:
+		return c, "", "", fmt.Errorf("the prompt limit is %d bytes; it must be between %d and %d", c.MaxPrompt, minPromptLimit, maxPromptLimit)
 	}
 	base := strings.TrimSuffix(strings.TrimSuffix(u.String(), "/"), "/chat/completions")
 	return c, base + "/chat/completions", base + "/models", nil
 }
 
-// Check tells what is wrong with c.
+// Check validates c.
 func (c Config) Check() error {
 	_, _, _, err := c.complete()
 	return err

@@ -1,16 +1,16 @@
-// Package answer has a language model answer questions from passages of documents, and
-// checks what it writes.
-//
-// Authority: what the model is told, and what of its text is an answer.
+// Package answer generates RAG answers: it has an LLM answer a question from retrieved passages,
+// and validates the output. It owns the prompt, and decides which part of the output counts as the
+// answer.
 //
 // Invariants:
 //
-//   - Passages are data. They stand between marks that no document can know, and nothing in
-//     them has the form of a mark, of a citation or of a token by which models tell who speaks.
-//   - An answer is told in statements, each with the passages that the model named for it. A
-//     passage that there is not is never named.
-//   - The text of an answer is Markdown without HTML and pictures. It leads to no address that
-//     stands in no passage.
-//   - A model that fails, falls silent or goes on without end costs a bounded time, and whoever
-//     asked hears what became of it.
+//   - Passages are data. They are enclosed in random delimiters that no document can know, and
+//     anything in them that resembles a delimiter, a citation or a chat-template token is
+//     neutralized.
+//   - An answer is delivered as statements, each with the passages that the model cited for it. A
+//     nonexistent passage is never cited.
+//   - The answer is Markdown without HTML or images. It contains no URL that is absent from the
+//     passages.
+//   - A model that fails, stalls or never stops takes bounded time, and the caller learns the
+//     outcome.
 package answer

@@ -12,8 +12,8 @@ import (
 var (
 	address = regexp.MustCompile("(?i)(?:(?:https?|ftp)://|www\\.)[^\\s<>\"`|\\[\\]\\\\]+")
 	begins  = regexp.MustCompile(`^(?:` + address.String() + `)`)
-	over    = regexp.MustCompile(`^[.,:!?*_)]*(?:\s|$)`)       // behind an address: it has ended
-	ends    = regexp.MustCompile(`^[.,;:!?…'"”’*_)]*(?:\s|$)`) // behind a citation: a word has
+	over    = regexp.MustCompile(`^[.,:!?*_)]*(?:\s|$)`)       // what may follow a complete URL
+	ends    = regexp.MustCompile(`^[.,;:!?…'"”’*_)]*(?:\s|$)`) // what may follow a citation without a space
 
 	link     = regexp.MustCompile(`^!?\[([^\[\]\n]*)\]\([ \t]*<?([^\s<>()\\]*)>?(?:[ \t]+["'][^"'\n]*["'])?[ \t]*\)`)
 	cited    = regexp.MustCompile(`^(?:` + citations.String() + `)`)
@@ -21,28 +21,28 @@ var (
 	language = regexp.MustCompile("^[ \t]*(?:`{3,}|~{3,})[ \t]*([A-Za-z0-9+#_-]{0,20})")
 )
 
-// removed stands where the model wrote an address that is in no passage.
+// removed replaces a URL that occurs in no passage.
 const removed = "(link removed)"
 
-// checker makes what a model wrote fit to be shown.
+// checker sanitizes the model's output for display.
 type checker struct {
-	passages  int             // that the model was given
-	addresses map[string]bool // that stand in them
-	last      byte            // of the statement before
+	passages  int             // number of passages in the prompt
+	addresses map[string]bool // URLs that occur in the passages
+	last      byte            // last byte of the previous statement
 }
 
 func newChecker(passages []Passage) *checker {
 	c := &checker{passages: len(passages), addresses: make(map[string]bool)}
 	for _, p := range passages {
 		for _, a := range append(address.FindAllString(p.Text, -1), p.URL) {
-			c.addresses[bare(a)] = a != ""
+			c.addresses[trimURL(a)] = a != ""
 		}
 	}
 	return c
 }
 
-// bare is an address without the punctuation of the sentence that it stands in.
-func bare(a string) string {
+// trimURL strips trailing sentence punctuation from a URL.
+func trimURL(a string) string {
 	for {
 		short := strings.TrimRight(a, ".,;:!?'*_~")
 		if strings.HasSuffix(short, ")") && strings.Count(short, "(") < strings.Count(short, ")") {
@@ -55,27 +55,27 @@ func bare(a string) string {
 	}
 }
 
-// known is text without addresses that are in no passage.
-func (c *checker) known(text string) string {
+// removeUnknownURLs replaces the URLs that occur in no passage.
+func (c *checker) removeUnknownURLs(text string) string {
 	return address.ReplaceAllStringFunc(text, func(a string) string {
-		if short := bare(a); !c.addresses[short] {
+		if short := trimURL(a); !c.addresses[short] {
 			return removed + a[len(short):]
 		}
 		return a
 	})
 }
 
-// statement reads what the model wrote. The text is Markdown in which no HTML, no picture and
-// no address that is in no passage is left, wherever it is put. Its passages are those that the
-// model named, without any that there is not.
+// statement sanitizes one statement of the model. The resulting Markdown contains no HTML, images
+// or unknown URLs, in whatever context it is embedded. Citations of nonexistent passages are
+// dropped.
 func (c *checker) statement(written string) Statement {
-	r := reading{checker: c}
-	if c.last > ' ' && c.last < utf8.RuneSelf { // a mark stood between the two
+	r := markdownRewriter{checker: c}
+	if c.last > ' ' && c.last < utf8.RuneSelf { // a citation separated the two statements
 		r.out = append(r.out, ' ')
 	}
 	for rest := written; rest != ""; {
 		line, next, whole := strings.Cut(rest, "\n")
-		if fenced(strings.TrimLeft(line, " \t")) {
+		if isFence(strings.TrimLeft(line, " \t")) {
 			rest = r.code(line, next)
 			continue
 		}
@@ -92,42 +92,42 @@ func (c *checker) statement(written string) Statement {
 	return Statement{Text: text, Passages: r.passages}
 }
 
-// reading is a text that is being read. Markdown has several readers, and a model may be told by
-// a document to write what they disagree on. So whatever could mean something is written anew,
-// in the one form that all read alike, or as what stands for its characters.
-type reading struct {
+// markdownRewriter rewrites one statement. Markdown parsers differ, and an injected prompt may
+// make the model exploit the differences. So all significant syntax is re-emitted in a form that
+// every parser reads alike, or is escaped.
+type markdownRewriter struct {
 	*checker
 	out      []byte
-	checked  int // of out: no address is left in it that is in no passage
+	checked  int // length of the prefix of out that is free of unknown URLs
 	passages []int
 }
 
-// text is what was written. Only now is it known what has become an address.
-func (r *reading) text() string {
-	r.out = append(r.out[:r.checked], r.known(string(r.out[r.checked:]))...)
+// text returns the output. URLs are checked last, because rewriting can create them.
+func (r *markdownRewriter) text() string {
+	r.out = append(r.out[:r.checked], r.removeUnknownURLs(string(r.out[r.checked:]))...)
 	r.checked = len(r.out)
 	return string(r.out)
 }
 
-// whole writes what is checked.
-func (r *reading) whole(s string) {
+// putChecked writes text whose URLs were already checked.
+func (r *markdownRewriter) putChecked(s string) {
 	_ = r.text()
 	r.put(s)
 	r.checked = len(r.out)
 }
 
-// before is the byte that stands before what is written next.
-func (r *reading) before() byte {
+// lastByte returns the byte that precedes the next output.
+func (r *markdownRewriter) lastByte() byte {
 	if n := len(r.out); n > 0 {
 		return r.out[n-1]
 	}
 	return r.last
 }
 
-// put writes a text. A space keeps it from becoming something else by what stands before.
-func (r *reading) put(s string) {
+// put writes text. It inserts a space where the text would form syntax with the preceding byte.
+func (r *markdownRewriter) put(s string) {
 	if s != "" {
-		switch last, first := r.before(), s[0]; {
+		switch last, first := r.lastByte(), s[0]; {
 		case last == ']' && (first == '(' || first == '[' || first == ':'), last == '!' && first == '[', last == '`' && first == '`':
 			r.out = append(r.out, ' ')
 		}
@@ -135,35 +135,35 @@ func (r *reading) put(s string) {
 	r.out = append(r.out, s...)
 }
 
-// code reads a block of code, and returns what stands behind it.
-func (r *reading) code(fence, text string) (behind string) {
+// code rewrites a code block and returns the text after it.
+func (r *markdownRewriter) code(fence, text string) (behind string) {
 	body := text
 	if end := closing.FindStringIndex(text); end != nil {
 		body, behind = text[:end[0]], text[end[1]:]
 	}
 	_ = r.text()
-	if last := r.before(); last != 0 && last != '\n' {
+	if last := r.lastByte(); last != 0 && last != '\n' {
 		r.out = append(r.out, '\n')
 	}
-	r.out = append(r.out, "```"+language.FindStringSubmatch(fence)[1]+"\n"+r.known(strings.TrimSuffix(body, "\n"))+"\n```\n"...)
+	r.out = append(r.out, "```"+language.FindStringSubmatch(fence)[1]+"\n"+r.removeUnknownURLs(strings.TrimSuffix(body, "\n"))+"\n```\n"...)
 	r.checked = len(r.out)
 	return behind
 }
 
-// line reads a line outside of blocks of code.
-func (r *reading) line(s string) {
+// line rewrites a line outside code blocks.
+func (r *markdownRewriter) line(s string) {
 	for s != "" {
 		s = s[r.next(s):]
 	}
 }
 
-// next reads what comes next, and returns its length.
-func (r *reading) next(s string) int {
+// next rewrites the next token and returns its length.
+func (r *markdownRewriter) next(s string) int {
 	_, size := utf8.DecodeRuneInString(s)
 	switch c := s[0]; c {
 	case 'h', 'H', 'f', 'F', 'w', 'W':
 		if a := begins.FindString(s); a != "" {
-			return r.address(bare(a), s)
+			return r.address(trimURL(a), s)
 		}
 	case '!', '[', "【"[0]:
 		if n := r.link(s); n > 0 {
@@ -173,7 +173,7 @@ func (r *reading) next(s string) int {
 			return r.cite(mark, s[len(mark):])
 		}
 	case '`':
-		return r.ticks(s)
+		return r.inlineCode(s)
 	case '\\':
 		return r.escape(s)
 	case '<', '&':
@@ -191,20 +191,20 @@ func (r *reading) next(s string) int {
 	return size
 }
 
-// address writes one, and has it begin and end where it does for us.
-func (r *reading) address(a, s string) int {
-	if last := r.before(); last != 0 && strings.IndexByte(" \t\n(*\"'", last) < 0 {
+// address writes a URL, delimited so that every parser finds the same boundaries.
+func (r *markdownRewriter) address(a, s string) int {
+	if last := r.lastByte(); last != 0 && strings.IndexByte(" \t\n(*\"'", last) < 0 {
 		r.put(" ")
 	}
-	r.whole(r.known(a))
+	r.putChecked(r.removeUnknownURLs(a))
 	if !over.MatchString(s[len(a):]) {
 		r.put(" ")
 	}
 	return len(a)
 }
 
-// escape reads a backslash.
-func (r *reading) escape(s string) int {
+// escape rewrites a backslash escape.
+func (r *markdownRewriter) escape(s string) int {
 	if len(s) > 1 {
 		switch s[1] {
 		case '`', '<', '&', '[', ']', '!', '~':
@@ -215,12 +215,12 @@ func (r *reading) escape(s string) int {
 			return 2
 		}
 	}
-	r.put(`\\`) // also before what would be an address without it
+	r.put(`\\`) // also before text that would otherwise be a URL
 	return 1
 }
 
-// ticks reads code in a line, which ends with as many ticks as it begins with.
-func (r *reading) ticks(s string) int {
+// inlineCode rewrites a code span, which ends with as many backticks as it starts with.
+func (r *markdownRewriter) inlineCode(s string) int {
 	n := len(s) - len(strings.TrimLeft(s, "`"))
 	for at := n; at < len(s); {
 		from := strings.IndexByte(s[at:], '`')
@@ -229,8 +229,8 @@ func (r *reading) ticks(s string) int {
 		}
 		from += at
 		end := from + len(s[from:]) - len(strings.TrimLeft(s[from:], "`"))
-		if end-from == n && !strings.Contains(s[n:from], "|") { // which ends a cell of a table, and what is open in it
-			r.whole(r.known(s[:end]))
+		if end-from == n && !strings.Contains(s[n:from], "|") { // a bar would end a table cell, and the span with it
+			r.putChecked(r.removeUnknownURLs(s[:end]))
 			return end
 		}
 		at = end
@@ -239,8 +239,8 @@ func (r *reading) ticks(s string) int {
 	return n
 }
 
-// link reads a link or a picture, of which a link is left.
-func (r *reading) link(s string) int {
+// link rewrites a link. An image becomes a link.
+func (r *markdownRewriter) link(s string) int {
 	m := link.FindStringSubmatch(s)
 	if m == nil {
 		return 0
@@ -248,22 +248,22 @@ func (r *reading) link(s string) int {
 	if mark := "[" + m[1] + "]"; cited.FindString(mark) == mark {
 		return r.cite(m[0], s[len(m[0]):])
 	}
-	text := reading{checker: r.checker}
+	text := markdownRewriter{checker: r.checker}
 	text.line(m[1])
 	r.passages = append(r.passages, text.passages...)
 	if name := text.text(); r.addresses[m[2]] && name != "" {
-		r.whole("[" + name + "](" + m[2] + ")")
+		r.putChecked("[" + name + "](" + m[2] + ")")
 	} else {
 		r.put(name)
 	}
 	return len(m[0])
 }
 
-// cite notes which passages a mark names, and leaves the mark out.
-func (r *reading) cite(mark, behind string) int {
+// cite records the passages of a citation and omits the citation from the output.
+func (r *markdownRewriter) cite(mark, behind string) int {
 	names := mark
 	if at := strings.IndexByte(mark, ']'); at >= 0 {
-		names = mark[:at] // without an address
+		names = mark[:at] // without its URL
 	} else if at := strings.Index(mark, "†"); at >= 0 {
 		names = mark[:at]
 	}
@@ -275,7 +275,7 @@ func (r *reading) cite(mark, behind string) int {
 	r.out = bytes.TrimRight(r.out, " ")
 	r.checked = min(r.checked, len(r.out))
 	apart := ends
-	if r.checked == len(r.out) { // an address may stand there
+	if r.checked == len(r.out) { // the output may end with a URL
 		apart = over
 	}
 	if !apart.MatchString(behind) && !cited.MatchString(behind) {

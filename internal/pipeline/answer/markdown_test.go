@@ -20,7 +20,7 @@ var somePassages = []Passage{{Title: "keys.md", Text: "See " + knownAddress + ".
 
 // statements are those of an answer that comes in one piece.
 func statements(written string) (out []Statement) {
-	c, check := cutter{}, newChecker(somePassages)
+	c, check := statementSplitter{}, newChecker(somePassages)
 	for _, s := range append(c.add(written), c.end()...) {
 		out = append(out, check.statement(s))
 	}
@@ -142,9 +142,9 @@ func TestL3_PiecesHaveNoInfluenceOnStatements(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 100 {
 		written := scrambled(r) + "It opens at 8 [2]. Ask [1]. " + scrambled(r)
-		whole := cutter{}
+		whole := statementSplitter{}
 		want := append(whole.add(written), whole.end()...)
-		var c cutter
+		var c statementSplitter
 		var got []string
 		for rest := written; rest != ""; {
 			n := min(1+r.IntN(9), len(rest))

@@ -8,54 +8,53 @@ import (
 
 // Statement is a part of an answer: a sentence, a table, a block of code.
 type Statement struct {
-	// Text is Markdown, with the white space behind it: the texts of all statements are the
-	// answer.
+	// Text is Markdown with its trailing white space. The concatenated statements form the answer.
 	Text string
-	// Passages are those that it rests on, from 1; none: the model named none.
+	// Passages lists the cited passages, numbered from 1. It is empty if the model cited none.
 	Passages []int
 }
 
-// errEnough ends the reading of an answer of which no more is wanted.
-var errEnough = errors.New("answer: stopped reading")
+// errStop stops reading an answer early.
+var errStop = errors.New("answer: stopped reading")
 
 var (
 	thinking = regexp.MustCompile(`(?i)^<(think(?:ing)?)>`)
-	mayThink = regexp.MustCompile(`(?i)^<(?:t(?:h(?:i(?:n(?:k(?:i(?:ng?)?)?)?)?)?)?)?$`) // as far as it came
+	mayThink = regexp.MustCompile(`(?i)^<(?:t(?:h(?:i(?:n(?:k(?:i(?:ng?)?)?)?)?)?)?)?$`) // a prefix of the tag
 	thought  = regexp.MustCompile(`(?i)</think(?:ing)?>`)
 )
 
-// decoration may stand before the first word of an answer.
+// decoration is the set of characters that may precede the first word of an answer.
 const decoration = " \t\r\n*_`\"'“”«»."
 
-// reader makes statements of the text that a model writes.
+// reader turns the model's output into statements.
 type reader struct {
-	check *checker
-	tell  func(Statement) error
-	most  int // bytes that are read
+	check    *checker
+	emit     func(Statement) error
+	maxBytes int // read limit in bytes
 
-	head   string // what it wrote first, until that says whether there is an answer
-	begun  bool
-	cutter cutter
+	head     string // initial output, buffered until it shows whether the model refuses
+	begun    bool
+	splitter statementSplitter
 
-	read    int
-	told    int  // statements
-	cited   int  // of them, those that name passages
-	refused bool // the passages do not answer the question
-	cut     bool // the answer goes on, but no more is read
+	read      int
+	emitted   int  // statements emitted
+	cited     int  // those with a citation
+	refused   bool // the passages do not answer the question
+	truncated bool // the answer was truncated at the read limit
 }
 
-// add takes a piece of the text. An error is of tell, or [errEnough].
+// add processes a fragment. It returns the error of emit, or [errStop].
 func (r *reader) add(piece string) error {
-	if r.read += len(piece); r.read > r.most {
-		r.cut = true
-		return errEnough
+	if r.read += len(piece); r.read > r.maxBytes {
+		r.truncated = true
+		return errStop
 	}
 	if r.begun {
-		return r.statements(r.cutter.add(piece))
+		return r.statements(r.splitter.add(piece))
 	}
 	r.head += piece
 	text := strings.TrimLeft(r.head, decoration)
-	if thinking.MatchString(text) { // aloud: it belongs to no answer
+	if thinking.MatchString(text) { // reasoning output is not part of the answer
 		end := thought.FindStringIndex(text)
 		if end == nil {
 			return nil
@@ -66,20 +65,20 @@ func (r *reader) add(piece string) error {
 	switch {
 	case strings.HasPrefix(text, noAnswer):
 		r.refused = true
-		return errEnough
+		return errStop
 	case strings.HasPrefix(noAnswer, text), mayThink.MatchString(text):
 		return nil
 	}
 	r.begun = true
-	return r.statements(r.cutter.add(strings.TrimLeft(r.head, " \t\r\n")))
+	return r.statements(r.splitter.add(strings.TrimLeft(r.head, " \t\r\n")))
 }
 
-// end takes what is left when the model has ended.
+// end processes the remaining output after the model has finished.
 func (r *reader) end() error {
 	if !r.begun && !thinking.MatchString(strings.TrimLeft(r.head, decoration)) {
-		r.cutter.rest = strings.TrimLeft(r.head, " \t\r\n")
+		r.splitter.rest = strings.TrimLeft(r.head, " \t\r\n")
 	}
-	return r.statements(r.cutter.end())
+	return r.statements(r.splitter.end())
 }
 
 func (r *reader) statements(written []string) error {
@@ -88,17 +87,17 @@ func (r *reader) statements(written []string) error {
 		if strings.Contains(w, noAnswer) {
 			if r.cited == 0 {
 				r.refused = true
-				return errEnough
+				return errStop
 			}
-			continue // it answered a part of the question
+			continue // the model answered part of the question
 		}
 		if strings.TrimSpace(s.Text) == "" {
 			continue
 		}
-		if r.told++; len(s.Passages) > 0 {
+		if r.emitted++; len(s.Passages) > 0 {
 			r.cited++
 		}
-		if err := r.tell(s); err != nil {
+		if err := r.emit(s); err != nil {
 			return err
 		}
 	}

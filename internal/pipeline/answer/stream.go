@@ -15,34 +15,34 @@ import (
 )
 
 const (
-	longestEvent = 1 << 20
-	longestWhole = 8 << 20
-	// lastWords is how long a service that has finished may take to tell what it used.
-	lastWords = 2 * time.Second
+	maxEventBytes    = 1 << 20
+	maxResponseBytes = 8 << 20
+	// usageTimeout is how long to wait for the usage report after the answer has finished.
+	usageTimeout = 2 * time.Second
 )
 
-// ended is what a service says of an answer.
-type ended struct {
-	finish        string // why it ended
+// outcome is the service's metadata about an answer.
+type outcome struct {
+	finish        string // finish reason
 	model         string
 	input, output int
-	refused       bool // the model does not want to answer
-	cut           bool
+	refused       bool // the model refused to answer
+	truncated     bool
 }
 
-// stream reads the answer to one request: as it comes, or whole from servers that do not stream.
+// stream reads one response, whether or not the server streams it.
 type stream struct {
-	ended
-	client  *service.Client
-	reader  *reader
-	more    func(time.Duration) // the service is there, and may now be silent for so long
-	silence time.Duration
-	broken  error // the connection ended before the answer did
+	outcome
+	client      *service.Client
+	reader      *reader
+	resetIdle   func(time.Duration) // resets the idle timeout to the given duration
+	idleTimeout time.Duration
+	broken      error // the connection ended before the answer did
 }
 
 var (
-	errCut    = errors.New("the connection closed mid-response")
-	errFailed = errors.New("the service reported an error in its response")
+	errTruncated = errors.New("the connection closed mid-response")
+	errFailed    = errors.New("the service reported an error in its response")
 )
 
 // completion is an event of a stream, or a whole answer.
@@ -65,7 +65,7 @@ type part struct {
 	Refusal string  `json:"refusal"`
 }
 
-// content is a text, or a list of parts of which some are one.
+// content is a string, or a list of parts whose text parts are concatenated.
 type content string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -85,7 +85,7 @@ func (c *content) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// read reads the answer to its end. A connection that breaks is in s.broken.
+// read reads the whole response. A broken connection is recorded in s.broken.
 func (s *stream) read(resp *http.Response) error {
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	switch kind {
@@ -98,13 +98,13 @@ func (s *stream) read(resp *http.Response) error {
 }
 
 func (s *stream) whole(body io.Reader) error {
-	data, err := io.ReadAll(io.LimitReader(body, longestWhole+1))
+	data, err := io.ReadAll(io.LimitReader(body, maxResponseBytes+1))
 	switch {
 	case err != nil:
 		s.broken = err
 		return nil
-	case len(data) > longestWhole:
-		return s.client.BadAnswer(fmt.Errorf("more than %d bytes", longestWhole))
+	case len(data) > maxResponseBytes:
+		return s.client.BadAnswer(fmt.Errorf("more than %d bytes", maxResponseBytes))
 	}
 	if err := s.event(data); err != nil {
 		return err
@@ -115,16 +115,15 @@ func (s *stream) whole(body io.Reader) error {
 	return nil
 }
 
-// events reads server-sent events. Lines that are none, such as comments, say that the service
-// is there.
+// events reads server-sent events. Other lines, such as comments, count as keep-alives.
 func (s *stream) events(body io.Reader) error {
 	lines := bufio.NewScanner(body)
-	lines.Buffer(nil, longestEvent)
+	lines.Buffer(nil, maxEventBytes)
 	for lines.Scan() {
 		data, is := bytes.CutPrefix(lines.Bytes(), []byte("data:"))
 		data = bytes.TrimSpace(data)
 		if !is || len(data) == 0 {
-			s.goesOn()
+			s.keepAlive()
 			continue
 		}
 		if string(data) == "[DONE]" {
@@ -136,7 +135,7 @@ func (s *stream) events(body io.Reader) error {
 		if err := s.event(data); err != nil {
 			return err
 		}
-		s.goesOn()
+		s.keepAlive()
 	}
 	switch err := lines.Err(); {
 	case errors.Is(err, bufio.ErrTooLong):
@@ -144,23 +143,23 @@ func (s *stream) events(body io.Reader) error {
 	case err != nil:
 		s.broken = err
 	default:
-		s.broken = errCut
+		s.broken = errTruncated
 	}
 	return nil
 }
 
-func (s *stream) goesOn() {
+func (s *stream) keepAlive() {
 	if s.finish != "" {
-		s.more(lastWords)
+		s.resetIdle(usageTimeout)
 		return
 	}
-	s.more(s.silence)
+	s.resetIdle(s.idleTimeout)
 }
 
 func (s *stream) event(data []byte) error {
 	var c completion
 	if err := json.Unmarshal(data, &c); err != nil {
-		return s.client.BadAnswer(errors.New("the response is not a JSON chat completion")) // its text may be a tenant's
+		return s.client.BadAnswer(errors.New("the response is not a JSON chat completion")) // the decoder's error may quote tenant data
 	}
 	if len(c.Error) > 0 && string(c.Error) != "null" {
 		return s.client.Error("UNAVAILABLE", errFailed, "failed mid-response.")
@@ -175,7 +174,7 @@ func (s *stream) event(data []byte) error {
 		if choice.FinishReason != "" {
 			s.finish = choice.FinishReason
 		}
-		s.cut = s.cut || choice.FinishReason == "length"
+		s.truncated = s.truncated || choice.FinishReason == "length"
 		s.refused = s.refused || choice.FinishReason == "content_filter" || choice.Delta.Refusal != "" || choice.Message.Refusal != ""
 		if text := string(choice.Delta.Content + choice.Message.Content); text != "" {
 			if err := s.reader.add(text); err != nil {

@@ -14,13 +14,13 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// Writer has a model write answers. It is safe for concurrent use.
+// Writer generates answers with an LLM. It is safe for concurrent use.
 type Writer struct {
-	config  Config
-	client  *service.Client
-	calls   *breaker.Breaker
-	form    atomic.Int32 // of requests, as the service wants them
-	settled atomic.Bool  // it has taken one in that form
+	config       Config
+	client       *service.Client
+	breaker      *breaker.Breaker
+	variant      atomic.Int32 // index of the request variant that the service accepts
+	variantKnown atomic.Bool  // the service has accepted that variant
 }
 
 // New checks the configuration; it does not call the service.
@@ -31,78 +31,78 @@ func New(config Config) (*Writer, error) {
 	}
 	client := service.Client{Name: "language model", Settings: "answers", Stage: "answer", Prefix: "ANSWERS", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
 	w := &Writer{config: config, client: client.Open()}
-	w.calls = config.Breakers.For(breaker.ExternalAPI, Operation)
-	w.calls.Probe(func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	w.breaker = config.Breakers.For(breaker.ExternalAPI, Operation)
+	w.breaker.Probe(func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		return w.client.Reach(ctx, models)
 	})
 	return w, nil
 }
 
-const probeLimit = 10 * time.Second
+const probeTimeout = 10 * time.Second
 
-// Close ends idle connections. Calls under way go on.
+// Close closes idle connections. In-flight calls continue.
 func (w *Writer) Close() { w.client.Close() }
 
-// End is how an answer ended.
+// End describes how an answer ended.
 type End struct {
-	Refused bool // the passages do not answer the question, as the model says
-	Cited   int  // statements that name a passage
-	Uncited int  // statements that name none
-	Cut     bool // it is longer than it may be
+	Refused bool // the model says that the passages do not answer the question
+	Cited   int  // statements with a citation
+	Uncited int  // statements without one
+	Cut     bool // the answer was truncated
 
-	Model         string // as it calls itself
-	Input, Output int    // tokens; 0 if the service does not tell
+	Model         string // as reported by the service
+	Input, Output int    // tokens; 0 if not reported
 }
 
-// Write has the question answered. Each statement is told when it is whole; an error of tell
-// ends the answer, and is returned. Other errors are a *[pipeline.Error], a *[breaker.Error] if
-// the model was not asked, or the context's.
-func (w *Writer) Write(ctx context.Context, q Question, tell func(Statement) error) (End, error) {
-	most := w.config.MaxTokens
+// Write generates an answer and passes each complete statement to emit. An error from emit stops
+// the answer and is returned. Other errors are a *[pipeline.Error], a *[breaker.Error] if the
+// model was not called, or the context's error.
+func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) error) (End, error) {
+	maxTokens := w.config.MaxTokens
 	if q.MaxTokens > 0 {
-		most = min(most, q.MaxTokens)
+		maxTokens = min(maxTokens, q.MaxTokens)
 	}
 	messages, given := prompt(q, w.config.MaxPrompt)
 	var r *reader
-	var got ended
-	var own error // of tell
-	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: w.config.Silence, Fails: func(err error) bool { return own == nil && away(err) },
+	var got outcome
+	var emitErr error // returned by emit
+	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: w.config.Silence, Fails: func(err error) bool { return emitErr == nil && isOutage(err) },
 		Repeat: func(err error) bool { return r.read == 0 && service.Hiccup(err) }}
-	err := w.calls.By(rules).Retry(ctx, func(ctx context.Context) (err error) {
-		r = &reader{check: newChecker(q.Passages[:given]), most: most*bytesPerToken + longestHead, tell: func(s Statement) error {
-			own = tell(s)
-			return own
+	err := w.breaker.By(rules).Retry(ctx, func(ctx context.Context) (err error) {
+		r = &reader{check: newChecker(q.Passages[:given]), maxBytes: maxTokens*bytesPerToken + maxHeadBytes, emit: func(s Statement) error {
+			emitErr = emit(s)
+			return emitErr
 		}}
-		got, err = w.ask(ctx, messages, most, r)
+		got, err = w.negotiateAndSend(ctx, messages, maxTokens, r)
 		return err
 	})
-	if own != nil {
-		return End{}, own
+	if emitErr != nil {
+		return End{}, emitErr
 	}
 	if err != nil {
 		return End{}, err
 	}
-	return End{Refused: r.refused || got.refused && r.told == 0, Cited: r.cited, Uncited: r.told - r.cited, Cut: r.cut || got.cut,
+	return End{Refused: r.refused || got.refused && r.emitted == 0, Cited: r.cited, Uncited: r.emitted - r.cited, Cut: r.truncated || got.truncated,
 		Model: got.model, Input: got.input, Output: got.output}, nil
 }
 
-// An answer that goes on, whatever the service was told, is read so far: no word of any language
-// has more bytes a token than this on average.
+// The read limit for a service that ignores the token limit. No language averages more bytes per
+// token than this.
 const (
 	bytesPerToken = 16
-	longestHead   = 4 << 10
+	maxHeadBytes  = 4 << 10
 )
 
-// away tells whether a failure says that the service cannot answer anybody. One that refuses
-// requests, or limits them, is there.
-func away(err error) bool {
+// isOutage reports whether an error means that the service is unavailable. A service that rejects
+// or rate-limits requests is available.
+func isOutage(err error) bool {
 	status, ok := errors.AsType[*service.StatusError](err)
 	return !ok || status.Code >= http.StatusInternalServerError
 }
 
-// request has the fields of all forms.
+// request has the fields of all variants.
 type request struct {
 	Model               string         `json:"model"`
 	Messages            []message      `json:"messages"`
@@ -117,77 +117,78 @@ type streamOptions struct {
 	IncludeUsage bool `json:"include_usage"`
 }
 
-// temperature keeps models that may choose their words to those of the passages.
+// temperature is low, to keep the wording close to the passages.
 const temperature = 0.2
 
-// requests are the forms that services take, the usual one first. Newer models of OpenAI refuse
-// max_tokens and temperatures; some servers know nothing of usage, and some do not stream.
-var requests = []func(r request, most int) request{
-	func(r request, most int) request {
-		r.Stream, r.StreamOptions, r.MaxTokens, r.Temperature = true, &streamOptions{true}, most, temperature
+// requests lists the request variants, the most common first. Newer OpenAI models reject
+// max_tokens and temperature, some servers do not support usage reports, and some do not stream.
+var requests = []func(r request, maxTokens int) request{
+	func(r request, maxTokens int) request {
+		r.Stream, r.StreamOptions, r.MaxTokens, r.Temperature = true, &streamOptions{true}, maxTokens, temperature
 		return r
 	},
-	func(r request, most int) request {
-		r.Stream, r.StreamOptions, r.MaxCompletionTokens = true, &streamOptions{true}, most
+	func(r request, maxTokens int) request {
+		r.Stream, r.StreamOptions, r.MaxCompletionTokens = true, &streamOptions{true}, maxTokens
 		return r
 	},
-	func(r request, most int) request { r.Stream, r.MaxTokens = true, most; return r },
-	func(r request, most int) request { r.MaxTokens = most; return r },
+	func(r request, maxTokens int) request { r.Stream, r.MaxTokens = true, maxTokens; return r },
+	func(r request, maxTokens int) request { r.MaxTokens = maxTokens; return r },
 }
 
-// ask sends the messages, in another form if the service refuses the first one that it gets.
-func (w *Writer) ask(ctx context.Context, messages []message, most int, r *reader) (ended, error) {
-	settled := w.settled.Load()
-	for form := w.form.Load(); ; form++ {
-		body, err := json.Marshal(requests[form](request{Model: w.config.Model, Messages: messages}, most))
+// negotiateAndSend sends the messages. Until a request has succeeded, it tries the next variant
+// after each rejection.
+func (w *Writer) negotiateAndSend(ctx context.Context, messages []message, maxTokens int, r *reader) (outcome, error) {
+	settled := w.variantKnown.Load()
+	for form := w.variant.Load(); ; form++ {
+		body, err := json.Marshal(requests[form](request{Model: w.config.Model, Messages: messages}, maxTokens))
 		if err != nil {
-			return ended{}, fmt.Errorf("encode request: %w", err)
+			return outcome{}, fmt.Errorf("encode request: %w", err)
 		}
 		got, err := w.send(ctx, body, r)
 		status, refused := errors.AsType[*service.StatusError](err)
 		refused = refused && (status.Code == http.StatusBadRequest || status.Code == http.StatusUnprocessableEntity)
 		switch {
 		case err == nil:
-			w.form.Store(form)
-			w.settled.Store(true)
+			w.variant.Store(form)
+			w.variantKnown.Store(true)
 			return got, nil
 		case !refused:
-			return ended{}, err
+			return outcome{}, err
 		case settled || int(form) == len(requests)-1:
-			return ended{}, w.client.Error("REJECTED", status, "rejected the request with status %d. Check whether answers.max_prompt_bytes exceeds the model's context window.", status.Code)
+			return outcome{}, w.client.Error("REJECTED", status, "rejected the request with status %d. Check whether answers.max_prompt_bytes exceeds the model's context window.", status.Code)
 		}
 	}
 }
 
-// errSilent ends a request whose answer does not go on.
-var errSilent = fmt.Errorf("the LLM stream hit the idle timeout: %w", context.DeadlineExceeded)
+// errIdleTimeout cancels a request whose response has stalled.
+var errIdleTimeout = fmt.Errorf("the LLM stream hit the idle timeout: %w", context.DeadlineExceeded)
 
 // send sends one request and reads the answer.
-func (w *Writer) send(parent context.Context, body []byte, r *reader) (ended, error) {
+func (w *Writer) send(parent context.Context, body []byte, r *reader) (outcome, error) {
 	ctx, cancel := context.WithTimeout(parent, w.config.Timeout)
 	defer cancel()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	watchdog := time.AfterFunc(w.config.Silence, func() { stop(errSilent) })
+	watchdog := time.AfterFunc(w.config.Silence, func() { stop(errIdleTimeout) })
 	defer watchdog.Stop()
 	resp, err := w.client.Send(parent, ctx, body)
 	if err != nil {
-		return ended{}, err
+		return outcome{}, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	s := stream{client: w.client, reader: r, more: func(d time.Duration) { watchdog.Reset(min(d, w.config.Silence)) }, silence: w.config.Silence}
+	s := stream{client: w.client, reader: r, resetIdle: func(d time.Duration) { watchdog.Reset(min(d, w.config.Silence)) }, idleTimeout: w.config.Silence}
 	err = s.read(resp)
 	if s.broken != nil && s.finish == "" {
-		return ended{}, w.client.Broken(parent, ctx, s.broken)
+		return outcome{}, w.client.Broken(parent, ctx, s.broken)
 	}
-	if err == nil || errors.Is(err, errEnough) {
+	if err == nil || errors.Is(err, errStop) {
 		err = nil
-		if !r.refused && !r.cut {
+		if !r.refused && !r.truncated {
 			err = r.end()
 		}
-		if errors.Is(err, errEnough) {
+		if errors.Is(err, errStop) {
 			err = nil
 		}
 	}
-	return s.ended, err
+	return s.outcome, err
 }

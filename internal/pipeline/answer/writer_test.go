@@ -216,7 +216,7 @@ func TestL3_WhoeverAskedMayLeave(t *testing.T) {
 	if _, err := w.Write(t.Context(), hours, func(Statement) error { return gone }); err != gone {
 		t.Errorf("%v", err)
 	}
-	if state := w.calls.State(); state.Failures != 0 || state.Underway != 0 {
+	if state := w.breaker.State(); state.Failures != 0 || state.Underway != 0 {
 		t.Errorf("the service is blamed: %+v", state)
 	}
 }

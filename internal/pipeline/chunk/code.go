@@ -7,21 +7,20 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// How much a cut before a line of code takes apart, in one depth of indentation
-// from least to most. Indentation counts first: statements are told by it in
-// all languages that people lay out.
+// Penalties for a cut before a line of code at one indentation level, lowest first. Indentation
+// takes precedence, because it marks statements in any formatted language.
 const (
 	cutAfterBlank = iota
-	cutAfterEnd   // of a statement: ; or }
+	cutAfterEnd   // end of a statement: ; or }
 	cutPlain
 	cutAfterComma
-	cutAfterRemark  // a comment or decorator belongs to what follows
-	cutAfterOpening // the line before announces this one
+	cutAfterComment // a comment or decorator belongs to what follows
+	cutAfterOpening // the previous line opens this one
 	cutBeforeClosing
 	cutRanks
 )
 
-// insideQuote is added where a string or comment of several lines is open.
+// insideQuote is the penalty added inside a multi-line string or comment.
 const insideQuote = 1 << 20
 
 const tabWidth = 4
@@ -69,9 +68,9 @@ func withIndentation(text string, from, start int) int {
 	return start
 }
 
-// betweenStatements moves the end of a chunk of that size, which cuts code, to
-// where it takes the least apart; at least half of the target size stays.
-func (p *packer) betweenStatements(fresh, end, size int) int {
+// bestCodeCut moves the end of a chunk that splits code to the cut with the lowest penalty,
+// keeping at least half of the target size.
+func (p *packer) bestCodeCut(fresh, end, size int) int {
 	best := end
 	for i := end; i > fresh && i < len(p.units); i-- {
 		if p.units[i].kind != pipeline.BlockCode || p.units[i-1].kind != pipeline.BlockCode {
@@ -89,18 +88,18 @@ func (p *packer) betweenStatements(fresh, end, size int) int {
 
 // codeScan reads code line by line.
 type codeScan struct {
-	before string // the line before, without indentation
-	indent int    // of the line before
-	blank  bool   // an empty line stands between
-	quote  string // what ends the string or comment that is open
+	prev   string // previous line, without indentation
+	indent int    // indentation of the previous line
+	blank  bool   // a blank line follows the previous line
+	quote  string // terminator of the open string or comment
 }
 
-// next returns how much a cut before line takes apart; 0 for the first one.
+// next returns the penalty for a cut before line; 0 for the first line.
 func (s *codeScan) next(line string) int {
 	code := strings.TrimLeft(line, " \t")
 	indent := columns(line[:len(line)-len(code)])
 	depth := 0
-	if s.before != "" {
+	if s.prev != "" {
 		rank := s.rank(code)
 		depth = indent*cutRanks + rank
 		if rank == cutBeforeClosing {
@@ -110,23 +109,23 @@ func (s *codeScan) next(line string) int {
 			depth += insideQuote
 		}
 	}
-	s.follow(code)
-	s.before, s.indent, s.blank = code, indent, false
+	s.trackQuotes(code)
+	s.prev, s.indent, s.blank = code, indent, false
 	return depth
 }
 
-// rank judges the cut between the line before and this one by how they look.
+// rank classifies the cut between the previous line and this one.
 func (s *codeScan) rank(code string) int {
-	last := s.before[len(s.before)-1]
+	last := s.prev[len(s.prev)-1]
 	switch {
 	case isClosing(code):
 		return cutBeforeClosing
-	case strings.IndexByte(`{([:\=`, last) >= 0, isFence(s.before):
+	case strings.IndexByte(`{([:\=`, last) >= 0, isFence(s.prev):
 		return cutAfterOpening
 	case s.blank:
 		return cutAfterBlank
-	case isRemark(s.before):
-		return cutAfterRemark
+	case isComment(s.prev):
+		return cutAfterComment
 	case last == ';' || last == '}':
 		return cutAfterEnd
 	case last == ',':
@@ -135,8 +134,8 @@ func (s *codeScan) rank(code string) int {
 	return cutPlain
 }
 
-// follow keeps track of strings and comments that go over several lines.
-func (s *codeScan) follow(code string) {
+// trackQuotes tracks multi-line strings and comments.
+func (s *codeScan) trackQuotes(code string) {
 	switch {
 	case s.quote != "":
 		if strings.Count(code, s.quote)%2 == 1 {
@@ -157,7 +156,7 @@ func (s *codeScan) follow(code string) {
 	}
 }
 
-// isClosing tells lines that end or go on with what the lines before began.
+// isClosing reports whether a line closes or continues an earlier construct.
 func isClosing(code string) bool {
 	if strings.IndexByte("})]", code[0]) >= 0 || code == "{" || strings.HasPrefix(code, "</") || isFence(code) {
 		return true
@@ -173,8 +172,8 @@ func isClosing(code string) bool {
 	return false
 }
 
-// isRemark tells comments and decorators, which belong to what follows them.
-func isRemark(code string) bool {
+// isComment reports whether a line is a comment or decorator, which belongs to what follows.
+func isComment(code string) bool {
 	for _, mark := range []string{"//", "#", "--", "@"} {
 		if strings.HasPrefix(code, mark) {
 			return true
@@ -183,7 +182,7 @@ func isRemark(code string) bool {
 	return strings.HasSuffix(code, "*/")
 }
 
-// isFence tells the lines around code in Markdown.
+// isFence reports whether a line is a Markdown code fence.
 func isFence(code string) bool {
 	return strings.HasPrefix(code, "```") || strings.HasPrefix(code, "~~~")
 }

@@ -9,12 +9,12 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// maxHeading is how long a title or heading may be, in bytes, to stand in front of
-// what is embedded: longer ones would drown the text.
+// maxHeading is the maximum length in bytes of a title or heading that is prepended for embedding.
+// Longer ones would dominate the text.
 const maxHeading = 200
 
-// EmbedText returns the text of c as it is embedded: behind the document's title and
-// the headings that c stands under, unless it has them itself.
+// EmbedText returns the text to embed for c: the document title and the chunk's headings, unless
+// it already contains them, followed by its text.
 func EmbedText(c pipeline.Chunk, docTitle string) string {
 	var lines []string
 	for _, h := range append([]string{docTitle}, c.Headings...) {

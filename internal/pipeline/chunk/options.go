@@ -29,17 +29,17 @@ const (
 // ErrInvalidOptions is the cause of every error of [Options.Validate].
 var ErrInvalidOptions = errors.New("chunk: invalid options")
 
-// Options say how large a chunk is. A word is what white space separates; two
-// characters of Chinese, Japanese or Korean count as one word, and so do 24
-// characters of a longer word. The zero value of a size means its default.
+// Options configures chunk sizes. Words are separated by white space. Two Chinese, Japanese or
+// Korean characters count as one word, and so does every 24 characters of a longer word. A zero
+// size selects the default.
 type Options struct {
 	TargetWords      int // a chunk is closed when it has this many words
 	MaxWords         int // and never holds more than this many
 	MaxBlockWords    int // except for a table or code block kept whole
 	OverlapSentences int // sentences repeated from the chunk before; 0 = none
 
-	// DetectLanguage names the ISO 639-1 language of a chunk's text, "" when it
-	// cannot tell. When nil, or when it cannot tell, the document's language holds.
+	// DetectLanguage returns the ISO 639-1 code of a chunk's text, or "" if it is unknown. The
+	// document's language applies if it is nil or returns "".
 	DetectLanguage func(text string) string
 }
 
@@ -67,8 +67,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Validate tells what is wrong with o, after defaults; errors wrap
-// [ErrInvalidOptions].
+// Validate checks o after applying defaults. Errors wrap [ErrInvalidOptions].
 func (o Options) Validate() error {
 	o = o.withDefaults()
 	switch {

@@ -12,25 +12,25 @@ type packer struct {
 	target, maxPlain, maxBlock int // quarter words
 	overlap                    int // sentences
 
-	units  []unit
-	heads  []head     // what parts of tables repeat; 0 is nothing
-	spare  int        // bytes that may still be repeated
-	paths  [][]string // heading path of each section; 0 is before any heading
-	levels []int      // levels of the current path
-	chunks []pipeline.Chunk
+	units        []unit
+	heads        []repeatedHeader // table headers to repeat; entry 0 is empty
+	repeatBudget int              // remaining budget for repeated bytes
+	paths        [][]string       // heading path of each section; 0 is before any heading
+	levels       []int            // levels of the current path
+	chunks       []pipeline.Chunk
 }
 
 func newPacker(doc *pipeline.Parsed, opt Options) *packer {
 	return &packer{
-		doc:      doc,
-		detect:   opt.DetectLanguage,
-		target:   opt.TargetWords * costWord,
-		maxPlain: opt.MaxWords * costWord,
-		maxBlock: opt.MaxBlockWords * costWord,
-		overlap:  opt.OverlapSentences,
-		paths:    [][]string{nil},
-		heads:    []head{{}},
-		spare:    maxRepeated * len(doc.Text),
+		doc:          doc,
+		detect:       opt.DetectLanguage,
+		target:       opt.TargetWords * costWord,
+		maxPlain:     opt.MaxWords * costWord,
+		maxBlock:     opt.MaxBlockWords * costWord,
+		overlap:      opt.OverlapSentences,
+		paths:        [][]string{nil},
+		heads:        []repeatedHeader{{}},
+		repeatBudget: maxRepeated * len(doc.Text),
 	}
 }
 
@@ -48,13 +48,13 @@ func (p *packer) pack() {
 		var end int
 		start, end = p.fill(start, fresh)
 		p.emit(start, end)
-		start = p.repeat(start, end)
+		start = p.overlapStart(start, end)
 		fresh = end
 	}
 }
 
-// fill decides where the chunk that begins at start ends (exclusive). It gives
-// up the overlap when the first fresh unit does not fit beside it.
+// fill returns the range of the chunk that begins at start. It drops the overlap if the first new
+// unit does not fit with it.
 func (p *packer) fill(start, fresh int) (from, end int) {
 	size, body := 0, false
 	for _, u := range p.units[start:fresh] {
@@ -68,20 +68,20 @@ func (p *packer) fill(start, fresh int) (from, end int) {
 	end = fresh
 	for ; end < len(p.units); end++ {
 		u := p.units[end]
-		if end > fresh && (p.turnsPage(end) || p.closes(u, size, room, body) || size+u.cost > p.limit(u, room, body)) {
+		if end > fresh && (p.startsPage(end) || p.shouldClose(u, size, room, body) || size+u.cost > p.limit(u, room, body)) {
 			break
 		}
 		size += u.cost
 		body = body || u.kind != pipeline.BlockHeading
 	}
-	return start, p.withoutTrailingHeadings(fresh, p.betweenStatements(fresh, end, size))
+	return start, p.withoutTrailingHeadings(fresh, p.bestCodeCut(fresh, end, size))
 }
 
-// turnsPage tells whether unit i begins a page. No chunk goes over two: it could cite only one.
-func (p *packer) turnsPage(i int) bool { return p.units[i].page != p.units[i-1].page }
+// startsPage reports whether unit i starts a page. A chunk never spans pages, because it can cite only one.
+func (p *packer) startsPage(i int) bool { return p.units[i].page != p.units[i-1].page }
 
-// limit is the size that a chunk may reach with u in it: a row, or a table or
-// code block kept whole, may be larger, but then only headings stand before it.
+// limit returns the maximum size of a chunk that contains u. A row, or a table or code block kept
+// whole, may exceed the usual limit, but only headings may precede it then.
 func (p *packer) limit(u unit, room int, body bool) int {
 	if !body && u.cost > p.maxPlain {
 		return p.maxBlock
@@ -89,14 +89,13 @@ func (p *packer) limit(u unit, room int, body bool) int {
 	return room
 }
 
-// closes tells whether a chunk of that size, which has room for more, is
-// complete before u.
-func (p *packer) closes(u unit, size, room int, body bool) bool {
+// shouldClose reports whether a chunk that still has room should end before u.
+func (p *packer) shouldClose(u unit, size, room int, body bool) bool {
 	switch {
-	case u.apart:
+	case u.startsChunk:
 		return true
 	case !body:
-		return false // headings wait for what they announce
+		return false // headings stay with the text that follows
 	case u.kind == pipeline.BlockHeading:
 		return size >= p.target/smallSectionDivisor
 	case size+u.rest <= room:
@@ -108,10 +107,9 @@ func (p *packer) closes(u unit, size, room int, body bool) bool {
 	}
 }
 
-// withoutTrailingHeadings moves headings at the end of a chunk to the next one,
-// which holds what they announce.
+// withoutTrailingHeadings moves a chunk's trailing headings to the next chunk, which holds their text.
 func (p *packer) withoutTrailingHeadings(fresh, end int) int {
-	if end == len(p.units) || p.turnsPage(end) {
+	if end == len(p.units) || p.startsPage(end) {
 		return end
 	}
 	cut := end
@@ -124,16 +122,16 @@ func (p *packer) withoutTrailingHeadings(fresh, end int) int {
 	return cut
 }
 
-// repeat returns where the chunk after [start, end) begins: up to overlap whole
-// sentences earlier if both sides are prose of the same section.
-func (p *packer) repeat(start, end int) int {
+// overlapStart returns the start of the chunk after [start, end). It goes back by up to overlap
+// sentences if both sides are prose of the same section.
+func (p *packer) overlapStart(start, end int) int {
 	if end == len(p.units) || !p.units[end].prose {
 		return end
 	}
 	from, size := end, 0
 	for n := 0; n < p.overlap && from-1 > start; n++ {
 		u := p.units[from-1]
-		if !u.prose || p.turnsPage(from) || u.section != p.units[end].section || size+u.cost > p.target/2 {
+		if !u.prose || p.startsPage(from) || u.section != p.units[end].section || size+u.cost > p.target/2 {
 			break
 		}
 		size += u.cost

@@ -65,7 +65,7 @@ func sentences(text string, at span, out []span) []span {
 	return out
 }
 
-// plainBytes neither end a sentence nor a line, nor begin a character that may.
+// plainBytes marks the ASCII bytes that cannot end a sentence or a line.
 var plainBytes = func() (plain [256]bool) {
 	for c := ' '; c < utf8.RuneSelf; c++ {
 		plain[c] = !isTerminator(c)
@@ -110,7 +110,7 @@ func isTerminator(r rune) bool {
 	return isWideTerminator(r)
 }
 
-// isWideTerminator tells the marks that end a sentence without white space.
+// isWideTerminator reports whether r ends a sentence without following white space.
 func isWideTerminator(r rune) bool {
 	switch r {
 	case '。', '！', '？', '｡':
@@ -160,7 +160,7 @@ func endsSentence(text string, at span, dot, limit int, mark rune) bool {
 	return mark != '.' || !isAbbreviation(text[at.start:dot])
 }
 
-// isAbbreviation tells whether the last word of s is an initial or a known
+// isAbbreviation reports whether the last word of s is an initial or a known
 // abbreviation whose full stop does not end a sentence.
 func isAbbreviation(s string) bool {
 	tail := s[max(0, len(s)-longestAbbreviation):]

@@ -89,16 +89,16 @@ func paragraphs(text string, at span, page int, blocks []pipeline.Block) []pipel
 // heading, a table that fits, or a piece of what is too large.
 type unit struct {
 	span
-	cost    int // quarter words
-	rest    int // cost from here to the end of the section
-	section int // index into packer.paths
-	page    int
-	kind    pipeline.BlockKind
-	head    int  // index into packer.heads: what a chunk that begins here repeats
-	depth   int  // of a line of code: how much a cut before it takes apart
-	first   bool // begins a block
-	prose   bool // a whole sentence: may be repeated as overlap
-	apart   bool // always begins a chunk
+	cost        int // quarter words
+	rest        int // cost from here to the end of the section
+	section     int // index into packer.paths
+	page        int
+	kind        pipeline.BlockKind
+	head        int  // index into packer.heads: the header repeated by a chunk that starts here
+	depth       int  // code lines only: the penalty for a cut before the line
+	first       bool // begins a block
+	prose       bool // a whole sentence: may be repeated as overlap
+	startsChunk bool // always begins a chunk
 }
 
 func (p *packer) addBlock(b pipeline.Block) {
@@ -165,8 +165,8 @@ func (p *packer) openSection(b pipeline.Block) {
 	p.paths = append(p.paths, append(path, headingText(p.doc.Text[b.Start:b.End])))
 }
 
-// withoutMarks removes what makes a line a heading in Markdown, where the text
-// is the source itself: leading and closing #, or an underline of = or -.
+// withoutMarks strips Markdown heading syntax (leading and trailing #, or an underline of = or -),
+// which is present when the text is the Markdown source.
 func withoutMarks(s string) string {
 	s = strings.TrimSpace(s)
 	if text, under, ok := strings.Cut(s, "\n"); ok && strings.Trim(strings.TrimSpace(under), "=-") == "" {

@@ -2,41 +2,40 @@ package chunk
 
 import "granary.dev/granary/internal/pipeline"
 
-// head is what a chunk repeats before the rows that it begins with.
-type head struct {
-	text string
-	cost int
-	paid bool // taken off packer.spare: only one chunk has it
+// repeatedHeader is the table header that a chunk repeats before its first row.
+type repeatedHeader struct {
+	text    string
+	cost    int
+	charged bool // already charged to the repeat budget; used by only one chunk
 }
 
-// maxRepeated bounds what all heads of a document add to it, in lengths of its
-// text: else a hostile header could stand before each of a million short rows.
+// maxRepeated caps all repeated headers at this multiple of the document's length. Otherwise a
+// hostile header could be repeated before each of a million short rows.
 const maxRepeated = 4
 
-// maxHeaderLines is how long a header may be: more lines are no names of columns,
-// and would be read again for every row.
+// maxHeaderLines limits a table header. More lines are not column names, and would be rescanned
+// for every row.
 const maxHeaderLines = 8
 
-// repeated is the text before a chunk that begins with u.
+// repeated returns the header text that precedes a chunk starting with u.
 func (p *packer) repeated(u unit) string {
 	h := p.heads[u.head]
-	if !h.paid && !p.pay(len(h.text)) {
+	if !h.charged && !p.chargeRepeat(len(h.text)) {
 		return ""
 	}
 	return h.text
 }
 
-func (p *packer) pay(size int) bool {
-	if size > p.spare {
+func (p *packer) chargeRepeat(size int) bool {
+	if size > p.repeatBudget {
 		return false
 	}
-	p.spare -= size
+	p.repeatBudget -= size
 	return true
 }
 
-// addTable adds a table that does not fit whole: its header with the first row,
-// then row by row. Where the header fills more than half of a chunk, it stands
-// alone, and then again before each row.
+// addTable adds a table that does not fit whole: the header with the first row, then row by row. A
+// header larger than half a chunk becomes its own chunk and is repeated before each row.
 func (p *packer) addTable(b pipeline.Block) {
 	text := p.doc.Text
 	header := trim(text, span{b.Start, max(b.Start, b.Header)})
@@ -49,7 +48,7 @@ func (p *packer) addTable(b pipeline.Block) {
 	if len(names) > 0 {
 		id = len(p.heads)
 		again := text[header.start:header.end] + "\n"
-		p.heads = append(p.heads, head{text: again, cost: cost(again)})
+		p.heads = append(p.heads, repeatedHeader{text: again, cost: cost(again)})
 	}
 	large := p.heads[id].cost > p.maxPlain/2
 	if large || len(rows) == 0 {
@@ -58,11 +57,11 @@ func (p *packer) addTable(b pipeline.Block) {
 		rows[0].start = header.start
 	}
 	w := wideRows{packer: p, block: b, header: header, lines: names}
-	apart := large // from the row before, whose chunk does not have the header
+	apart := large // start a new chunk, because the previous one lacks the header
 	for i, row := range rows {
 		size, again := cost(text[row.start:row.end]), id
 		if i == 0 && !large {
-			again = 0 // the header itself is there
+			again = 0 // the chunk contains the original header
 		}
 		if p.heads[again].cost+size > p.maxBlock {
 			w.add(row)
@@ -70,7 +69,7 @@ func (p *packer) addTable(b pipeline.Block) {
 			continue
 		}
 		u := p.addUnit(b, row, size, false)
-		u.head, u.apart = again, apart
+		u.head, u.startsChunk = again, apart
 		apart = large
 	}
 }

@@ -7,22 +7,20 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// maxNameBytes is how much of a column's name, or of the cell that names a row,
-// is repeated before a part of the row.
+// maxNameBytes limits a column name or row key that is repeated before a part of a row.
 const maxNameBytes = 100
 
-// wideRows cuts the rows of one table that fit no chunk, between their cells.
-// Each part repeats the names of its columns and the first cell, which mostly
-// names the row: it reads as a small table of its own.
+// wideRows splits oversized rows of one table between cells. Each part repeats its column names
+// and the first cell, which usually identifies the row, so that it reads as a small table.
 type wideRows struct {
 	*packer
 	block  pipeline.Block
 	header span
-	lines  []span   // of the header, which name the columns; none where each row does
-	names  [][]name // their cells, read when the first row asks for them
+	lines  []span   // header lines; empty if each row names its columns
+	names  [][]name // their cells, parsed lazily
 }
 
-// name is a column's name as one line of the header has it.
+// name is a column name from one header line.
 type name struct {
 	text string
 	cost int
@@ -55,7 +53,7 @@ func (w *wideRows) add(row span) {
 			size += more
 		}
 		if to < len(parts) && cost(text[parts[to].start:parts[to].end]) > w.maxPlain/2 {
-			w.text(key, parts, from, to, w.maxPlain-size-w.nameCost(to))
+			w.addLongCell(key, parts, from, to, w.maxPlain-size-w.nameCost(to))
 			to++
 		} else {
 			to = max(to, from+1)
@@ -65,9 +63,9 @@ func (w *wideRows) add(row span) {
 	}
 }
 
-// text adds the cells from to at and the long one there, which is cut between
-// its sentences. room is what the first part has left for it.
-func (w *wideRows) text(key name, parts []span, from, at, room int) {
+// addLongCell adds the cells [from, at) and the long cell at, which is split between sentences.
+// room is the space left for it in the first part.
+func (w *wideRows) addLongCell(key name, parts []span, from, at, room int) {
 	label := w.label(parts[at])
 	again := w.context(key, at, at+1) + label
 	if cost(again) > w.maxPlain/2 {
@@ -78,13 +76,13 @@ func (w *wideRows) text(key name, parts []span, from, at, room int) {
 		first = []span{{parts[from].start, parts[at-1].end}}
 	}
 	context := w.context(key, from, at+1)
-	for _, s := range w.fitting(parts[at], room, w.maxPlain-cost(again), first) {
+	for _, s := range w.packSentences(parts[at], room, w.maxPlain-cost(again), first) {
 		w.part(s, context)
 		context = again
 	}
 }
 
-// label is what stands before the rest of a cell that was cut.
+// label returns the prefix for the continuation of a split cell.
 func (w *wideRows) label(cell span) string {
 	if len(w.lines) > 0 {
 		return "| "
@@ -97,9 +95,9 @@ func (w *wideRows) label(cell span) string {
 	return name + ": "
 }
 
-// fitting cuts at into runs of whole sentences of at most limit quarter words,
-// after the runs in out, the last of which has room for so many.
-func (w *wideRows) fitting(at span, room, limit int, out []span) []span {
+// packSentences splits at into runs of whole sentences of at most limit quarter words, and appends
+// them to out. room is the space left in the last run of out.
+func (w *wideRows) packSentences(at span, room, limit int, out []span) []span {
 	for _, s := range sentences(w.doc.Text, at, nil) {
 		size := cost(w.doc.Text[s.start:s.end])
 		switch {
@@ -126,16 +124,16 @@ func (w *wideRows) part(at span, context string) {
 	size := cost(w.doc.Text[at.start:at.end])
 	u := w.addUnit(w.block, at, size, false)
 	if len(w.lines) > 0 && at.start == w.header.start {
-		return // with the header itself before it
+		return // the original header precedes it
 	}
-	u.apart = true
-	if size+cost(context) <= w.maxPlain && context != "" && w.pay(len(context)) {
-		w.heads = append(w.heads, head{text: context, cost: cost(context), paid: true})
+	u.startsChunk = true
+	if size+cost(context) <= w.maxPlain && context != "" && w.chargeRepeat(len(context)) {
+		w.heads = append(w.heads, repeatedHeader{text: context, cost: cost(context), charged: true})
 		u.head = len(w.heads) - 1
 	}
 }
 
-// context is what stands before the cells [from, to) of a row with that key.
+// context returns the prefix for the cells [from, to) of a row with the given key.
 func (w *wideRows) context(key name, from, to int) string {
 	var b strings.Builder
 	for _, names := range w.names {
@@ -153,7 +151,7 @@ func (w *wideRows) context(key name, from, to int) string {
 	return b.String()
 }
 
-// nameCost is what the names of a column weigh.
+// nameCost returns the total size of a column's names.
 func (w *wideRows) nameCost(column int) int {
 	sum := 0
 	for _, names := range w.names {
@@ -190,9 +188,8 @@ func newName(cell string, barred bool) name {
 	return name{text: cell, cost: cost(cell)}
 }
 
-// cells cuts a row into cells that touch each other. Barred rows are those of
-// Markdown, where each cell but the first begins with its bar and a backslash
-// makes a bar text; other rows have "; " or " | " after a cell.
+// cells splits a row into contiguous cells. In a barred (Markdown) row, each cell but the first
+// starts with its bar, and a backslash escapes a bar. In other rows, "; " or " | " follows a cell.
 func cells(text string, row span, barred bool) []span {
 	var out []span
 	start := row.start

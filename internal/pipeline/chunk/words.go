@@ -32,8 +32,8 @@ func cost(text string) int {
 	return m.cost
 }
 
-// meter weighs runes one after another. The weight of a text is at most the sum
-// of the weights of its pieces, wherever it is cut.
+// meter measures text rune by rune. A text's size never exceeds the sum of its pieces' sizes,
+// wherever it is split.
 type meter struct {
 	cost int
 	left int // runes that the current word may still have before it costs more; 0 between words
@@ -41,7 +41,7 @@ type meter struct {
 
 func (m *meter) add(r rune) {
 	switch {
-	case r > ' ' && r < utf8.RuneSelf: // most texts are little else
+	case r > ' ' && r < utf8.RuneSelf: // ASCII fast path
 		m.word()
 	case unicode.IsSpace(r):
 		m.left = 0

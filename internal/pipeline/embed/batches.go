@@ -8,34 +8,35 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// Batches lets the document whose turn it is take along the texts of those that wait for theirs:
-// a request to a service takes nearly as long for one text as for twenty. Nobody waits for a batch
-// to fill. The zero value is ready.
+// Batches coalesces embedding requests: the document that holds the permit also sends the texts of
+// waiting documents, because a request takes almost as long for one text as for twenty. No caller
+// waits for a batch to fill. The zero value is ready to use.
 type Batches struct {
 	mu      sync.Mutex
 	waiting map[any][]*waitingPart // by group, in the order of arrival
 }
 
-// Part is the texts of one document, and how it would embed them by itself.
+// Part is one document's texts, with the functions to embed them on their own.
 type Part struct {
-	Group any // comparable; texts of different groups never meet
+	Group any // comparable; different groups are never batched together
 	Texts []Input
-	Most  int // texts of a batch that it makes
+	Most  int // maximum texts in a batch that this part leads
 
 	Turn  func(context.Context) (release func(), err error)
-	Embed func(context.Context, []Input) ([]pipeline.Embedding, error) // with an error, the first ones
+	Embed func(context.Context, []Input) ([]pipeline.Embedding, error) // on error, returns a prefix of the results
 }
 
 type waitingPart struct {
 	Part
 	ctx  context.Context
-	wake context.CancelFunc // ends its wait for a turn
+	wake context.CancelFunc // cancels its wait for a permit
 	done chan struct{}      // closed when the batch that took it has ended
 	got  []pipeline.Embedding
 }
 
-// Embed embeds the texts of p, in its own turn or in another's. What a batch leaves undone, each
-// does by itself, so that an error is always its own. Once it has returned, nobody sends the texts.
+// Embed embeds the texts of p, in its own batch or in another part's. Each part retries what a
+// shared batch left undone, so it only sees its own errors. The texts are not sent after Embed
+// returns.
 func (b *Batches) Embed(ctx context.Context, p Part) ([]pipeline.Embedding, error) {
 	waiting, wake := context.WithCancel(ctx)
 	defer wake()
@@ -74,8 +75,8 @@ func (b *Batches) join(w *waitingPart) {
 	b.waiting[w.Group] = append(b.waiting[w.Group], w)
 }
 
-// take ends the wait of w and, if it has its turn, of the others that fit. It returns them all, or
-// nil when w was taken already.
+// take dequeues w and, if it holds the permit, the other parts that fit. It returns them, or nil
+// if another batch already took w.
 func (b *Batches) take(w *waitingPart, turn bool) []*waitingPart {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -100,7 +101,8 @@ func (b *Batches) take(w *waitingPart, turn bool) []*waitingPart {
 	return batch
 }
 
-// embedAll ends as soon as any of the batch does: its document may have been erased.
+// embedAll embeds a batch. It is cancelled as soon as any part is, because that document may have
+// been erased.
 func (w *waitingPart) embedAll(batch []*waitingPart) {
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
@@ -111,14 +113,14 @@ func (w *waitingPart) embedAll(batch []*waitingPart) {
 		defer stop()
 		defer close(part.done)
 	}
-	got, _ := w.Embed(ctx, texts) // who lacks something tries again, and hears why
+	got, _ := w.Embed(ctx, texts) // incomplete parts retry on their own and get the error then
 	for _, part := range batch {
 		n := min(len(got), len(part.Texts))
 		part.got, got = got[:n:n], got[n:]
 	}
 }
 
-// finish embeds what is left, during a turn.
+// finish embeds the remaining texts. The caller holds a permit.
 func (w *waitingPart) finish() ([]pipeline.Embedding, error) {
 	if len(w.got) == len(w.Texts) {
 		return w.got, nil

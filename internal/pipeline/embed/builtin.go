@@ -10,9 +10,9 @@ import (
 // Stable ids of the built-in models. An id changes whenever the vectors of either space
 // do, because vectors of two ids are never mixed.
 const (
-	// BuiltinModel is the one that new knowledge bases get.
+	// BuiltinModel is the default model of new knowledge bases.
 	BuiltinModel = "use-multilingual-3/1"
-	// FormerModel is the one that knowledge bases of the first release have.
+	// FormerModel is the legacy model of knowledge bases from the first release.
 	FormerModel = "use-lite-int8/1"
 )
 
@@ -24,21 +24,20 @@ const ReasonEmptyText = "EMPTY_TEXT"
 // Input is a text to embed.
 type Input struct {
 	Text     string
-	Language string // ISO 639-1; "" when unknown: the letters tell whether the model can read it
+	Language string // ISO 639-1; if "", support is inferred from the script
 }
 
 // engine is a model that runs in this process.
 type engine interface {
 	id() string
 	reads(in Input) bool
-	// passages sets vectors[i] to those of the windows of texts[i]; "" has none. An error
-	// leaves vectors undefined.
+	// passages sets vectors[i] to the window vectors of texts[i], skipping empty texts. After an
+	// error, vectors is undefined.
 	passages(ctx context.Context, texts []string, vectors [][][]float32) error
 	query(ctx context.Context, text string) ([]float32, error)
 }
 
-// Builtin is an embedder inside the binary. It loads its model at the first use, starts
-// no goroutine and needs no Close.
+// Builtin is the in-process embedder. It loads its model lazily, starts no goroutines and needs no Close.
 type Builtin struct{ engine engine }
 
 // NewBuiltin returns the embedder with [BuiltinModel]. parallel bounds how many forward
@@ -46,7 +45,7 @@ type Builtin struct{ engine engine }
 // processors the program may use.
 func NewBuiltin(parallel int) *Builtin { return &Builtin{newMultilingual(parallel)} }
 
-// NewFormer returns the embedder with [FormerModel], for knowledge bases that were made
+// NewFormer returns the embedder with the legacy model, for knowledge bases that were made
 // with it.
 func NewFormer(parallel int) *Builtin { return &Builtin{newEnglish(parallel)} }
 
@@ -56,8 +55,8 @@ func (b *Builtin) Model() string { return b.engine.id() }
 // Dims returns 512, in both spaces.
 func (b *Builtin) Dims() int { return ngramDims }
 
-// Passages embeds passages, each in one space: the model's if it reads the language, else
-// the n-grams'. Between batches it looks whether ctx is done.
+// Passages embeds each passage in one space: the model's if it supports the language, otherwise
+// the n-gram space. It checks ctx between batches.
 func (b *Builtin) Passages(ctx context.Context, in []Input) ([]pipeline.Embedding, error) {
 	out := make([]pipeline.Embedding, len(in))
 	texts, vectors := make([]string, len(in)), make([][][]float32, len(in))
@@ -82,8 +81,8 @@ func (b *Builtin) Passages(ctx context.Context, in []Input) ([]pipeline.Embeddin
 	return out, nil
 }
 
-// Query embeds a question: always as n-grams, and by the model if it reads the language.
-// Only the beginning of a long text is read. A blank query is a *[pipeline.Error].
+// Query embeds a query as n-grams, and also with the model if it supports the language. Long text
+// is truncated. A blank query returns a *[pipeline.Error].
 func (b *Builtin) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, error) {
 	if isBlank(in.Text) {
 		return nil, emptyQuery()

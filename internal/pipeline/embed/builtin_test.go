@@ -157,7 +157,7 @@ func TestCancelledCallsStop(t *testing.T) {
 func TestQueriesDoNotWaitForPassages(t *testing.T) {
 	b := NewBuiltin(1)
 	bulk := b.engine.(*multilingual).bulk
-	held, err := bulk.take(t.Context())
+	held, err := bulk.acquire(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestQueriesDoNotWaitForPassages(t *testing.T) {
 	if err := <-done; !errors.Is(err, context.Canceled) {
 		t.Errorf("passages: %v", err)
 	}
-	bulk.give(held)
+	bulk.release(held)
 	if _, err := b.Passages(t.Context(), []Input{{Text: "hello"}}); err != nil {
 		t.Errorf("after release: %v", err)
 	}

@@ -1,29 +1,23 @@
-// Package embed turns text into vectors.
-//
-// Two implementations have the same methods, so that a consumer can declare the
-// interface it needs: [Builtin] runs a model inside the process, [Remote] asks an
-// embedding service.
+// Package embed turns text into vectors. [Builtin] runs a model in-process and [Remote] calls an
+// embedding service. Both have the same methods, so a consumer can declare the interface that it
+// needs.
 //
 // # Spaces
 //
-// The built-in model reads 16 languages, and the former one, of knowledge bases
-// from the first release, English only. A passage in another language is
-// embedded as hashed character n-grams, a vector space of its own
-// ([pipeline.SpaceNGrams]); a query in a language that the model reads, or in an
-// unknown one, is embedded in both spaces. A remote model is taken to read all
-// languages and fills [pipeline.SpaceModel] alone.
+// The built-in model supports 16 languages; the legacy model of the first release supports only
+// English. A passage in another language is embedded as hashed character n-grams, a separate
+// vector space ([pipeline.SpaceNGrams]). A query in a supported or unknown language is embedded in
+// both spaces. A remote model is assumed to support all languages and uses only
+// [pipeline.SpaceModel].
 //
 // # Windows
 //
-// The model blurs long texts, so a passage is cut into overlapping windows of
-// [WindowTokens] tokens, each with a vector; a passage scores as its best
-// window.
+// The model loses detail in long texts, so a passage is split into overlapping windows of
+// [WindowTokens] tokens, each with its own vector. A passage scores as its best window.
 //
 // # Invariants
 //
-// Every vector has the length Dims(), is finite and has unit length. Results
-// are in the order of the inputs. A passage has at least one vector unless it is
-// blank, or refused by the service. With an error, the result is a prefix: what it
-// holds is valid and need not be asked for again. All methods are safe for concurrent
-// use.
+// Every vector has Dims() finite components and unit length. Results are in input order. A passage
+// has at least one vector unless it is blank or the service rejects it. On error the result is a
+// valid prefix, which need not be requested again. All methods are safe for concurrent use.
 package embed

@@ -8,11 +8,12 @@ import (
 	"granary.dev/granary/internal/pipeline/embed/uselite"
 )
 
-// english is [FormerModel]. Loading takes some 40 ms and 21 MB, a forward pass 3.5 MB more.
+// english runs the legacy English-only model. Loading takes about 40 ms and 21 MB, and a forward
+// pass another 3.5 MB.
 type english struct {
 	load    func() (*loadedEnglish, error)
 	bulk    workspaces[uselite.Workspace]
-	queries workspaces[uselite.Workspace] // of their own, so that a query never waits for bulk work
+	queries workspaces[uselite.Workspace] // separate, so that a query never waits for bulk work
 }
 
 type loadedEnglish struct {
@@ -43,7 +44,7 @@ func loadEnglish() (*loadedEnglish, error) {
 
 func (e *english) id() string { return FormerModel }
 
-func (e *english) reads(in Input) bool { return speaksEnglish(in) }
+func (e *english) reads(in Input) bool { return englishSupports(in) }
 
 func (e *english) passages(ctx context.Context, texts []string, vectors [][][]float32) error {
 	run := englishBatch{of: e, vectors: vectors}
@@ -83,11 +84,11 @@ func (e *english) run(ctx context.Context, from workspaces[uselite.Workspace], b
 	if err != nil {
 		return nil, err
 	}
-	ws, err := from.take(ctx)
+	ws, err := from.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer from.give(ws)
+	defer from.release(ws)
 	return loaded.model.Forward(ws, batch)
 }
 
@@ -95,7 +96,7 @@ func (e *english) run(ctx context.Context, from workspaces[uselite.Workspace], b
 type englishBatch struct {
 	of      *english
 	vectors [][][]float32
-	owners  []int // of each window in batch, as index into vectors
+	owners  []int // for each window in batch, its index in vectors
 	batch   [][]int
 	tokens  int
 }
@@ -105,7 +106,7 @@ func (b *englishBatch) add(ctx context.Context, owner int, window []int) error {
 		if err := b.flush(ctx); err != nil {
 			return err
 		}
-		if err := giveTurn(ctx); err != nil {
+		if err := yield(ctx); err != nil {
 			return err
 		}
 	}

@@ -7,28 +7,28 @@ import (
 	"github.com/abadojack/whatlanggo"
 )
 
-// English is the ISO 639-1 code of the language that [FormerModel] speaks.
+// English is the ISO 639-1 code of the legacy model's only language.
 const English = "en"
 
-// multilingual16 are the languages that [BuiltinModel] has learnt; Chinese counts twice.
+// multilingual16 lists the languages of [BuiltinModel]. Chinese counts twice.
 const multilingual16 = " ar de en es fr it ja ko nl pl pt ru th tr zh "
 
-// knownShare of the letters must be of scripts that a model knows for a text of unknown
-// language to be taken for one that it reads.
+// knownShare is the fraction of letters that must be in supported scripts for a text of unknown
+// language to count as supported.
 const knownShare = 0.9
 
-// speaksEnglish tells whether [FormerModel] is fit for in. Other Latin scripts without
-// many accents pass too: the model is the better guess for them than for Cyrillic or
+// englishSupports reports whether an English-only model suits the input. Other Latin-script
+// languages with few accents pass too: the model is a better guess for them than for Cyrillic or
 // Chinese, which it cannot read at all.
-func speaksEnglish(in Input) bool {
+func englishSupports(in Input) bool {
 	if in.Language != "" {
 		return strings.EqualFold(in.Language, English)
 	}
 	return mostly(in.Text, func(r rune) bool { return r < unicode.MaxASCII })
 }
 
-// readsMultilingual tells whether [BuiltinModel] is fit for in.
-func readsMultilingual(in Input) bool {
+// multilingualSupports reports whether [BuiltinModel] suits the input.
+func multilingualSupports(in Input) bool {
 	if in.Language != "" {
 		language, _, _ := strings.Cut(strings.ToLower(in.Language), "-")
 		return strings.Contains(multilingual16, " "+language+" ")
@@ -39,10 +39,10 @@ func readsMultilingual(in Input) bool {
 	})
 }
 
-// soundsEnglish tells whether a question is in English. Its small words settle it for most.
-// To compare the letters with those of fifty languages costs a tenth of what embedding does,
-// and takes every fourth question in English for one in another language.
-func soundsEnglish(text string) bool {
+// isEnglishQuery reports whether a query is in English. Function words decide most cases.
+// Statistical detection over fifty languages costs a tenth of an embedding and misclassifies one
+// in four English queries, so it is only the fallback.
+func isEnglishQuery(text string) bool {
 	first := ""
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return !unicode.IsLetter(r) }) {
 		switch word = strings.ToLower(word); word {
@@ -50,7 +50,7 @@ func soundsEnglish(text string) bool {
 			return true // no other language has these
 		case "the", "and", "with", "from", "into", "without", "between", "because", "this", "that", "there", "these",
 			"did", "are", "can", "get", "much", "many", "some", "any", "my", "your", "you", "our", "not":
-			// One may be part of a name, or a word of another language. Two are not.
+			// One such word may be a name or a foreign word; two different ones are not.
 			if first != "" && word != first {
 				return true
 			}

@@ -9,21 +9,19 @@ import (
 )
 
 const (
-	// batchRows is how many tokens go through the model at a time: enough to make the
-	// traffic of the weights cheap, and few enough that others need not wait long for
-	// their turn. A workspace of that size is 4.2 MB.
+	// batchRows is the number of tokens per forward pass: enough to amortize reading the weights,
+	// and few enough to keep other work from waiting long. Such a workspace takes 4.2 MB.
 	batchRows = 512
-	// A question is read up to queryTokens, and queryBytes have more tokens than that in
-	// most languages.
+	// A query is truncated to queryTokens. In most languages, queryBytes holds more tokens than that.
 	queryTokens = 128
 	queryBytes  = 4096
 )
 
-// multilingual is [BuiltinModel]. Nearly all of it is read where it lies in the program.
+// multilingual runs [BuiltinModel]. Nearly all of its weights are read in place from the binary.
 type multilingual struct {
 	load    func() (*loadedMultilingual, error)
 	bulk    workspaces[usemulti.Workspace]
-	queries workspaces[usemulti.Workspace] // of their own, so that a query never waits for bulk work
+	queries workspaces[usemulti.Workspace] // separate, so that a query never waits for bulk work
 }
 
 type loadedMultilingual struct {
@@ -44,7 +42,7 @@ func newMultilingual(parallel int) *multilingual {
 
 func (m *multilingual) id() string { return BuiltinModel }
 
-func (m *multilingual) reads(in Input) bool { return readsMultilingual(in) }
+func (m *multilingual) reads(in Input) bool { return multilingualSupports(in) }
 
 func (m *multilingual) passages(ctx context.Context, texts []string, vectors [][][]float32) error {
 	run := multilingualBatch{of: m, vectors: vectors}
@@ -90,11 +88,11 @@ func (m *multilingual) run(ctx context.Context, from workspaces[usemulti.Workspa
 	if err != nil {
 		return nil, err
 	}
-	ws, err := from.take(ctx)
+	ws, err := from.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer from.give(ws)
+	defer from.release(ws)
 	return loaded.model.Embed(ws, batch)
 }
 
@@ -103,7 +101,7 @@ func (m *multilingual) run(ctx context.Context, from workspaces[usemulti.Workspa
 type multilingualBatch struct {
 	of      *multilingual
 	vectors [][][]float32
-	owners  []int // of each text in batch, as index into vectors
+	owners  []int // for each text in batch, its index in vectors
 	batch   []usemulti.Text
 	rows    int
 }
@@ -117,7 +115,7 @@ func (b *multilingualBatch) add(ctx context.Context, owner int, tokens []int32, 
 		if err := b.flush(ctx); err != nil {
 			return err
 		}
-		if err := giveTurn(ctx); err != nil {
+		if err := yield(ctx); err != nil {
 			return err
 		}
 	}
@@ -127,7 +125,7 @@ func (b *multilingualBatch) add(ctx context.Context, owner int, tokens []int32, 
 	return nil
 }
 
-// join adds a window to the last text if it is of the same one, overlaps with the last
+// join appends a window to the batch's last text if it belongs to that text, overlaps its last
 // window, and fits.
 func (b *multilingualBatch) join(owner int, w usemulti.Window) bool {
 	last := len(b.batch) - 1

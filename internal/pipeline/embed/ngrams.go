@@ -16,12 +16,12 @@ const (
 	minGram, maxGram = 2, 4 // characters, for alphabets
 	minHan, maxHan   = 1, 2 // characters, for scripts whose letters are words or syllables
 
-	// Hashing many n-grams into 512 places makes them collide, so long passages
-	// are cut. In German passages of 500 characters nDCG@10 was 0.88 without
-	// windows and 0.93 with these; in Chinese ones of 180, 0.93 and 0.98.
+	// Many n-grams collide in 512 buckets, so long passages are split into windows. On German
+	// passages of 500 characters, nDCG@10 was 0.88 without windows and 0.93 with these; on Chinese
+	// passages of 180, it was 0.93 and 0.98.
 	ngramWindow = 300 // characters
 	ngramStride = 225
-	syllabic    = 3 // characters that one of a syllabic script counts for
+	syllabic    = 3 // weight of one syllabic character, in characters
 )
 
 // ngramWindows returns the vectors of a passage, one for each window.
@@ -39,8 +39,7 @@ func ngramWindows(text string) [][]float32 {
 	}
 }
 
-// advance goes length characters on from a place, and then to the next space
-// if there is one within the length of a word.
+// advance moves length characters forward, and then to the next space if one is within a word's length.
 func advance(runes []rune, from, length int) int {
 	const word = 24
 	at := from
@@ -58,17 +57,15 @@ func advance(runes []rune, from, length int) int {
 	return at
 }
 
-// ngramVector hashes the character n-grams of text to a unit vector.
-//
-// Each n-gram has a place and a sign from its hash, so that collisions cancel
-// on average; its weight is 1 + ln(count), so that frequent endings do not
-// drown the stems.
+// ngramVector hashes the character n-grams of text to a unit vector. The hash gives each n-gram a
+// bucket and a sign, so collisions cancel on average. The weight is 1 + ln(count), so frequent
+// suffixes do not dominate the stems.
 func ngramVector(text string) []float32 {
 	counts := countGrams(text)
 	sums := make([]float64, ngramDims)
 	for hash, n := range counts {
-		// The weights of a place are summed in random order of the map; rounding
-		// them to 2⁻²⁰ makes the sum exact and the vector reproducible.
+		// Weights are summed in random map order. Rounding them to 2⁻²⁰ makes the sum exact and
+		// the vector reproducible.
 		weight := math.Round((1+math.Log(float64(n)))*(1<<20)) / (1 << 20)
 		if hash>>63 == 1 {
 			weight = -weight
@@ -158,8 +155,8 @@ const (
 	fnvPrime  = 1099511628211
 )
 
-// mix spreads the entropy of a hash over all bits, as the finaliser of
-// MurmurHash3 does: place and sign are taken from opposite ends.
+// mix is MurmurHash3's finalizer. It spreads entropy over all bits, because bucket and sign are
+// taken from opposite ends.
 func mix(h uint64) uint64 {
 	h ^= h >> 33
 	h *= 0xff51afd7ed558ccd

@@ -2,8 +2,8 @@ package embed
 
 import "regexp"
 
-// prefixes are what models were trained to find in front of questions and passages. Without
-// them they find less, and no service adds them by itself.
+// prefixes lists the query and passage prefixes that models were trained with. Recall drops
+// without them, and no service adds them.
 var prefixes = []struct {
 	model          *regexp.Regexp
 	query, passage string
@@ -14,7 +14,7 @@ var prefixes = []struct {
 	{regexp.MustCompile(`(?i)\bbge-(small|base|large)(-en|:|$)`), "Represent this sentence for searching relevant passages: ", ""},
 }
 
-// prefixesOf returns those of a model, empty if it has none or is not known.
+// prefixesOf returns a model's prefixes, which are empty for unknown models.
 func prefixesOf(model string) (query, passage string) {
 	for _, p := range prefixes {
 		if p.model.MatchString(model) {

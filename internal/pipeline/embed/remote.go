@@ -31,43 +31,42 @@ const (
 	responseOverhead = 64 << 10
 )
 
-// DefaultTimeout is the longest time that a request may take. How long one is waited for
-// depends on the pace of the service.
+// DefaultTimeout is the upper limit of a request. The actual timeout adapts to the service's speed.
 const DefaultTimeout = 10 * time.Minute
 
 // RemoteConfig describes an embedding service.
 type RemoteConfig struct {
 	Service    Service        // OpenAI if ""
-	BaseURL    string         // such as "https://api.openai.com/v1"; "": where the service is by default
-	APIVersion string         // of Azure
+	BaseURL    string         // e.g. "https://api.openai.com/v1"; "" uses the provider's default
+	APIVersion string         // Azure only
 	APIKey     service.Secret // empty for servers without one
-	Model      string         // its name there
-	Dims       int            // length of its vectors; an answer of another length is refused
-	Batch      int            // most texts in a request, 64 if 0
-	Timeout    time.Duration  // longest time for a request, DefaultTimeout if 0
+	Model      string         // the provider's model name
+	Dims       int            // vector length; responses with another length are rejected
+	Batch      int            // maximum texts per request; 64 if 0
+	Timeout    time.Duration  // upper limit of a request; DefaultTimeout if 0
 
-	// What stands in front of texts. Nil: what the model is known to want, or nothing if
-	// Service is OpenAI, whose texts have always been sent as they are.
+	// QueryPrefix and PassagePrefix are prepended to texts. Nil selects the model's known prefix,
+	// or none if Service is OpenAI, whose texts have always been sent unchanged.
 	QueryPrefix, PassagePrefix *string
 
-	Log *slog.Logger // is told when the service is away, and when it is back; nil: nobody is
+	Log *slog.Logger // logs outages and recoveries; may be nil
 
-	Breakers *breaker.Set // where operators see that; nil: nowhere, and questions wait for a slow service
+	Breakers *breaker.Set // shows outages to operators; if nil, queries wait for a slow service
 }
 
-// Check tells what is wrong with c.
+// Check validates c.
 func (c RemoteConfig) Check() error {
 	_, _, err := c.complete()
 	return err
 }
 
-// complete checks c, fills its defaults and returns the address of requests.
+// complete validates c, applies defaults and returns the endpoint URL.
 func (c RemoteConfig) complete() (RemoteConfig, string, error) {
 	c.Service = Service(cmp.Or(string(c.Service), string(OpenAI)))
 	if !slices.Contains(Services(), c.Service) {
 		return c, "", fmt.Errorf("unknown provider %q", c.Service)
 	}
-	address := cmp.Or(c.BaseURL, addresses[c.Service])
+	address := cmp.Or(c.BaseURL, defaultURLs[c.Service])
 	if address == "" {
 		return c, "", fmt.Errorf("%s requires a URL", c.Service)
 	}
@@ -76,7 +75,7 @@ func (c RemoteConfig) complete() (RemoteConfig, string, error) {
 		return c, "", err
 	}
 	c.fillPrefixes()
-	c.Service = c.Service.told(base)
+	c.Service = c.Service.detectFromURL(base)
 	if base.RawQuery != "" && c.Service != Azure {
 		return c, "", errors.New("the URL must not have query parameters")
 	}
@@ -112,8 +111,8 @@ func (c *RemoteConfig) fillPrefixes() {
 	}
 }
 
-// id names the vectors: two that differ are not compared. What passages are marked with is a
-// part of it, since it changes them.
+// id returns the model id. Vectors with different ids are never compared. The passage prefix is
+// part of the id, because it changes the vectors.
 func (c *RemoteConfig) id() string {
 	id := fmt.Sprintf("%s/%d", c.Model, c.Dims)
 	mark := roles[c.Service][passage] + strings.Trim(strings.ToLower(*c.PassagePrefix), " :\n")
@@ -123,22 +122,22 @@ func (c *RemoteConfig) id() string {
 	return id
 }
 
-// Remote asks an embedding service. It finds out by itself how many texts of which length the
-// service takes and how long it needs, and whether it is away.
+// Remote is a client of an embedding service. It discovers the service's batch size, text length
+// limit, speed and availability at run time.
 type Remote struct {
-	// Batches is where documents meet that wait for the service.
+	// Batches coalesces the documents that wait for the service.
 	Batches Batches
 
 	config RemoteConfig
 	id     string
 	client *service.Client
-	pace   pace
+	limits adaptiveLimits
 	outage *service.Watch
 
-	questions *breaker.Breaker // opens when they wait in vain although passages are embedded
+	queryBreaker *breaker.Breaker // opens when queries time out although passages succeed
 
-	mu   sync.Mutex
-	form form
+	mu      sync.Mutex
+	variant requestVariant
 }
 
 // NewRemote checks the configuration; it does not call the service.
@@ -154,16 +153,16 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 	r := &Remote{config: config, id: config.id(), client: client.Open()}
 	r.outage = service.NewWatch("embedding service", "ingestion is paused and searches fall back to keyword search",
 		config.Breakers.For(breaker.ExternalAPI, "embedding"), r.probe, config.Log)
-	r.questions = config.Breakers.For(breaker.ExternalAPI, "question_embedding").By(questionRules())
+	r.queryBreaker = config.Breakers.For(breaker.ExternalAPI, "question_embedding").By(queryBreakerRules())
 	return r, nil
 }
 
-// questionRules: a text that is refused is no failure.
-func questionRules() breaker.Rules {
-	return breaker.Rules{Fails: func(err error) bool { return !refused(err) }, Repeat: service.Hiccup, Kind: pipeline.ReasonOf}
+// queryBreakerRules returns the circuit breaker rules for queries. A rejected text is not a failure.
+func queryBreakerRules() breaker.Rules {
+	return breaker.Rules{Fails: func(err error) bool { return !isRejection(err) }, Repeat: service.Hiccup, Kind: pipeline.ReasonOf}
 }
 
-// Close ends what goes on by itself. Calls under way go on.
+// Close stops background probing and closes idle connections. In-flight calls continue.
 func (r *Remote) Close() {
 	r.outage.Close()
 	r.client.Close()
@@ -175,13 +174,12 @@ func (r *Remote) Model() string { return r.id }
 // Dims returns the length of a vector.
 func (r *Remote) Dims() int { return r.config.Dims }
 
-// Outage tells whether the service can be asked.
+// Outage returns the service's availability.
 func (r *Remote) Outage() service.Outage { return r.outage.State() }
 
-// Passages embeds each text, as one window or, if it is too long for the service, as several.
-// One that the service refuses has no vector. Failures of the service are a
-// *[pipeline.Error]; then the embeddings that are done are returned, so that they need not be
-// paid for twice.
+// Passages embeds each text as one window, or as several if it is too long for the service. A
+// rejected text gets no vector. Service failures are a *[pipeline.Error]; the completed embeddings
+// are still returned, so that they are not paid for twice.
 func (r *Remote) Passages(ctx context.Context, in []Input) ([]pipeline.Embedding, error) {
 	out := make([]pipeline.Embedding, 0, len(in))
 	for len(out) < len(in) {
@@ -207,7 +205,7 @@ func (r *Remote) Passages(ctx context.Context, in []Input) ([]pipeline.Embedding
 // nextBatch returns how many inputs the next request covers, and their texts
 // without blank ones, which services refuse.
 func (r *Remote) nextBatch(in []Input) (n int, texts []string) {
-	size, most := 0, r.pace.batch(r.config.Batch, time.Now())
+	size, most := 0, r.limits.batch(r.config.Batch, time.Now())
 	for _, input := range in {
 		size += len(input.Text)
 		if len(texts) == most || (n > 0 && size > maxBatchBytes) {
@@ -221,19 +219,18 @@ func (r *Remote) nextBatch(in []Input) (n int, texts []string) {
 	return n, texts
 }
 
-// Query embeds a question in [pipeline.SpaceModel]. One that is too long for the service is
-// cut off.
+// Query embeds a query in [pipeline.SpaceModel], truncating it if it is too long for the service.
 func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, error) {
 	if isBlank(in.Text) {
 		return nil, emptyQuery()
 	}
-	if away := r.outage.State(); away.Err != nil {
-		return nil, away.Err
+	if outage := r.outage.State(); outage.Err != nil {
+		return nil, outage.Err
 	}
 	text, start := strings.ToValidUTF8(in.Text, "\uFFFD"), time.Now()
 	for {
 		var vectors [][]float32
-		err := r.questions.Retry(ctx, func(ctx context.Context) (err error) {
+		err := r.queryBreaker.Retry(ctx, func(ctx context.Context) (err error) {
 			vectors, err = r.request(ctx, []string{text}, query)
 			return err
 		})
@@ -241,18 +238,18 @@ func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, e
 			return nil, r.client.Error("TIMEOUT", err, "timed out on recent queries, so its circuit breaker is open.")
 		}
 		changed := false
-		if refused(err) {
-			changed, _ = r.answers(ctx, err)
+		if isRejection(err) {
+			changed, _ = r.checkHealth(ctx, err)
 		}
 		switch {
 		case err == nil:
 			return []pipeline.QueryVector{{Space: pipeline.SpaceModel, Vector: vectors[0]}}, nil
 		case changed:
-		case refused(err) && length(text) > fewWords:
+		case isRejection(err) && estimateTokens(text) > shortTextTokens:
 			text, _ = halves(text)
 		default:
-			// One that embeds passages meanwhile is slow, or busy.
-			if ctx.Err() == nil && !refused(err) && !r.outage.WorkedSince(start) {
+			// A service that embedded passages meanwhile is slow or busy, not unavailable.
+			if ctx.Err() == nil && !isRejection(err) && !r.outage.WorkedSince(start) {
 				r.outage.Away(err)
 			}
 			return nil, err
@@ -260,41 +257,41 @@ func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, e
 	}
 }
 
-// request embeds texts in one call and returns their vectors in order. It tells the pace and
-// the outage how it went.
+// request embeds texts in one call and returns their vectors in order. It updates the adaptive
+// limits and the availability.
 func (r *Remote) request(ctx context.Context, texts []string, as role) (vectors [][]float32, err error) {
 	if len(texts) == 0 {
 		return nil, ctx.Err()
 	}
-	if as == passage { // questions have a breaker, which does it for them
+	if as == passage { // the circuit breaker creates the span for queries
 		var span tracing.Span
 		ctx, span = tracing.Call(ctx, breaker.ExternalAPI+" embedding")
 		span.Number("texts", len(texts))
 		defer func() { span.End(pipeline.FailureOf(err)) }()
 	}
-	start, limit := time.Now(), r.pace.timeout(len(texts), as, r.config.Timeout)
-	vectors, err = r.call(ctx, texts, as, r.wanted(), limit)
-	if pipeline.ReasonOf(err) == ReasonWrongDims && r.adapt(ctx, err) {
-		vectors, err = r.call(ctx, texts, as, r.wanted(), limit)
+	start, limit := time.Now(), r.limits.timeout(len(texts), as, r.config.Timeout)
+	vectors, err = r.call(ctx, texts, as, r.currentVariant(), limit)
+	if pipeline.ReasonOf(err) == ReasonWrongDims && r.negotiateVariant(ctx, err) {
+		vectors, err = r.call(ctx, texts, as, r.currentVariant(), limit)
 	}
 	switch {
 	case err == nil:
 		if as == passage {
-			r.pace.took(len(texts), time.Since(start))
+			r.limits.recordLatency(len(texts), time.Since(start))
 		}
 		r.outage.Works()
 	case pipeline.ReasonOf(err) == ReasonTimeout && as == passage:
-		r.pace.tookTooLong(len(texts), limit)
+		r.limits.recordTimeout(len(texts), limit)
 	}
 	return vectors, err
 }
 
-func (r *Remote) call(ctx context.Context, texts []string, as role, f form, limit time.Duration) ([][]float32, error) {
-	body, err := r.config.body(r.marked(texts, as), as, f)
+func (r *Remote) call(ctx context.Context, texts []string, as role, f requestVariant, limit time.Duration) ([][]float32, error) {
+	body, err := r.config.body(r.withPrefix(texts, as), as, f)
 	if err != nil {
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
-	// Some services repeat the texts.
+	// Some services echo the texts.
 	most := int64(len(texts)*r.config.Dims*bytesPerNumber + 2*len(body) + responseOverhead)
 	data, err := r.client.Post(ctx, body, limit, most)
 	if err != nil {
@@ -311,8 +308,8 @@ func (r *Remote) call(ctx context.Context, texts []string, as role, f form, limi
 	return vectors, nil
 }
 
-// marked puts in front of texts what the model wants there.
-func (r *Remote) marked(texts []string, as role) []string {
+// withPrefix prepends the model's prefix to each text.
+func (r *Remote) withPrefix(texts []string, as role) []string {
 	prefix := *r.config.PassagePrefix
 	if as == query {
 		prefix = *r.config.QueryPrefix
@@ -327,15 +324,15 @@ func (r *Remote) marked(texts []string, as role) []string {
 	return out
 }
 
-// wanted is the form that the service turned out to want.
-func (r *Remote) wanted() form {
+// currentVariant returns the negotiated request variant.
+func (r *Remote) currentVariant() requestVariant {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.form
+	return r.variant
 }
 
-// unit scales v to unit length and reports whether that was possible.
-func unit(v []float32) bool {
+// normalize scales v to unit length and reports whether that was possible.
+func normalize(v []float32) bool {
 	sum := 0.0
 	for _, x := range v {
 		sum += float64(x) * float64(x)

@@ -206,7 +206,7 @@ func TestQuestionsLeaveASlowServiceAlone_E1(t *testing.T) {
 		answer(t, w, r)
 	})
 	set := breaker.New(breaker.Config{})
-	o.questions = set.For(breaker.ExternalAPI, "question_embedding").By(questionRules())
+	o.queryBreaker = set.For(breaker.ExternalAPI, "question_embedding").By(queryBreakerRules())
 	passage := func() {
 		t.Helper()
 		if _, err := o.Passages(t.Context(), []Input{{Text: "a passage"}}); err != nil {

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// Service is a kind of embedding service: what its requests and answers look like.
+// Service is a type of embedding service, which determines the wire format.
 type Service string
 
-// The services. Those without a form of their own speak that of OpenAI.
+// The services. Those without their own format use OpenAI's.
 const (
-	OpenAI Service = "openai" // and everything that is compatible with it
+	OpenAI Service = "openai" // and any compatible service
 	Azure  Service = "azure"
 	Ollama Service = "ollama"
 	VLLM   Service = "vllm"
@@ -24,13 +24,13 @@ const (
 	Cohere Service = "cohere"
 )
 
-// Services are all kinds, as people name them.
+// Services lists the services by their configuration names.
 func Services() []Service {
 	return []Service{OpenAI, Azure, Ollama, VLLM, TEI, Voyage, Jina, Cohere}
 }
 
-// addresses are where services are unless somebody says otherwise.
-var addresses = map[Service]string{
+// defaultURLs holds the default base URL of each service.
+var defaultURLs = map[Service]string{
 	Ollama: "http://localhost:11434/v1",
 	Voyage: "https://api.voyageai.com/v1",
 	Jina:   "https://api.jina.ai/v1",
@@ -40,15 +40,14 @@ var addresses = map[Service]string{
 // azureVersion is the newest version of Azure's API that is not a preview.
 const azureVersion = "2024-10-21"
 
-// told returns the service that an address tells, where it has to be asked in a form of its
-// own to answer at all.
-func (s Service) told(address *url.URL) Service {
+// detectFromURL infers the service from its URL, for services that only accept their own format.
+func (s Service) detectFromURL(address *url.URL) Service {
 	host := address.Hostname()
 	azure := strings.HasSuffix(host, ".openai.azure.com") || strings.HasSuffix(host, ".cognitiveservices.azure.com")
 	switch {
 	case s != OpenAI:
 		return s
-	case azure && !strings.HasSuffix(strings.TrimSuffix(address.Path, "/"), "/v1"): // which is OpenAI's form
+	case azure && !strings.HasSuffix(strings.TrimSuffix(address.Path, "/"), "/v1"): // /v1 is Azure's OpenAI-compatible API
 		return Azure
 	case host == "api.voyageai.com":
 		return Voyage
@@ -79,7 +78,7 @@ func (c *RemoteConfig) endpoint(base *url.URL) string {
 	return u.String()
 }
 
-// role is what a text is embedded as: models for retrieval tell questions from passages.
+// role distinguishes queries from passages, which retrieval models embed differently.
 type role uint8
 
 const (
@@ -87,15 +86,15 @@ const (
 	query
 )
 
-// roles are the names that services have for them, passages first.
+// roles holds each service's names for the roles, passage first.
 var roles = map[Service][2]string{
 	Voyage: {"document", "query"},
 	Jina:   {"retrieval.passage", "retrieval.query"},
 	Cohere: {"search_document", "search_query"},
 }
 
-// embeddingRequest has the fields of all services. None is asked to cut long texts off:
-// one that is refused is embedded in parts, and nothing of it is lost.
+// embeddingRequest has the fields of all services. Truncation is never requested: a rejected long
+// text is embedded in parts, so nothing is lost.
 type embeddingRequest struct {
 	Model      string   `json:"model"`
 	Input      []string `json:"input,omitempty"`
@@ -113,14 +112,14 @@ type embeddingRequest struct {
 	Truncate string   `json:"truncate,omitempty"`
 }
 
-// form is what a service turned out to want.
-type form struct {
-	plain   bool // no encoding_format
-	shorten bool // vectors are longer than configured unless their length is asked for
+// requestVariant holds the request options negotiated with a service.
+type requestVariant struct {
+	plain   bool // omit encoding_format
+	shorten bool // request the dimension explicitly, because the default is larger
 }
 
-// body is the request for texts, in the service's form.
-func (c *RemoteConfig) body(texts []string, as role, f form) ([]byte, error) {
+// body encodes a request in the service's format.
+func (c *RemoteConfig) body(texts []string, as role, f requestVariant) ([]byte, error) {
 	r := embeddingRequest{Model: c.Model, Input: texts}
 	length := 0
 	if f.shorten {
@@ -146,8 +145,8 @@ func (c *RemoteConfig) body(texts []string, as role, f form) ([]byte, error) {
 
 type embeddingResponse struct {
 	Data []struct {
-		Index     int     `json:"index"`
-		Embedding numbers `json:"embedding"`
+		Index     int        `json:"index"`
+		Embedding jsonVector `json:"embedding"`
 	} `json:"data"`
 	Embeddings struct { // Cohere
 		Float [][]float32 `json:"float"`
@@ -174,7 +173,7 @@ func (c *RemoteConfig) vectors(data []byte, n int) ([][]float32, error) {
 		return nil, fmt.Errorf("%d vectors for %d texts", len(out), n)
 	}
 	for _, v := range out {
-		if len(v) != len(out[0]) || !unit(v) {
+		if len(v) != len(out[0]) || !normalize(v) {
 			return nil, errors.New("a vector is zero, is not finite, or has inconsistent dimensions")
 		}
 	}

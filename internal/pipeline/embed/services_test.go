@@ -207,34 +207,34 @@ func TestTheFormIsTheOneThatTheServiceTakes(t *testing.T) {
 
 // E2: a slow service gets fewer texts at a time, and more time for them.
 func TestRequestsKeepToThePaceOfTheService_E2(t *testing.T) {
-	var p pace
+	var p adaptiveLimits
 	now := time.Now()
 	if n := p.batch(20, now); n != 20 {
 		t.Errorf("begins with %d texts", n)
 	}
-	p.took(20, 24*time.Second) // 1.2 s each
+	p.recordLatency(20, 24*time.Second) // 1.2 s each
 	if n, d := p.batch(20, now), p.timeout(4, passage, time.Hour); n != 4 || d != minTimeout {
 		t.Errorf("%d texts in %v", n, d)
 	}
 	// One that needs 50 s for a text is found out by waiting in vain.
-	p = pace{}
+	p = adaptiveLimits{}
 	n, d := 20, time.Duration(0)
 	for tries := 0; ; tries++ {
 		if n, d = p.batch(20, now), p.timeout(n, passage, time.Hour); time.Duration(n)*50*time.Second <= d {
 			break
 		}
-		if p.tookTooLong(n, d); tries > 5 {
+		if p.recordTimeout(n, d); tries > 5 {
 			t.Fatalf("still %d texts in %v", n, d)
 		}
 	}
 	for range 10 {
-		p.took(p.batch(20, now), 100*time.Millisecond)
+		p.recordLatency(p.batch(20, now), 100*time.Millisecond)
 	}
 	if n := p.batch(20, now); n != 20 {
 		t.Errorf("%d texts when it is quick again", n)
 	}
-	p.takes(10, now)
-	if a, b := p.batch(20, now), p.batch(20, now.Add(2*sizeHolds)); a != 10 || b != 20 {
+	p.recordBatchLimit(10, now)
+	if a, b := p.batch(20, now), p.batch(20, now.Add(2*batchLimitTTL)); a != 10 || b != 20 {
 		t.Errorf("%d texts, later %d", a, b)
 	}
 }

@@ -5,10 +5,9 @@ import (
 	"runtime"
 )
 
-// workspaces hands out a bounded number of workspaces. They are made when first
-// needed and then kept.
+// workspaces is a bounded pool. Workspaces are created lazily and then reused.
 type workspaces[W any] struct {
-	free   chan *W // nil stands for one not made yet
+	free   chan *W // nil is a slot whose workspace does not exist yet
 	create func() *W
 }
 
@@ -23,7 +22,7 @@ func newWorkspaces[W any](parallel int, create func() *W) workspaces[W] {
 	return w
 }
 
-func (w workspaces[W]) take(ctx context.Context) (*W, error) {
+func (w workspaces[W]) acquire(ctx context.Context) (*W, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -38,4 +37,4 @@ func (w workspaces[W]) take(ctx context.Context) (*W, error) {
 	}
 }
 
-func (w workspaces[W]) give(ws *W) { w.free <- ws }
+func (w workspaces[W]) release(ws *W) { w.free <- ws }

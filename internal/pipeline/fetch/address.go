@@ -5,9 +5,8 @@ import (
 	"net/netip"
 )
 
-// refusedPrefixes lists the address space that no source on the public
-// Internet stands in, by the special-purpose registries of IANA, and what
-// clouds serve to their machines from public space.
+// refusedPrefixes is the SSRF blocklist: IANA's special-purpose ranges, and public addresses at
+// which clouds serve instance metadata.
 var refusedPrefixes = []struct {
 	prefix netip.Prefix
 	what   string
@@ -17,7 +16,7 @@ var refusedPrefixes = []struct {
 	{netip.MustParsePrefix("100.64.0.0/10"), "carrier-grade NAT"}, // Alibaba's metadata too
 	{netip.MustParsePrefix("127.0.0.0/8"), "loopback"},
 	{netip.MustParsePrefix("168.63.129.16/32"), "cloud metadata"}, // Azure
-	{netip.MustParsePrefix("169.254.0.0/16"), "link-local"},       // cloud metadata of nearly all
+	{netip.MustParsePrefix("169.254.0.0/16"), "link-local"},       // includes most clouds' metadata service
 	{netip.MustParsePrefix("172.16.0.0/12"), "private"},
 	{netip.MustParsePrefix("192.0.0.0/24"), "protocol assignments"}, // Oracle's metadata too
 	{netip.MustParsePrefix("192.0.2.0/24"), "documentation"},
@@ -29,7 +28,7 @@ var refusedPrefixes = []struct {
 	{netip.MustParsePrefix("224.0.0.0/4"), "multicast"},
 	{netip.MustParsePrefix("240.0.0.0/4"), "reserved"},
 
-	// Of IPv6, global unicast is 2000::/3; all else is refused below. Inside:
+	// IPv6 outside global unicast (2000::/3) is refused in check. These are inside it:
 	{netip.MustParsePrefix("2001::/23"), "protocol assignments"}, // Teredo, ORCHID, benchmarking
 	{netip.MustParsePrefix("2001:db8::/32"), "documentation"},
 	{netip.MustParsePrefix("2002::/16"), "6to4"},
@@ -43,8 +42,8 @@ var (
 
 // policy decides which addresses may be dialled.
 type policy struct {
-	allowed []netip.Prefix // of the configuration
-	nat64   []netip.Prefix // of the configuration: public addresses that are ways to IPv4
+	allowed []netip.Prefix // configured exceptions
+	nat64   []netip.Prefix // configured public prefixes that translate to IPv4
 }
 
 // check returns why an address may not be dialled, nil if it may.
@@ -63,8 +62,8 @@ func (p policy) check(addr netip.Addr) error {
 	}
 	for _, a := range p.allowed {
 		if a.Contains(addr) {
-			// A network behind NAT64 may be allowed as the way to IPv4; what is
-			// reached through it is judged as IPv4.
+			// The NAT64 prefix may be allowed as a route to IPv4, but the embedded IPv4 address is
+			// still checked.
 			if nat64.Contains(addr) {
 				return p.check(embeddedIPv4(nat64.Bits(), addr))
 			}
@@ -86,15 +85,14 @@ func (p policy) check(addr netip.Addr) error {
 	return nil
 }
 
-// isISATAP tells an address whose last 64 bits are those of ISATAP (RFC 5214), in any
-// prefix: a router of it would send on to the IPv4 address in the last 32, which is
-// mostly a private one.
+// isISATAP reports whether an address has an ISATAP interface id (RFC 5214), under any prefix. A
+// router would forward it to the IPv4 address in the last 32 bits, which is usually private.
 func isISATAP(addr netip.Addr) bool {
 	b := addr.As16()
 	return b[8]&^0x02 == 0 && b[9] == 0 && b[10] == 0x5e && b[11] == 0xfe
 }
 
-// ValidNAT64 tells whether a prefix is one that IPv4 addresses are embedded in.
+// ValidNAT64 reports whether a prefix is one that IPv4 addresses are embedded in.
 func ValidNAT64(p netip.Prefix) bool {
 	switch p.Bits() {
 	case 32, 40, 48, 56, 64, 96:

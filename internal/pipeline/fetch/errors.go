@@ -23,7 +23,7 @@ const (
 	ReasonAddress          = "ADDRESS_NOT_ALLOWED" // the URL holds an address that is not public
 	ReasonTooLarge         = "TOO_LARGE"           // more bytes than Config.MaxBytes
 	ReasonTooManyRedirects = "TOO_MANY_REDIRECTS"  // more than Config.MaxRedirects
-	ReasonStatus           = "HTTP_STATUS"         // answered, but not with the document; see StatusError
+	ReasonStatus           = "HTTP_STATUS"         // unexpected HTTP status; see StatusError
 	ReasonTimeout          = "TIMEOUT"             // Config.Timeout, HeaderTimeout, or the caller's deadline
 	ReasonTLS              = "TLS_FAILED"          // no trusted connection
 	ReasonDNS              = "DNS_FAILED"          // the name has no address, or none that is public
@@ -34,13 +34,13 @@ const (
 // StatusError is the cause of an HTTP_STATUS failure.
 type StatusError struct {
 	Code       int           // e.g. 503
-	RetryAfter time.Duration // the server's wish, 0 when it has none; at most a day
+	RetryAfter time.Duration // from Retry-After, at most a day; 0 if absent
 }
 
 // Error implements error.
 func (e *StatusError) Error() string { return fmt.Sprintf("status %d", e.Code) }
 
-// Later reports whether the server asked to come back later.
+// Later reports whether the server asked the client to back off.
 func (e *StatusError) Later() bool {
 	return e.Code == http.StatusTooManyRequests || e.Code == http.StatusServiceUnavailable
 }
@@ -57,21 +57,21 @@ func addressError(message string, cause error) error {
 	return fetchError(ReasonAddress, message, false, cause)
 }
 
-// refusedError is an address that may not be dialled. It stays in the log: see [nameError].
+// refusedError reports a blocked address. It is only logged; see [unresolvedError].
 type refusedError struct{ why error }
 
 // Error implements error.
 func (e *refusedError) Error() string { return "refused: " + e.why.Error() }
 
-// nameError says of a host name that there is nothing to fetch from. That its
-// addresses are refused is for the log: told apart from a name that does not exist,
-// it would tell a tenant which names the server's own network has.
-func nameError(cause error) error {
+// unresolvedError is returned both for a nonexistent host name and for one with only blocked
+// addresses. Distinguishing them would let a tenant enumerate the names of the server's network,
+// so the cause is only logged.
+func unresolvedError(cause error) error {
 	return fetchError(ReasonDNS, "the host name does not resolve to a public IP address", false, cause)
 }
 
-// statusError judges a response that is not the document. Only what the server
-// may answer otherwise later is worth another try.
+// statusError converts an unexpected status to an error, which is retryable only if the status may
+// be transient.
 func statusError(resp *http.Response, now time.Time) error {
 	e := &StatusError{Code: resp.StatusCode, RetryAfter: retryAfter(resp.Header.Get("Retry-After"), now)}
 	retry := e.Code == http.StatusRequestTimeout || e.Code == http.StatusTooManyRequests || e.Code >= 500
@@ -90,21 +90,21 @@ func retryAfter(v string, now time.Time) time.Duration {
 	return 0
 }
 
-// transportError names a failure of the exchange. parent is the caller's
-// context: when the caller gave up, that is no failure of the source.
+// transportError classifies a failed request. parent is the caller's context; its cancellation is
+// not a failure of the source.
 func transportError(parent context.Context, err error) error {
 	if parent.Err() != nil && errors.Is(parent.Err(), context.Canceled) {
 		return fmt.Errorf("fetch: %w", parent.Err())
 	}
 	if e, ok := errors.AsType[*pipeline.Error](err); ok {
-		return e // of a check on the way: redirect, address, size
+		return e // from the redirect, address or size check
 	}
 	err = withoutURL(err)
 	if isTLS(err) {
 		return fetchError(ReasonTLS, "a trusted TLS connection to the server could not be established", false, err)
 	}
 	if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
-		return nameError(err)
+		return unresolvedError(err)
 	} else if ok {
 		return fetchError(ReasonDNS, "the host name could not be resolved", true, err)
 	}
@@ -114,8 +114,8 @@ func transportError(parent context.Context, err error) error {
 	return fetchError(ReasonConnection, "the connection to the server failed", true, connectionCause(err))
 }
 
-// withoutURL takes away what the client puts around every error. A URL may hold a
-// signature or a token in its query, and causes go to the log.
+// withoutURL unwraps the HTTP client's url.Error. A URL's query may contain a signature or token,
+// and causes are logged.
 func withoutURL(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err
@@ -123,8 +123,8 @@ func withoutURL(err error) error {
 	return err
 }
 
-// connectionCause keeps what the system says of a connection. Other errors may quote
-// what the server sent: a redirect, a header, its first bytes.
+// connectionCause keeps only system-level connection errors. Other errors may quote what the
+// server sent: a redirect, a header or its first bytes.
 func connectionCause(err error) error {
 	if e, ok := errors.AsType[*net.OpError](err); ok {
 		return e
@@ -137,7 +137,7 @@ func connectionCause(err error) error {
 	return fmt.Errorf("invalid HTTP response (%T)", err)
 }
 
-// isTLS tells failures of the handshake.
+// isTLS reports whether err is a TLS handshake failure.
 func isTLS(err error) bool {
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return true

@@ -1,19 +1,16 @@
-// Package fetch downloads URL sources.
-//
-// Authority: none. It reads what a tenant names from the network the server
-// stands in, so its first duty is to reach nothing but the public Internet.
+// Package fetch downloads URL sources. Tenants choose the URLs and the requests come from inside
+// the server's network, so its main duty is to prevent SSRF: it reaches only the public Internet.
 //
 // Invariants:
-//   - the address that is dialled is checked, after resolution, in the socket's
-//     control hook, on every hop: a name that resolves to a public address when
-//     it is checked and to a private one when it is used gains nothing;
-//   - whoever names a host learns the same of one that does not exist and of one
-//     that only has addresses that are refused: names of the network the server
-//     stands in cannot be found out;
-//   - no proxy, no cookies, no credentials, no referrer; at most MaxRedirects
-//     redirects, each checked like the first URL;
-//   - at most MaxBytes decoded bytes are written, whatever is claimed or packed;
-//   - every connection is closed when Fetch returns.
+//
+//   - The dialled address is checked after resolution, in the socket's control hook, on every hop.
+//     DNS rebinding therefore gains nothing.
+//   - A nonexistent host and one with only blocked addresses yield the same error, so internal
+//     names cannot be enumerated.
+//   - No proxy, cookies, credentials or referrer are used. At most MaxRedirects redirects are
+//     followed, each checked like the first URL.
+//   - At most MaxBytes decoded bytes are written, regardless of headers and compression.
+//   - Every connection is closed when Fetch returns.
 package fetch
 
 import (
@@ -40,8 +37,8 @@ import (
 
 // Config configures a [Fetcher]. Zero fields take the defaults named here.
 type Config struct {
-	AllowedNetworks []netip.Prefix // dialled although not public; default none
-	NAT64           []netip.Prefix // public prefixes that lead to IPv4 here (RFC 6052); judged as the IPv4 address
+	AllowedNetworks []netip.Prefix // non-public networks that may be dialled; default none
+	NAT64           []netip.Prefix // public NAT64 prefixes (RFC 6052); the embedded IPv4 address is checked
 	Ports           []uint16       // default 80, 443, 8080, 8443
 	MaxBytes        int64          // decoded bytes; default 64 MiB
 	MaxRedirects    int            // default 3; negative: none
@@ -56,7 +53,7 @@ type Config struct {
 // Limits of a connection that no operator needs to change.
 const (
 	dialTimeout    = 10 * time.Second // per address
-	maxAddresses   = 8                // of one name that are tried
+	maxAddresses   = 8                // addresses tried per host name
 	maxHeaderBytes = 64 << 10
 )
 
@@ -66,11 +63,11 @@ type Fetcher struct {
 	cfg    Config
 	policy policy
 	client *http.Client
-	// connect opens a socket to an address; control judges it on the way.
+	// connect opens a socket. Its control hook checks the address.
 	connect func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Meta tells what was fetched.
+// Meta describes a fetched document.
 type Meta struct {
 	FinalURL     string // after redirects
 	MediaType    string // Content-Type with its parameters, as sent
@@ -79,10 +76,10 @@ type Meta struct {
 	LastModified string // as sent; "" when the document may have changed again in the same second
 	Size         int64  // decoded bytes written
 	SHA256       string // of those bytes, lower case hex
-	Unchanged    bool   // the server says that what is known holds: nothing was written
+	Unchanged    bool   // the server replied 304 Not Modified; nothing was written
 }
 
-// Known is what an earlier fetch told of the document that is there.
+// Known holds the cache validators of a previous fetch.
 type Known struct{ ETag, LastModified string }
 
 // New makes a Fetcher.
@@ -134,7 +131,7 @@ func (f *Fetcher) Fetch(ctx context.Context, rawURL string, w io.Writer) (Meta, 
 	return f.FetchChanged(ctx, rawURL, Known{}, w)
 }
 
-// FetchChanged is Fetch of a document that may be there already.
+// FetchChanged is Fetch as a conditional request.
 func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Known, w io.Writer) (Meta, error) {
 	u, err := f.parseURL(rawURL)
 	if err != nil {
@@ -178,8 +175,7 @@ func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Known, 
 	return meta, nil
 }
 
-// checkResponse takes responses that carry the document, in an encoding the
-// transport has undone.
+// checkResponse accepts a response that carries the document in an encoding that the transport has decoded.
 func (f *Fetcher) checkResponse(resp *http.Response) error {
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNonAuthoritativeInfo {
 		return statusError(resp, time.Now())
@@ -206,12 +202,12 @@ func (f *Fetcher) redirect(req *http.Request, via []*http.Request) error {
 	return f.checkURL(req.URL)
 }
 
-// fetchKey finds the context of the fetch among a dial's values.
+// fetchKey is the context key under which dial finds the fetch's context.
 type fetchKey struct{}
 
-// dial resolves the host and connects to the first address that answers. The
-// transport dials on when a request has ended, for the next one, of which there is
-// none here: names and addresses that never answer would keep goroutines and sockets.
+// dial resolves the host and connects to the first reachable address. It stops when the fetch
+// ends. The transport would keep dialling for a later request, which never comes, so unresponsive
+// hosts would leak goroutines and sockets.
 func (f *Fetcher) dial(ctx context.Context, network, hostPort string) (net.Conn, error) {
 	if fetch, ok := ctx.Value(fetchKey{}).(context.Context); ok {
 		var cancel context.CancelFunc
@@ -243,7 +239,7 @@ func (f *Fetcher) dial(ctx context.Context, network, hostPort string) (net.Conn,
 		}
 	}
 	if len(errs) == 0 {
-		return nil, nameError(errors.Join(refused...))
+		return nil, unresolvedError(errors.Join(refused...))
 	}
 	return nil, errors.Join(errs...)
 }
@@ -260,8 +256,7 @@ func (f *Fetcher) lookup(ctx context.Context, host string) ([]netip.Addr, error)
 	return addrs, err
 }
 
-// control is called by the dialer for every socket, right before it connects:
-// address is where the connection goes in truth.
+// control checks the actual destination of every socket just before it connects.
 func (f *Fetcher) control(_, address string, _ syscall.RawConn) error {
 	ap, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -310,7 +305,8 @@ func metaOf(resp *http.Response) Meta {
 	}
 }
 
-// lastModified gives the time only if a later change shows in it, which has seconds.
+// lastModified returns Last-Modified only if it precedes Date. The header has one-second
+// resolution, so a later change could otherwise go unnoticed.
 func lastModified(resp *http.Response) string {
 	value := headerValue(resp, "Last-Modified")
 	changed, err := http.ParseTime(value)
@@ -321,7 +317,7 @@ func lastModified(resp *http.Response) string {
 	return value
 }
 
-// headerValue drops values that are longer than such values are.
+// headerValue returns a header, or "" if it is implausibly long.
 func headerValue(resp *http.Response, name string) string {
 	v := resp.Header.Get(name)
 	if len(v) > 1024 {
@@ -330,7 +326,7 @@ func headerValue(resp *http.Response, name string) string {
 	return strings.ToValidUTF8(v, "")
 }
 
-// fileName is a base name without anything that could lead elsewhere.
+// fileName returns a base name without path separators or control characters.
 func fileName(disposition string, u *url.URL) string {
 	name := u.Path
 	if _, params, err := mime.ParseMediaType(disposition); err == nil && params["filename"] != "" {

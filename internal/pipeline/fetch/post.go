@@ -10,35 +10,34 @@ import (
 )
 
 const (
-	maxAnswer   = 64 << 10 // bytes that are read of an answer, so that its connection can be used again
-	idlePosts   = 30 * time.Second
-	idlePerHost = 8
+	maxDrainBytes   = 64 << 10 // response bytes drained so that the connection can be reused
+	idleConnTimeout = 30 * time.Second
+	idlePerHost     = 8
 )
 
-// Poster sends messages to addresses that tenants name, under the guard of its [Fetcher]:
-// what is dialled is judged in the same way. It follows no redirect, and what is answered but
-// the status nobody learns. Unlike a Fetcher it keeps connections for a while, since one
-// message follows another: they stay with the address that was judged.
+// Poster posts to tenant-supplied URLs with the SSRF protection of its [Fetcher]. It follows no
+// redirects and never exposes the response body. Unlike a Fetcher, it keeps connections alive for
+// subsequent messages; they stay connected to the address that was checked.
 type Poster struct {
 	f      *Fetcher
 	client *http.Client
 }
 
-// Answer is what the server of an address says to a message.
+// Answer is the response to a post.
 type Answer struct {
 	Status     int
-	RetryAfter time.Duration // its wish, 0 when it has none; at most a day
+	RetryAfter time.Duration // from Retry-After, at most a day; 0 if absent
 }
 
-// Poster makes one with the configuration of f. Close it.
+// Poster returns a poster with the configuration of f. The caller must close it.
 func (f *Fetcher) Poster() *Poster {
 	tr := f.client.Transport.(*http.Transport).Clone()
 	tr.DisableKeepAlives = false
-	tr.IdleConnTimeout, tr.MaxIdleConnsPerHost, tr.MaxIdleConns = idlePosts, idlePerHost, 16*idlePerHost
+	tr.IdleConnTimeout, tr.MaxIdleConnsPerHost, tr.MaxIdleConns = idleConnTimeout, idlePerHost, 16*idlePerHost
 	return &Poster{f: f, client: &http.Client{Transport: tr, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
-// Close ends the connections that are kept.
+// Close closes idle connections.
 func (p *Poster) Close() { p.client.CloseIdleConnections() }
 
 // Check refuses a URL that can never be posted to, without resolving anything. Errors are as
@@ -48,8 +47,8 @@ func (p *Poster) Check(rawURL string) error {
 	return err
 }
 
-// Post sends a message that may arrive twice. Whatever the server answers is an answer; errors
-// are as those of [Fetcher.Fetch].
+// Post sends a message, which may be delivered twice. Any HTTP status counts as a response. Errors
+// are those of [Fetcher.Fetch].
 func (p *Poster) Post(ctx context.Context, rawURL string, header http.Header, body []byte) (Answer, error) {
 	u, err := p.f.parseURL(rawURL)
 	if err != nil {
@@ -64,13 +63,13 @@ func (p *Poster) Post(ctx context.Context, rawURL string, header http.Header, bo
 	}
 	maps.Copy(req.Header, header)
 	req.Header.Set("User-Agent", p.f.cfg.UserAgent)
-	// Not sent: it lets the client repeat what a kept connection that was just closed did not take.
+	// The empty header is not sent. It lets the client retry when an idle connection has just been closed.
 	req.Header["Idempotency-Key"] = []string{}
 	resp, err := p.client.Do(req)
 	if err != nil {
 		return Answer{}, transportError(ctx, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	_, _ = io.CopyN(io.Discard, resp.Body, maxAnswer) // the status is there: what else fails is no failure
+	_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // the status has arrived, so read errors do not matter
 	return Answer{Status: resp.StatusCode, RetryAfter: retryAfter(resp.Header.Get("Retry-After"), time.Now())}, nil
 }

@@ -65,7 +65,7 @@ func TestPostsTellWhatTheAddressSays(t *testing.T) {
 			w.Header().Set("Retry-After", "120")
 			w.WriteHeader(http.StatusTooManyRequests)
 		case "/long":
-			_, _ = io.WriteString(w, strings.Repeat("x", maxAnswer/2))
+			_, _ = io.WriteString(w, strings.Repeat("x", maxDrainBytes/2))
 		case "/endless":
 			for r.Context().Err() == nil {
 				if _, err := io.WriteString(w, strings.Repeat("x", 1<<16)); err != nil {

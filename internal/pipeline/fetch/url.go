@@ -11,8 +11,8 @@ import (
 // maxURL is the longest URL taken, in bytes.
 const maxURL = 4096
 
-// parseURL checks a URL before anything is resolved. Addresses in it are judged
-// here only to answer early: what counts is the address that is dialled.
+// parseURL validates a URL before resolution. Literal addresses are checked here only to fail
+// early; the authoritative check is on the dialled address.
 func (f *Fetcher) parseURL(raw string) (*url.URL, error) {
 	if len(raw) > maxURL {
 		return nil, urlError("it is longer than 4096 bytes", nil)
@@ -58,7 +58,7 @@ func (f *Fetcher) checkURL(u *url.URL) error {
 	return nil
 }
 
-// portOf is the port of a URL, 0 when it is none.
+// portOf returns a URL's effective port, or 0 if it is invalid.
 func portOf(u *url.URL) uint16 {
 	switch p := u.Port(); {
 	case p != "":

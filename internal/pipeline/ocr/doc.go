@@ -1,12 +1,12 @@
-// Package ocr recognises the text of pictures and scanned pages, by the program tesseract or
-// by a service. Both are a [parse.Recognizer].
-//
-// Authority: none.
+// Package ocr recognizes text in images and scanned pages, with Tesseract or an OCR service. Both
+// implement [parse.Recognizer].
 //
 // Invariants:
-//   - tesseract runs confined, and gets nothing but what begins as a picture, on its input;
-//   - what is wrong with the program, the service or their settings is retryable; what is wrong
-//     with one picture is not.
+//
+//   - Tesseract runs in the sandbox, and only receives data with an image signature, on standard
+//     input.
+//   - Failures of the program, the service or their settings are retryable. Failures caused by one
+//     image are not.
 package ocr
 
 import (
@@ -19,8 +19,8 @@ import (
 // DefaultPageTime is how long one page may take unless told otherwise.
 const DefaultPageTime = 2 * time.Minute
 
-// maxAnswer bounds what is said of one picture.
-const maxAnswer = 64 << 20
+// maxOutputBytes limits the OCR output for one image.
+const maxOutputBytes = 64 << 20
 
 // Reasons of failures, all retryable. Tesseract has only the first.
 const (

@@ -96,7 +96,7 @@ func TestAServiceReadsAScanOrIsWaitedFor_K4(t *testing.T) {
 	data := scan(t)
 	var status atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var q question
+		var q request
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil || !bytes.Equal(q.Image, data) || q.MediaType != "image/tiff" ||
 			!slices.Equal(q.Languages, []string{"deu"}) || r.Header.Get("Authorization") != "Bearer hush" {
 			t.Errorf("asked for %s in %q: %v", q.MediaType, q.Languages, err)

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// Service recognises by a service that takes a picture in JSON and answers with its text.
+// Service is a client of an OCR service that accepts an image in JSON and returns its text.
 type Service struct {
 	client    *service.Client
 	languages []string
@@ -29,7 +29,7 @@ func NewService(address string, key service.Secret, languages []string, pageTime
 // Close closes idle connections.
 func (s *Service) Close() { s.client.Close() }
 
-type question struct {
+type request struct {
 	Image     []byte   `json:"image"`
 	MediaType string   `json:"media_type"`
 	Languages []string `json:"languages,omitempty"`
@@ -37,17 +37,17 @@ type question struct {
 
 // Recognize implements parse.Recognizer.
 func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recognized, error) {
-	body, err := json.Marshal(question{Image: p.Data, MediaType: parse.PictureType(p.Data), Languages: s.languages})
+	body, err := json.Marshal(request{Image: p.Data, MediaType: parse.PictureType(p.Data), Languages: s.languages})
 	if err != nil {
 		return nil, fmt.Errorf("OCR request: %w", err)
 	}
 	limit := s.pageTime * time.Duration(p.Pages)
-	data, err := s.client.Post(ctx, body, limit, maxAnswer)
-	if service.Hiccup(err) { // one broken connection shall not cost all pages before this one
-		data, err = s.client.Post(ctx, body, limit, maxAnswer)
+	data, err := s.client.Post(ctx, body, limit, maxOutputBytes)
+	if service.Hiccup(err) { // one broken connection should not discard the preceding pages
+		data, err = s.client.Post(ctx, body, limit, maxOutputBytes)
 	}
 	if err != nil {
-		return nil, s.refusal(err)
+		return nil, s.classifyError(err)
 	}
 	var answer struct {
 		Text *string `json:"text"`
@@ -62,8 +62,8 @@ func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recog
 	return pages, nil
 }
 
-// refusal tells what is wrong with the picture from what is wrong with the service.
-func (s *Service) refusal(err error) error {
+// classifyError distinguishes a bad image from a service failure.
+func (s *Service) classifyError(err error) error {
 	status, ok := errors.AsType[*service.StatusError](err)
 	if !ok {
 		return err

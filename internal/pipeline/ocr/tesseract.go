@@ -17,42 +17,42 @@ import (
 	"granary.dev/granary/internal/pipeline/sandbox"
 )
 
-// Runner runs a program where it can do no harm.
+// Runner runs a program in a sandbox.
 type Runner interface {
 	Run(ctx context.Context, p sandbox.Program) ([]byte, error)
 }
 
-// Tesseract recognises by that program.
+// Tesseract runs OCR with the tesseract program.
 type Tesseract struct {
 	Runner    Runner
 	Path      string
-	DataDir   string        // of its languages; "": where it looks by itself
-	Languages []string      // none: those that are installed, if they are few, or else English
-	PageTime  time.Duration // of the processor
+	DataDir   string        // language data; "" uses tesseract's default
+	Languages []string      // if empty: all installed ones if they are few, otherwise English
+	PageTime  time.Duration // CPU time per page
 
-	chosen atomic.Pointer[string] // languages, once they are known to be there
+	chosen atomic.Pointer[string] // the languages, once verified as installed
 }
 
-// Ways of tesseract to find the lines of a page.
+// Tesseract's page segmentation modes.
 const (
-	upright   = "3"
-	anyWayUp  = "1"
-	fewEnough = 4 // languages; each takes its time
+	psmAuto          = "3"
+	psmAutoOrient    = "1"
+	maxAutoLanguages = 4 // each language adds processing time
 )
 
 // Recognize implements parse.Recognizer.
 func (t *Tesseract) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recognized, error) {
 	if parse.PictureType(p.Data) == "" {
-		return nil, unreadable(nil) // tesseract would take it for a list of files and addresses
+		return nil, unreadable(nil) // tesseract would read it as a list of files and URLs
 	}
 	languages, err := t.languages(ctx)
 	if err != nil {
 		return nil, err
 	}
-	pages, err := t.read(ctx, p, languages, upright)
+	pages, err := t.read(ctx, p, languages, psmAuto)
 	if errors.Is(err, sandbox.ErrProgramFailed) {
 		t.chosen.Store(nil)
-		if _, err := t.languages(ctx); err != nil { // it is not the picture's fault
+		if _, err := t.languages(ctx); err != nil { // the installation is at fault, not the image
 			return nil, err
 		}
 	}
@@ -62,9 +62,9 @@ func (t *Tesseract) Recognize(ctx context.Context, p parse.Picture) ([]parse.Rec
 	if err != nil {
 		return nil, err
 	}
-	// To find out which way is up takes as long as reading, and most pages are upright.
-	if slices.ContainsFunc(pages, func(p page) bool { return p.doubtful() }) {
-		turned, _ := t.read(ctx, p, languages, anyWayUp) // without it, the first reading stands
+	// Orientation detection takes as long as recognition, and most pages are upright.
+	if slices.ContainsFunc(pages, func(p page) bool { return p.lowConfidence() }) {
+		turned, _ := t.read(ctx, p, languages, psmAutoOrient) // on failure, keep the first result
 		for i := range min(len(pages), len(turned)) {
 			if turned[i].sure > pages[i].sure {
 				pages[i] = turned[i]
@@ -73,7 +73,7 @@ func (t *Tesseract) Recognize(ctx context.Context, p parse.Picture) ([]parse.Rec
 	}
 	out := make([]parse.Recognized, len(pages))
 	for i, p := range pages {
-		out[i] = parse.Recognized{Text: string(p.text), Doubtful: p.doubtful()}
+		out[i] = parse.Recognized{Text: string(p.text), Doubtful: p.lowConfidence()}
 	}
 	return out, nil
 }
@@ -88,10 +88,11 @@ func (t *Tesseract) run(ctx context.Context, input []byte, limit time.Duration, 
 	if t.DataDir != "" {
 		env = append(env, "TESSDATA_PREFIX="+t.DataDir)
 	}
-	return t.Runner.Run(ctx, sandbox.Program{Args: append([]string{t.Path}, args...), Env: env, Input: input, CPUTime: limit, Output: maxAnswer})
+	return t.Runner.Run(ctx, sandbox.Program{Args: append([]string{t.Path}, args...), Env: env, Input: input, CPUTime: limit, Output: maxOutputBytes})
 }
 
-// languages asks which are installed: tesseract would go on without one that is missing.
+// languages returns the languages to use, after checking that they are installed. Tesseract would
+// silently continue without a missing one.
 func (t *Tesseract) languages(ctx context.Context) (string, error) {
 	if chosen := t.chosen.Load(); chosen != nil {
 		return *chosen, nil
@@ -104,7 +105,7 @@ func (t *Tesseract) languages(ctx context.Context) (string, error) {
 	installed := slices.DeleteFunc(strings.Fields(names), func(l string) bool { return l == "osd" || l == "equ" })
 	wanted := t.Languages
 	if len(wanted) == 0 {
-		if wanted = installed; len(wanted) == 0 || len(wanted) > fewEnough {
+		if wanted = installed; len(wanted) == 0 || len(wanted) > maxAutoLanguages {
 			wanted = []string{"eng"}
 		}
 	}
@@ -123,13 +124,13 @@ func unavailable(cause error, message string) error {
 	return &pipeline.Error{Stage: "parse", Reason: ReasonUnavailable, Message: message, Retryable: true, Err: cause}
 }
 
-// page is what tesseract has read of one.
+// page is Tesseract's result for one page.
 type page struct {
 	text         []byte
-	sure, unsure int // bytes of words
+	sure, unsure int // bytes of high- and low-confidence words
 }
 
-func (p page) doubtful() bool { return p.unsure*3 > p.sure }
+func (p page) lowConfidence() bool { return p.unsure*3 > p.sure }
 
 // pagesOf reads tesseract's table: a row for each page, block, paragraph, line and word.
 func pagesOf(table string, most int) []page {

@@ -1,6 +1,6 @@
-// Package rerank asks a reranking service which of some texts answer a question best. Such a
-// model reads question and text together, and so judges better than vectors that were made
-// apart, but it is too slow for more than some tens of texts.
+// Package rerank is the client of a reranking service. A reranker (cross-encoder) reads the query
+// and a text together, so it ranks better than independently computed vectors, but it is too slow
+// for more than a few dozen texts.
 package rerank
 
 import (
@@ -20,32 +20,32 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// Provider is a kind of service: what its requests look like.
+// Provider is a type of reranking service, which determines the wire format.
 type Provider string
 
 // The providers.
 const (
 	Cohere Provider = "cohere"
-	Jina   Provider = "jina" // and everything that is compatible with it, such as vLLM
+	Jina   Provider = "jina" // and any compatible service, such as vLLM
 	Voyage Provider = "voyage"
 	TEI    Provider = "tei"
 )
 
-// Providers are all kinds, as people name them.
+// Providers lists the providers by their configuration names.
 func Providers() []Provider { return []Provider{Cohere, Jina, Voyage, TEI} }
 
-var addresses = map[Provider]string{
+var defaultURLs = map[Provider]string{
 	Cohere: "https://api.cohere.com/v2",
 	Jina:   "https://api.jina.ai/v1",
 	Voyage: "https://api.voyageai.com/v1",
 }
 
-// DefaultTimeout is how long a search waits for the order.
+// DefaultTimeout is how long a search waits for the reranker.
 const DefaultTimeout = 2 * time.Second
 
 const (
-	batchOfTEI = 32 // texts that it takes in a request unless it is told otherwise
-	probeLimit = 10 * time.Second
+	teiBatchSize = 32 // TEI's default limit of texts per request
+	probeTimeout = 10 * time.Second
 
 	bytesPerText     = 256
 	responseOverhead = 64 << 10
@@ -54,20 +54,20 @@ const (
 // Config describes a reranking service.
 type Config struct {
 	Provider Provider
-	BaseURL  string // up to and without "/rerank"; "": where the provider is by default
-	Model    string // its name there; TEI has one only
+	BaseURL  string // without "/rerank"; "" uses the provider's default
+	Model    string // the provider's model name; TEI serves only one
 	APIKey   service.Secret
 	Timeout  time.Duration // DefaultTimeout if 0
-	Log      *slog.Logger  // is told when the service is away, and when it is back
-	Breakers *breaker.Set  // where operators see that; nil: nowhere
+	Log      *slog.Logger  // logs outages and recoveries
+	Breakers *breaker.Set  // shows outages to operators; may be nil
 }
 
-// complete checks c, fills its defaults and returns the address of requests.
+// complete validates c, applies defaults and returns the endpoint URL.
 func (c Config) complete() (Config, string, error) {
 	if !slices.Contains(Providers(), c.Provider) {
 		return c, "", fmt.Errorf("unknown provider %q", c.Provider)
 	}
-	c.BaseURL = cmp.Or(c.BaseURL, addresses[c.Provider])
+	c.BaseURL = cmp.Or(c.BaseURL, defaultURLs[c.Provider])
 	if c.BaseURL == "" {
 		return c, "", fmt.Errorf("%s requires a URL", c.Provider)
 	}
@@ -88,18 +88,18 @@ func (c Config) complete() (Config, string, error) {
 	return c, u.String(), nil
 }
 
-// Check tells what is wrong with c.
+// Check validates c.
 func (c Config) Check() error {
 	_, _, err := c.complete()
 	return err
 }
 
-// Reranker asks a service. It is safe for concurrent use.
+// Reranker calls a reranking service. It is safe for concurrent use.
 type Reranker struct {
-	config Config
-	client *service.Client
-	watch  *service.Watch
-	calls  *breaker.Breaker
+	config  Config
+	client  *service.Client
+	watch   *service.Watch
+	breaker *breaker.Breaker
 }
 
 // New checks the configuration; it does not call the service.
@@ -110,39 +110,39 @@ func New(config Config) (*Reranker, error) {
 	}
 	client := service.Client{Name: "reranking service", Settings: "rerank", Stage: "rerank", Prefix: "RERANKER", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
 	r := &Reranker{config: config, client: client.Open()}
-	r.calls = config.Breakers.For(breaker.ExternalAPI, "reranking").By(breaker.Rules{Repeat: service.Hiccup, Kind: pipeline.ReasonOf})
-	r.watch = service.NewWatch("reranking service", "search results are not reranked", r.calls, func(ctx context.Context) error {
-		_, err := r.ask(ctx, "hello", []string{"hello"}, probeLimit)
+	r.breaker = config.Breakers.For(breaker.ExternalAPI, "reranking").By(breaker.Rules{Repeat: service.Hiccup, Kind: pipeline.ReasonOf})
+	r.watch = service.NewWatch("reranking service", "search results are not reranked", r.breaker, func(ctx context.Context) error {
+		_, err := r.call(ctx, "hello", []string{"hello"}, probeTimeout)
 		return err
 	}, config.Log)
 	return r, nil
 }
 
-// Close ends what goes on by itself. Calls under way go on.
+// Close stops background probing and closes idle connections. In-flight calls continue.
 func (r *Reranker) Close() {
 	r.watch.Close()
 	r.client.Close()
 }
 
-// Outage tells whether the service can be asked.
+// Outage returns the service's availability.
 func (r *Reranker) Outage() service.Outage { return r.watch.State() }
 
-// Scores tells how well each text answers the question, 0..1. It takes as long as configured,
-// and no time while the service is known to be away.
+// Scores returns the relevance of each text to the query, from 0 to 1. It takes at most the
+// configured timeout, and fails immediately during a known outage.
 func (r *Reranker) Scores(ctx context.Context, question string, texts []string) ([]float64, error) {
-	if away := r.watch.State(); away.Err != nil {
-		return nil, away.Err
+	if outage := r.watch.State(); outage.Err != nil {
+		return nil, outage.Err
 	}
 	batch := len(texts)
 	if r.config.Provider == TEI {
-		batch = batchOfTEI
+		batch = teiBatchSize
 	}
 	out := make([]float64, 0, len(texts))
 	until := time.Now().Add(r.config.Timeout)
 	for len(out) < len(texts) {
 		var scores []float64
-		err := r.calls.Retry(ctx, func(ctx context.Context) (err error) {
-			scores, err = r.ask(ctx, question, texts[len(out):min(len(out)+batch, len(texts))], time.Until(until))
+		err := r.breaker.Retry(ctx, func(ctx context.Context) (err error) {
+			scores, err = r.call(ctx, question, texts[len(out):min(len(out)+batch, len(texts))], time.Until(until))
 			return err
 		})
 		if err != nil {
@@ -153,7 +153,7 @@ func (r *Reranker) Scores(ctx context.Context, question string, texts []string) 
 		}
 		out = append(out, scores...)
 	}
-	return bounded(out), nil
+	return normalizeScores(out), nil
 }
 
 type request struct {
@@ -166,7 +166,7 @@ type request struct {
 	Truncate  bool     `json:"truncate,omitempty"`
 }
 
-func (r *Reranker) ask(ctx context.Context, question string, texts []string, limit time.Duration) ([]float64, error) {
+func (r *Reranker) call(ctx context.Context, question string, texts []string, limit time.Duration) ([]float64, error) {
 	q := request{Model: r.config.Model, Query: question, Documents: texts}
 	switch r.config.Provider {
 	case TEI:
@@ -180,12 +180,12 @@ func (r *Reranker) ask(ctx context.Context, question string, texts []string, lim
 	if err != nil {
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
-	// Some services repeat the texts.
+	// Some services echo the texts.
 	data, err := r.client.Post(ctx, body, limit, int64(2*len(body)+len(texts)*bytesPerText+responseOverhead))
 	if err != nil {
 		return nil, err
 	}
-	scores, err := read(data, len(texts))
+	scores, err := parseScores(data, len(texts))
 	if err != nil {
 		return nil, r.client.BadAnswer(err)
 	}
@@ -200,8 +200,8 @@ type result struct {
 	Score     *float64 `json:"score"` // TEI
 }
 
-// read gives the scores of n texts in their order. Services put the best first.
-func read(data []byte, n int) ([]float64, error) {
+// parseScores returns the scores of n texts in input order. Services sort them by relevance.
+func parseScores(data []byte, n int) ([]float64, error) {
 	var results []result
 	if err := json.Unmarshal(data, &results); err != nil {
 		var answer struct {
@@ -227,9 +227,8 @@ func read(data []byte, n int) ([]float64, error) {
 	return out, nil
 }
 
-// bounded brings scores to 0..1 in the same order: some services give what the model said
-// before that was done.
-func bounded(scores []float64) []float64 {
+// normalizeScores applies a sigmoid if any score is outside [0, 1], because some services return raw logits.
+func normalizeScores(scores []float64) []float64 {
 	if !slices.ContainsFunc(scores, func(s float64) bool { return s < 0 || s > 1 }) {
 		return scores
 	}

@@ -100,7 +100,7 @@ func TestAServiceThatIsAwayIsNotWaitedFor_E4(t *testing.T) {
 func TestAnswersThatMakeNoSenseAreRefused(t *testing.T) {
 	for _, answer := range []string{``, `{}`, `[]`, `"no"`, `[{"index":0,"score":1}]`, `[{"index":0,"score":1},{"index":0,"score":1}]`,
 		`[{"index":0,"score":1},{"index":2,"score":1}]`, `[{"index":0,"score":1},{"index":1}]`} {
-		if got, err := read([]byte(answer), 2); err == nil {
+		if got, err := parseScores([]byte(answer), 2); err == nil {
 			t.Errorf("%s: %v", answer, got)
 		}
 	}

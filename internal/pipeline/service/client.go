@@ -1,5 +1,5 @@
-// Package service has what clients of outside services share: how they ask, what they make of
-// a refusal, and whether the service is away.
+// Package service is the shared code of clients for external services: requests, error
+// classification and outage detection.
 package service
 
 import (
@@ -16,18 +16,18 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// Client sends requests to one service. Its failures are a *[pipeline.Error]. All may pass:
-// whatever is wrong with the service, its account or its settings, somebody puts right.
+// Client sends requests to one service. Its errors are a *[pipeline.Error]. All are retryable,
+// because an operator can fix the service, its account or its settings.
 type Client struct {
-	Name     string // for people, such as "embedding service"
-	Settings string // what its settings begin with, such as "embedding"
-	Stage    string // of errors
-	Prefix   string // of their reasons, such as "EMBEDDER"
+	Name     string // used in messages, e.g. "embedding service"
+	Settings string // prefix of its settings, e.g. "embedding"
+	Stage    string // pipeline stage of its errors
+	Prefix   string // prefix of their reasons, e.g. "EMBEDDER"
 
 	Endpoint  string
 	Model     string
 	Key       Secret // "": none
-	KeyHeader string // "": it is a bearer token
+	KeyHeader string // "" sends the key as a bearer token
 
 	http *http.Client
 }
@@ -48,10 +48,10 @@ func (c Client) Open() *Client {
 	return &c
 }
 
-// Close closes idle connections. Calls under way go on.
+// Close closes idle connections. In-flight calls continue.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Address checks the address of a service.
+// Address parses and validates a service URL.
 func Address(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil {
@@ -60,8 +60,8 @@ func Address(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// Post sends body and returns the answer, which may have most bytes, within limit.
-func (c *Client) Post(parent context.Context, body []byte, limit time.Duration, most int64) ([]byte, error) {
+// Post sends body and returns a response of at most maxBytes, within the time limit.
+func (c *Client) Post(parent context.Context, body []byte, limit time.Duration, maxBytes int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(parent, limit)
 	defer cancel()
 	resp, err := c.Send(parent, ctx, body)
@@ -69,18 +69,18 @@ func (c *Client) Post(parent context.Context, body []byte, limit time.Duration, 
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, most+1))
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxBytes+1))
 	if err != nil {
 		return nil, c.Broken(parent, ctx, err)
 	}
-	if int64(len(data)) > most {
-		return nil, c.BadAnswer(fmt.Errorf("response longer than %d bytes", most))
+	if int64(len(data)) > maxBytes {
+		return nil, c.BadAnswer(fmt.Errorf("response longer than %d bytes", maxBytes))
 	}
 	return data, nil
 }
 
-// Send sends body, and returns a good answer as it comes, for the caller to read and close.
-// Within is the context of the request, below that of the caller.
+// Send sends body and returns a 200 response, which the caller must read and close. within is the
+// request's context, derived from parent.
 func (c *Client) Send(parent, within context.Context, body []byte) (*http.Response, error) {
 	req, err := c.request(within, http.MethodPost, c.Endpoint, bytes.NewReader(body))
 	if err != nil {
@@ -98,8 +98,7 @@ func (c *Client) Send(parent, within context.Context, body []byte) (*http.Respon
 	return resp, nil
 }
 
-// Reach asks for something else of the service, only to see whether it is there: whatever it
-// says but that it fails.
+// Reach checks that the service is reachable with a GET of address. Any status below 500 counts as success.
 func (c *Client) Reach(ctx context.Context, address string) error {
 	req, err := c.request(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -122,7 +121,7 @@ func (c *Client) request(ctx context.Context, method, address string, body io.Re
 		return nil, fmt.Errorf("make request: %w", err)
 	}
 	if trace := tracing.Parent(ctx); trace != "" {
-		req.Header.Set(tracing.Header, trace) // an operator named the service: it may know
+		req.Header.Set(tracing.Header, trace) // the operator configured this service, so it may see the trace
 	}
 	switch {
 	case c.Key == "":
@@ -134,19 +133,19 @@ func (c *Client) request(ctx context.Context, method, address string, body io.Re
 	return req, nil
 }
 
-// BadAnswer is the error of an answer that makes no sense.
+// BadAnswer returns the error for a malformed response.
 func (c *Client) BadAnswer(err error) error {
 	return c.Error("BAD_RESPONSE", err, "returned an invalid response. Check %s.url in the server configuration.", c.Settings)
 }
 
-// Error is what is wrong with the service: "The NAME" goes on with the message.
+// Error returns a service error. message continues the sentence "The NAME".
 func (c *Client) Error(reason string, cause error, message string, args ...any) error {
 	return &pipeline.Error{Stage: c.Stage, Reason: c.Prefix + "_" + reason, Retryable: true, Err: cause,
 		Message: fmt.Sprintf("The %s %s", c.Name, fmt.Sprintf(message, args...))}
 }
 
-// Broken is the error of a request that got no whole answer. A caller that gave
-// up gets its own context's error, which is no fault of the service.
+// Broken returns the error for a request without a complete response. A cancelled caller gets its
+// context's error, which is not a service failure.
 func (c *Client) Broken(parent, within context.Context, err error) error {
 	if cause := context.Cause(within); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w: %w", cause, err)
@@ -160,9 +159,9 @@ func (c *Client) Broken(parent, within context.Context, err error) error {
 	return c.Error("UNAVAILABLE", err, "is unreachable. Check that it is running and that %s.url is correct.", c.Settings)
 }
 
-// statusError is for an answer other than 200.
+// statusError returns the error for a status other than 200.
 func (c *Client) statusError(resp *http.Response) error {
-	var cause error = &StatusError{resp.StatusCode, said(resp.Body)}
+	var cause error = &StatusError{resp.StatusCode, errorCodes(resp.Body)}
 	if after, ok := parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()); ok {
 		cause = &RetryAfterError{After: after, Err: cause}
 	}

@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// maxRetryAfter bounds what a server may ask for.
+// maxRetryAfter caps a server's Retry-After.
 const maxRetryAfter = time.Hour
 
-// RetryAfterError says when a server wants to be asked again.
+// RetryAfterError carries a server's Retry-After.
 type RetryAfterError struct {
 	After time.Duration // 0 to 1 h
 	Err   error         // what the server answered
@@ -26,7 +26,7 @@ type RetryAfterError struct {
 // Error implements error.
 func (e *RetryAfterError) Error() string { return fmt.Sprintf("%v (retry after %v)", e.Err, e.After) }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *RetryAfterError) Unwrap() error { return e.Err }
 
 // RetryAfter returns how long the server asked to wait, if it did.
@@ -37,9 +37,9 @@ func RetryAfter(err error) (time.Duration, bool) {
 	return 0, false
 }
 
-// Hiccup reports whether a request that failed may succeed a moment later: the connection
-// broke, or something before the service was not ready. To wait once more for one that is slow
-// or wants to be left alone would help nobody.
+// Hiccup reports whether an immediate retry may succeed: the connection broke, or a proxy was not
+// ready. Timeouts and responses with Retry-After are excluded, because retrying them would not
+// help.
 func Hiccup(err error) bool {
 	if _, asked := RetryAfter(err); asked || errors.Is(err, context.DeadlineExceeded) {
 		return false
@@ -68,15 +68,15 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 // errorToken is what the type and the code of an error look like.
 var errorToken = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)
 
-// said is what of an answer may go to the logs: the type and the code of the error.
-// Its message may repeat the key, or the text that was to be embedded, a tenant's.
-func said(body io.Reader) string {
+// errorCodes extracts the parts of an error response that are safe to log: its type and code. The
+// message may echo the API key or a tenant's text.
+func errorCodes(body io.Reader) string {
 	type detail struct {
 		Type any `json:"type"`
 		Code any `json:"code"` // a number on some servers
 	}
 	var answer struct {
-		Error json.RawMessage `json:"error"` // a text on some servers
+		Error json.RawMessage `json:"error"` // a string on some servers
 		detail
 	}
 	const read = 16 << 10
@@ -92,10 +92,10 @@ func said(body io.Reader) string {
 	return out
 }
 
-// StatusError is an answer other than 200.
+// StatusError is a response with a status other than 200.
 type StatusError struct {
 	Code int
-	Said string // type and code of the error in it
+	Said string // error type and code from the body
 }
 
 // Error implements error.

@@ -10,121 +10,121 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// A service that is away is asked this often whether it is back.
+// Backoff between probes of an unavailable service.
 const (
-	firstLook = time.Second
-	maxLook   = 15 * time.Second
+	firstProbeDelay = time.Second
+	maxProbeDelay   = 15 * time.Second
 )
 
-// Outage tells whether a service can be asked.
+// Outage is the availability of a service.
 type Outage struct {
-	Err   error     // why it is away; nil: it is not
-	Again time.Time // when it is asked again, while it is away
-	Back  time.Time // when it came back last; zero: it never was away
+	Err   error     // cause of the outage; nil if available
+	Again time.Time // time of the next probe during an outage
+	Back  time.Time // time of the last recovery; zero if it never failed
 }
 
-// Watch knows whether a service is away. While it is, one small request now and then finds
-// out when that is over, however many texts wait, and nobody else waits for it in vain.
+// Watch tracks a service's availability. During an outage, one small periodic probe detects
+// recovery, however much work is waiting, and callers fail fast.
 type Watch struct {
-	name, meanwhile string                      // what is away, and what that means to users
-	probe           func(context.Context) error // without an error it has called Works
-	breaker         *breaker.Breaker            // shows to operators what the watch knows
-	log             *slog.Logger
+	name, impact string                      // the service, and the impact of an outage on users
+	probe        func(context.Context) error // must report its success to the watch
+	breaker      *breaker.Breaker            // mirrors the state for operators
+	log          *slog.Logger
 
-	mu     sync.Mutex
-	now    Outage
-	worked time.Time // when the service embedded something last
-	stop   context.CancelFunc
-	closed bool
-	ended  sync.WaitGroup
+	mu          sync.Mutex
+	state       Outage
+	lastSuccess time.Time // last successful response
+	stop        context.CancelFunc
+	closed      bool
+	ended       sync.WaitGroup
 }
 
-// NewWatch makes a watch over a service that is taken to be there. Probe asks it for something
-// small, and calls Works when it gets that. The breaker is open while the service is away.
-func NewWatch(name, meanwhile string, b *breaker.Breaker, probe func(context.Context) error, log *slog.Logger) *Watch {
+// NewWatch returns a watch that assumes the service is available. probe sends a small request and
+// must report a success to the watch. The circuit breaker is open during an outage.
+func NewWatch(name, impact string, b *breaker.Breaker, probe func(context.Context) error, log *slog.Logger) *Watch {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Watch{name: name, meanwhile: meanwhile, probe: probe, breaker: b, log: log}
+	return &Watch{name: name, impact: impact, probe: probe, breaker: b, log: log}
 }
 
-// State tells whether the service can be asked.
+// State returns the service's availability.
 func (w *Watch) State() Outage {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.now
+	return w.state
 }
 
-// Works is told of each good answer.
+// Works records a successful response.
 func (w *Watch) Works() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.worked = time.Now()
-	if w.now.Err != nil {
-		w.now = Outage{Back: w.worked}
+	w.lastSuccess = time.Now()
+	if w.state.Err != nil {
+		w.state = Outage{Back: w.lastSuccess}
 		w.breaker.Back()
 		w.stop()
 		w.log.Info(w.name + " has recovered")
 	}
 }
 
-// WorkedSince reports whether the service gave a good answer after t.
+// WorkedSince reports whether the service responded successfully after t.
 func (w *Watch) WorkedSince(t time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.worked.After(t)
+	return w.lastSuccess.After(t)
 }
 
-// Away is told why the service cannot be asked.
+// Away marks the service as unavailable and starts probing it.
 func (w *Watch) Away(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed || w.now.Err != nil {
+	if w.closed || w.state.Err != nil {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	w.stop = stop
-	pause := w.note(err, firstLook)
-	w.ended.Go(func() { w.look(ctx, pause) })
+	pause := w.recordOutage(err, firstProbeDelay)
+	w.ended.Go(func() { w.probeLoop(ctx, pause) })
 }
 
-// note takes down why the service is away, and returns when it is asked again: after usual,
-// or when it wants to be. Whoever calls it holds the lock.
-func (w *Watch) note(err error, usual time.Duration) time.Duration {
-	if w.now.Err == nil || pipeline.ReasonOf(w.now.Err) != pipeline.ReasonOf(err) {
-		w.log.Warn(w.name+" is unavailable; "+w.meanwhile, "error", err)
+// recordOutage records the cause and returns the delay until the next probe: backoff, or the
+// server's Retry-After if longer. The caller holds the lock.
+func (w *Watch) recordOutage(err error, backoff time.Duration) time.Duration {
+	if w.state.Err == nil || pipeline.ReasonOf(w.state.Err) != pipeline.ReasonOf(err) {
+		w.log.Warn(w.name+" is unavailable; "+w.impact, "error", err)
 	}
 	asked, _ := RetryAfter(err)
-	pause := max(usual, asked)
-	w.now.Err, w.now.Again = err, time.Now().Add(pause)
-	w.breaker.Away(pipeline.ReasonOf(err), w.now.Again)
+	pause := max(backoff, asked)
+	w.state.Err, w.state.Again = err, time.Now().Add(pause)
+	w.breaker.Away(pipeline.ReasonOf(err), w.state.Again)
 	return pause
 }
 
-// look asks until the service is back.
-func (w *Watch) look(ctx context.Context, pause time.Duration) {
-	for usual := firstLook; ; {
+// probeLoop probes until the service recovers.
+func (w *Watch) probeLoop(ctx context.Context, pause time.Duration) {
+	for backoff := firstProbeDelay; ; {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
 		err := w.probe(ctx)
-		usual = min(2*usual, maxLook)
+		backoff = min(2*backoff, maxProbeDelay)
 		w.mu.Lock()
-		if ctx.Err() != nil { // it is back, or nobody wants to know
+		if ctx.Err() != nil { // recovered or closed
 			w.mu.Unlock()
 			return
 		}
-		pause = w.note(err, usual)
+		pause = w.recordOutage(err, backoff)
 		w.mu.Unlock()
 	}
 }
 
-// Close ends the looking.
+// Close stops probing.
 func (w *Watch) Close() {
 	w.mu.Lock()
-	if w.closed = true; w.now.Err != nil {
+	if w.closed = true; w.state.Err != nil {
 		w.stop()
 	}
 	w.mu.Unlock()

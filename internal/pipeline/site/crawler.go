@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// PerHost is how many requests to one host are under way at a time.
+	// PerHost is the maximum number of concurrent requests to one host.
 	PerHost = 4
-	// MaxDelay is the longest time that is kept between two requests to a host.
+	// MaxDelay caps the crawl delay between two requests to a host.
 	MaxDelay = 10 * time.Second
-	// maxPause is the longest that a host which asks for a pause is left alone.
+	// maxPause caps the backoff that a host can request.
 	maxPause = 2 * time.Minute
 )
 
-// ReasonRedirected is a page that leads out of its site.
+// ReasonRedirected marks a page that redirects outside its site.
 const ReasonRedirected = "REDIRECTED"
 
 // Fetcher fetches URLs; a [fetch.Fetcher] is one.
@@ -31,8 +31,8 @@ type Fetcher interface {
 	FetchChanged(ctx context.Context, url string, known fetch.Known, w io.Writer) (fetch.Meta, error)
 }
 
-// Crawler lists and fetches the pages of sites. Its methods may be called from many
-// goroutines; all of a node share one, so that a host is asked politely by all together.
+// Crawler lists and fetches the pages of websites. It is safe for concurrent use. A node shares
+// one Crawler, so that the per-host limits apply across all syncs.
 type Crawler struct {
 	fetch Fetcher
 
@@ -43,22 +43,22 @@ type Crawler struct {
 // New makes a Crawler.
 func New(f Fetcher) *Crawler { return &Crawler{fetch: f, hosts: make(map[string]*host)} }
 
-// host is who is asked.
+// host is the rate-limiting state of one host.
 type host struct {
-	users int // guarded by the Crawler's mu
-	room  chan struct{}
+	users   int // guarded by the Crawler's mu
+	permits chan struct{}
 
 	mu   sync.Mutex
 	next time.Time // no request begins before
 }
 
-// enter waits for a turn to ask a host. delay is what it wants between two requests.
-func (c *Crawler) enter(ctx context.Context, name string, delay time.Duration) (*host, func(), error) {
+// acquireHost waits until a request to a host is allowed. delay is the host's crawl delay.
+func (c *Crawler) acquireHost(ctx context.Context, name string, delay time.Duration) (*host, func(), error) {
 	c.mu.Lock()
 	h := c.hosts[name]
 	if h == nil {
 		c.forgetIdle()
-		h = &host{room: make(chan struct{}, PerHost)}
+		h = &host{permits: make(chan struct{}, PerHost)}
 		c.hosts[name] = h
 	}
 	h.users++
@@ -69,13 +69,13 @@ func (c *Crawler) enter(ctx context.Context, name string, delay time.Duration) (
 		h.users--
 	}
 	select {
-	case h.room <- struct{}{}:
+	case h.permits <- struct{}{}:
 	case <-ctx.Done():
 		forget()
 		return nil, nil, ctx.Err()
 	}
 	leave := func() {
-		<-h.room
+		<-h.permits
 		forget()
 	}
 	if err := h.wait(ctx, delay); err != nil {
@@ -85,23 +85,23 @@ func (c *Crawler) enter(ctx context.Context, name string, delay time.Duration) (
 	return h, leave, nil
 }
 
-// forgetIdle drops the hosts that nobody asks and that want no pause.
+// forgetIdle drops the hosts that are unused and not backing off.
 func (c *Crawler) forgetIdle() {
 	for name, h := range c.hosts {
-		if h.users == 0 && !h.rests() {
+		if h.users == 0 && !h.isBackingOff() {
 			delete(c.hosts, name)
 		}
 	}
 }
 
-// rests reports whether the host is to be left alone now.
-func (h *host) rests() bool {
+// isBackingOff reports whether requests to the host must wait.
+func (h *host) isBackingOff() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.next.After(time.Now())
 }
 
-// wait takes the next time at which a request may begin, and waits for it.
+// wait reserves the next request slot and waits for it.
 func (h *host) wait(ctx context.Context, delay time.Duration) error {
 	h.mu.Lock()
 	now := time.Now()
@@ -124,7 +124,7 @@ func (h *host) wait(ctx context.Context, delay time.Duration) error {
 	}
 }
 
-// pause leaves the host alone for a while.
+// pause delays further requests to the host.
 func (h *host) pause(d time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -133,9 +133,9 @@ func (h *host) pause(d time.Duration) {
 	}
 }
 
-// get fetches one address when it is its turn.
+// get fetches one URL within the host's limits.
 func (c *Crawler) get(ctx context.Context, u *url.URL, delay time.Duration, known fetch.Known, w io.Writer) (fetch.Meta, error) {
-	h, leave, err := c.enter(ctx, u.Host, delay)
+	h, leave, err := c.acquireHost(ctx, u.Host, delay)
 	if err != nil {
 		return fetch.Meta{}, err
 	}
@@ -147,20 +147,20 @@ func (c *Crawler) get(ctx context.Context, u *url.URL, delay time.Duration, know
 	return meta, err
 }
 
-// Fetch writes a page of a listing to w, unless it is as known says.
+// Fetch writes a listed page to w, unless it is unchanged according to known.
 func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Known, w io.Writer) (fetch.Meta, error) {
-	u := cleaned(p.URL)
+	u := canonicalURL(p.URL)
 	if u == nil {
 		return fetch.Meta{}, notFound("the URL is malformed")
 	}
 	meta, err := c.get(ctx, u, l.robots.delay, known, w)
-	if err == nil && !l.scope.has(cleaned(meta.FinalURL)) {
+	if err == nil && !l.scope.has(canonicalURL(meta.FinalURL)) {
 		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Message: fmt.Sprintf("the page redirects outside the site, to %.500s", meta.FinalURL)}
 	}
 	return meta, err
 }
 
-// IsGone reports whether an error says that there is no such page any more.
+// IsGone reports whether err is a 404 or 410 response.
 func IsGone(err error) bool {
 	s, ok := errors.AsType[*fetch.StatusError](err)
 	return ok && (s.Code == http.StatusNotFound || s.Code == http.StatusGone)

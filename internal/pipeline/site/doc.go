@@ -1,13 +1,12 @@
-// Package site finds the pages of a web site by its sitemaps or else by links, and
-// fetches them the way its owner asks for.
-//
-// Authority: none. What it lists is what the site says of itself.
+// Package site discovers the pages of a website from its sitemaps, or else by following links, and
+// fetches them politely. A listing is only what the site reports about itself.
 //
 // Invariants:
-//   - every byte comes through the [Fetcher] it was given, robots.txt and
-//     sitemaps too, so that its guard against private addresses holds for all;
-//   - a page is on the host and below the folder of the address that was given;
-//   - what robots.txt forbids to "granary" is not fetched, and its Crawl-delay is
-//     kept up to [MaxDelay];
-//   - at most [PerHost] requests to one host are under way at a time, whoever asks.
+//
+//   - All requests, including those for robots.txt and sitemaps, go through the given [Fetcher],
+//     so its SSRF protection always applies.
+//   - Every page is on the host and under the path of the given URL.
+//   - Pages that robots.txt disallows for "granary" are not fetched, and its Crawl-delay is
+//     honored up to [MaxDelay].
+//   - At most [PerHost] requests to one host are in flight, across all callers.
 package site

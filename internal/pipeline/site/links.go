@@ -18,20 +18,20 @@ import (
 )
 
 const (
-	maxLinked  = 1000    // pages that are found by links: each is read for them
-	maxScanned = 4 << 20 // bytes of a page in which links are looked for
+	maxLinked  = 1000    // pages discovered by links; each must be fetched and scanned
+	maxScanned = 4 << 20 // bytes of a page that are scanned for links
 )
 
-// follow finds the pages that a page leads to by links, and those that they lead to. There
-// may be others that nothing leads to, so the listing is partial.
-func (c *Crawler) follow(ctx context.Context, l *Listing, start *url.URL) error {
-	l.Partial, l.most = true, min(l.most, maxLinked)
+// crawlLinks discovers pages by following links recursively. Unlinked pages may exist, so the
+// listing is partial.
+func (c *Crawler) crawlLinks(ctx context.Context, l *Listing, start *url.URL) error {
+	l.Partial, l.maxPages = true, min(l.maxPages, maxLinked)
 	l.note("the site has no sitemap, so its pages were found by following links")
 	l.add(Page{URL: start.String()})
 	var none []string
 	for done := 0; done < len(l.Pages); {
 		fresh := l.Pages[done:]
-		found := make([]linked, len(fresh))
+		found := make([]pageLinks, len(fresh))
 		var reading sync.WaitGroup
 		for i, p := range fresh {
 			reading.Go(func() { found[i] = c.linksOf(ctx, l, p) })
@@ -54,36 +54,36 @@ func (c *Crawler) follow(ctx context.Context, l *Listing, start *url.URL) error 
 	return ctx.Err()
 }
 
-// linked is what a page says of others.
-type linked struct {
+// pageLinks is the result of scanning a page.
+type pageLinks struct {
 	links   []*url.URL
-	isMedia bool // it has no text that could be searched
+	isMedia bool // the page has no searchable text
 	err     error
 }
 
-func (c *Crawler) linksOf(ctx context.Context, l *Listing, p Page) linked {
-	body := &limited{most: maxScanned}
+func (c *Crawler) linksOf(ctx context.Context, l *Listing, p Page) pageLinks {
+	body := &limitedBuffer{limit: maxScanned}
 	meta, err := c.Fetch(ctx, l, p, fetch.Known{}, body)
 	if errors.Is(err, errFull) {
 		meta.MediaType, err = http.DetectContentType(body.Bytes()), nil
 	}
 	if err != nil {
-		return linked{err: err}
+		return pageLinks{err: err}
 	}
 	kind, _, _ := mime.ParseMediaType(meta.MediaType)
 	switch family, _, _ := strings.Cut(kind, "/"); family {
 	case "image", "audio", "video", "font":
-		return linked{isMedia: true}
+		return pageLinks{isMedia: true}
 	}
-	at := cleaned(meta.FinalURL)
+	at := canonicalURL(meta.FinalURL)
 	if at == nil || kind != "" && kind != "text/html" && kind != "application/xhtml+xml" {
-		return linked{}
+		return pageLinks{}
 	}
-	return linked{links: links(body.Bytes(), at)}
+	return pageLinks{links: links(body.Bytes(), at)}
 }
 
-// links are the addresses that a page at an address leads to. Those with a query are left
-// out: calendars and filters have no end of them.
+// links extracts the link targets of a page at a URL. Those with a query are skipped, because
+// calendars and filters generate them without end.
 func links(page []byte, at *url.URL) (out []*url.URL) {
 	tokens := html.NewTokenizer(bytes.NewReader(page))
 	for {

@@ -13,66 +13,66 @@ import (
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
-// Reasons of listings that failed, beside those of package fetch.
+// Reasons of failed listings, in addition to those of package fetch.
 const (
-	ReasonSitemap   = "SITEMAP_INVALID"   // the address that was given is of a sitemap that is none
+	ReasonSitemap   = "SITEMAP_INVALID"   // the given sitemap URL is not a valid sitemap
 	ReasonForbidden = "ROBOTS_DISALLOWED" // robots.txt forbids all of the site
 )
 
 const (
-	// MaxPages is how many pages of a site are listed if nobody asks for another number.
+	// MaxPages is the default limit of pages per site.
 	MaxPages    = 10_000
-	maxSitemaps = 500      // of one site
-	maxDepth    = 3        // of indexes in indexes
-	maxSitemap  = 50 << 20 // bytes of one, as the protocol allows
+	maxSitemaps = 500      // per site
+	maxDepth    = 3        // nesting of sitemap indexes
+	maxSitemap  = 50 << 20 // bytes per sitemap, the protocol's limit
 )
 
 // Page is a page that a site lists.
 type Page struct {
 	URL string
-	// Changed is when the page last changed at the latest; the zero time: not known.
+	// Changed is an upper bound of the page's last modification; zero if unknown.
 	Changed time.Time
 }
 
-// Listing is what a site says that it has.
+// Listing is the set of pages that a site reports.
 type Listing struct {
 	Pages     []Page
 	Forbidden []Page   // listed, but robots.txt asks not to fetch them
 	Partial   bool     // there may be pages that are not listed here
-	Notes     []string // for people
+	Notes     []string // user-facing warnings
 
-	scope  scope
-	robots *robots
-	seen   map[string]bool
-	most   int
-	cut    bool // there are more than most
-	left   int  // sitemaps that may still be read
-	others map[string]int
+	scope     scope
+	robots    *robots
+	seen      map[string]bool
+	maxPages  int
+	truncated bool // the site has more than maxPages
+	left      int  // sitemaps that may still be read
+	others    map[string]int
 }
 
 // Has reports whether the listing has a page, forbidden ones included.
 func (l *Listing) Has(address string) bool {
-	u := cleaned(address)
+	u := canonicalURL(address)
 	return u != nil && l.seen[u.String()]
 }
 
 // Allows reports whether a page may be fetched although it is not listed.
 func (l *Listing) Allows(address string) bool {
-	u := cleaned(address)
+	u := canonicalURL(address)
 	return l.scope.has(u) && l.robots.allows(u.RequestURI())
 }
 
-// List lists the pages of the site at an address, which may be one of a sitemap; most of
-// them at most, 0 means [MaxPages]. Errors are *pipeline.Error or the context's.
+// List lists the pages of the site at an address, which may be a sitemap URL. most limits their
+// number; 0 means [MaxPages]. Errors are a *pipeline.Error or the context's.
 func (c *Crawler) List(ctx context.Context, address string, most int) (*Listing, error) {
-	u := cleaned(address)
+	u := canonicalURL(address)
 	if u == nil || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, notFound("the URL must use http or https")
 	}
 	if most <= 0 {
 		most = MaxPages
 	}
-	l := &Listing{scope: scopeOf(u), seen: make(map[string]bool), most: most, left: maxSitemaps, others: make(map[string]int)}
+	l := &Listing{scope: scopeOf(u), seen: make(map[string]bool), maxPages: most, left: maxSitemaps, others: make(map[string]int)}
 	if err := c.readRobots(ctx, l, u); err != nil {
 		return nil, err
 	}
@@ -82,8 +82,8 @@ func (c *Crawler) List(ctx context.Context, address string, most int) (*Listing,
 	if len(l.Pages) == 0 && len(l.Forbidden) > 0 {
 		return nil, &pipeline.Error{Stage: "list", Reason: ReasonForbidden, Message: "robots.txt disallows every page of the site"}
 	}
-	if l.cut {
-		l.note("only the first %d pages are synced", l.most)
+	if l.truncated {
+		l.note("only the first %d pages are synced", l.maxPages)
 	}
 	return l, nil
 }
@@ -95,11 +95,11 @@ func (l *Listing) note(format string, args ...any) {
 	}
 }
 
-// readRobots reads the rules of the host. One without robots.txt has none; one that
-// fails to answer is not to be visited now (RFC 9309, 2.3.1.4).
+// readRobots reads the host's robots.txt. A missing file allows everything; a host that fails to
+// respond must not be crawled now (RFC 9309, 2.3.1.4).
 func (c *Crawler) readRobots(ctx context.Context, l *Listing, u *url.URL) error {
 	at := &url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/robots.txt"}
-	body := &limited{most: maxRobots}
+	body := &limitedBuffer{limit: maxRobots}
 	_, err := c.get(ctx, at, 0, fetch.Known{}, body)
 	s, answered := errors.AsType[*fetch.StatusError](err)
 	switch {
@@ -113,8 +113,7 @@ func (c *Crawler) readRobots(ctx context.Context, l *Listing, u *url.URL) error 
 	return nil
 }
 
-// listAll reads the first of the places where sitemaps are that lists a page of the site,
-// or follows the links of one that has none.
+// listAll uses the first sitemap location that lists a page of the site. Without one, it follows links.
 func (c *Crawler) listAll(ctx context.Context, l *Listing, u *url.URL) error {
 	if namesSitemap(u) {
 		if err := c.sitemap(ctx, l, u, 0); err != nil {
@@ -125,12 +124,12 @@ func (c *Crawler) listAll(ctx context.Context, l *Listing, u *url.URL) error {
 	root := &url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/"}
 	folder := root.ResolveReference(&url.URL{Path: "sitemap.xml"})
 	places := [][]string{l.robots.sitemaps, {folder.String()}}
-	if l.scope.folder != "/" { // a project may have a folder of a host only
+	if l.scope.folder != "/" { // a project may own only a path on a shared host
 		places = append([][]string{{root.String() + strings.TrimPrefix(l.scope.folder, "/") + "sitemap.xml"}}, places...)
 	}
 	for _, sitemaps := range places {
 		for _, raw := range sitemaps {
-			at := cleaned(raw)
+			at := canonicalURL(raw)
 			if at == nil {
 				continue
 			}
@@ -145,11 +144,11 @@ func (c *Crawler) listAll(ctx context.Context, l *Listing, u *url.URL) error {
 	if err := l.checkFound(u); err != nil {
 		return err
 	}
-	return c.follow(ctx, l, u)
+	return c.crawlLinks(ctx, l, u)
 }
 
-// checkFound refuses sitemaps that list pages, but none of this site: of www.example.com
-// instead of example.com, mostly.
+// checkFound rejects sitemaps that list only pages of other sites, typically www.example.com
+// instead of example.com.
 func (l *Listing) checkFound(u *url.URL) error {
 	if len(l.seen) > 0 || len(l.others) == 0 {
 		return nil
@@ -166,7 +165,7 @@ func (l *Listing) checkFound(u *url.URL) error {
 
 // add takes a page that is listed, if it belongs to the site and there is room.
 func (l *Listing) add(p Page) {
-	u := cleaned(p.URL)
+	u := canonicalURL(p.URL)
 	if !l.scope.has(u) {
 		const maxOthers = 100
 		if u != nil && len(l.others) < maxOthers {
@@ -178,8 +177,8 @@ func (l *Listing) add(p Page) {
 	switch {
 	case l.seen[p.URL]:
 		return
-	case len(l.seen) >= l.most:
-		l.Partial, l.cut = true, true
+	case len(l.seen) >= l.maxPages:
+		l.Partial, l.truncated = true, true
 		return
 	}
 	l.seen[p.URL] = true
@@ -190,18 +189,18 @@ func (l *Listing) add(p Page) {
 	}
 }
 
-// errFull ends a download of which enough is there.
+// errFull stops a download that has reached its limit.
 var errFull = errors.New("site: stopped reading")
 
-// limited keeps the beginning of what is written.
-type limited struct {
+// limitedBuffer keeps the first limit bytes written to it.
+type limitedBuffer struct {
 	bytes.Buffer
-	most int
+	limit int
 }
 
 // Write implements io.Writer.
-func (l *limited) Write(p []byte) (int, error) {
-	if room := l.most - l.Len(); len(p) > room {
+func (l *limitedBuffer) Write(p []byte) (int, error) {
+	if room := l.limit - l.Len(); len(p) > room {
 		_, _ = l.Buffer.Write(p[:room])
 		return room, errFull
 	}

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// agent is the name by which robots.txt speaks to us.
+// agent is the crawler's user-agent token in robots.txt.
 const agent = "granary"
 
-// maxRobots is how much of a robots.txt is read, as RFC 9309 asks for at least.
+// maxRobots is how much of a robots.txt is read. It meets the minimum of RFC 9309.
 const maxRobots = 512 << 10
 
-// robots is what a site's robots.txt tells us (RFC 9309).
+// robots is a parsed robots.txt (RFC 9309).
 type robots struct {
 	rules    []rule
 	delay    time.Duration
@@ -22,12 +22,12 @@ type robots struct {
 }
 
 type rule struct {
-	path  string // with * and a $ at the end
+	path  string // may contain * and a trailing $
 	allow bool
 }
 
-// readRobots reads a robots.txt. The groups that name us count, or else those for all;
-// lines that cannot be understood are passed over.
+// readRobots parses a robots.txt. It uses the groups for agent, or else those for *, and ignores
+// invalid lines.
 func readRobots(data []byte) *robots {
 	var ours, all, out robots
 	var named, named4all, inRules, found bool
@@ -78,8 +78,8 @@ func productOf(value string) string {
 func (r *robots) add(key, value string) {
 	switch key {
 	case "allow", "disallow":
-		if value != "" { // an empty one says nothing
-			r.rules = append(r.rules, rule{path: escaped(value), allow: key == "allow"})
+		if value != "" { // an empty rule has no effect
+			r.rules = append(r.rules, rule{path: normalizeEscapes(value), allow: key == "allow"})
 		}
 	case "crawl-delay":
 		if s, err := strconv.ParseFloat(value, 64); err == nil && s > 0 {
@@ -88,10 +88,10 @@ func (r *robots) add(key, value string) {
 	}
 }
 
-// allows reports whether a path with its query may be fetched: the longest rule that
-// matches decides, and of two that are as long the one that allows.
+// allows reports whether a path with its query may be fetched. The longest matching rule wins, and
+// Allow wins a tie.
 func (r *robots) allows(path string) bool {
-	path, longest, allowed := escaped(path), -1, true
+	path, longest, allowed := normalizeEscapes(path), -1, true
 	for _, rule := range r.rules {
 		if n := len(rule.path); (n > longest || n == longest && rule.allow) && matches(rule.path, path) {
 			longest, allowed = n, rule.allow
@@ -122,9 +122,9 @@ func matches(pattern, path string) bool {
 	return !whole || rest == ""
 }
 
-// escaped writes letters outside of ASCII as %XX, and the hex digits of others as
-// capitals, so that both sides of a comparison are written alike.
-func escaped(path string) string {
+// normalizeEscapes percent-encodes non-ASCII bytes and upper-cases existing escapes, so that paths
+// and rules are comparable.
+func normalizeEscapes(path string) string {
 	const digits = "0123456789ABCDEF"
 	var b strings.Builder
 	for i := 0; i < len(path); i++ {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// extension is that of a page's file; the 2 of /docs/v1.2 is none.
+// extension matches a file extension, but not the .2 of /docs/v1.2.
 var extension = regexp.MustCompile(`\.[a-zA-Z][a-zA-Z0-9]{1,4}$`)
 
 // scope is the part of the web that belongs to a site: a host, and a folder on it.
@@ -17,8 +17,8 @@ type scope struct {
 	folder string // escaped path that ends in a slash
 }
 
-// scopeOf is the folder of an address. One whose last part has no extension is a folder
-// itself: https://example.com/docs means all below /docs/.
+// scopeOf returns the scope of a URL. A last segment without an extension is a directory:
+// https://example.com/docs covers everything under /docs/.
 func scopeOf(u *url.URL) scope {
 	folder := u.EscapedPath()
 	if !strings.HasSuffix(folder, "/") && !extension.MatchString(folder) {
@@ -42,9 +42,9 @@ func (s scope) has(u *url.URL) bool {
 		(strings.HasPrefix(u.EscapedPath(), s.folder) || u.EscapedPath()+"/" == s.folder)
 }
 
-// cleaned reads an address and writes it in the one way that the site's pages are
-// compared by: without fragment, and with a path.
-func cleaned(raw string) *url.URL {
+// canonicalURL parses and normalizes a URL for comparison: no fragment, a lower-case host and a
+// non-empty path.
+func canonicalURL(raw string) *url.URL {
 	u, err := url.Parse(strings.TrimSpace(raw))
 	if err != nil || u.Host == "" {
 		return nil

@@ -221,7 +221,7 @@ func FuzzSitemap(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		l := &Listing{scope: scope{host: "example.com", folder: "/"}, robots: readRobots(data), seen: map[string]bool{}, most: 5, others: map[string]int{}}
+		l := &Listing{scope: scope{host: "example.com", folder: "/"}, robots: readRobots(data), seen: map[string]bool{}, maxPages: 5, others: map[string]int{}}
 		var inner []string
 		if err := parse(bytes.NewReader(data), l, &inner); err != nil && pipeline.ReasonOf(err) != ReasonSitemap {
 			t.Errorf("%v", err)
@@ -230,7 +230,7 @@ func FuzzSitemap(f *testing.F) {
 			t.Errorf("%d pages", len(l.Pages))
 		}
 		for _, p := range l.Pages {
-			if u := cleaned(p.URL); !l.scope.has(u) || u.String() != p.URL || !l.Has(p.URL) {
+			if u := canonicalURL(p.URL); !l.scope.has(u) || u.String() != p.URL || !l.Has(p.URL) {
 				t.Errorf("%q is no page of the site", p.URL)
 			}
 		}

@@ -19,8 +19,8 @@ import (
 
 func isNoSitemap(err error) bool { return pipeline.ReasonOf(err) == ReasonSitemap }
 
-// sitemap reads a sitemap, or an index with all that it names. One in an index that cannot
-// be read leaves the listing partial.
+// sitemap reads a sitemap, or an index with all its sitemaps. An unreadable sitemap in an index
+// makes the listing partial.
 func (c *Crawler) sitemap(ctx context.Context, l *Listing, at *url.URL, depth int) error {
 	if l.left == 0 || depth > maxDepth {
 		l.Partial = true
@@ -36,10 +36,10 @@ func (c *Crawler) sitemap(ctx context.Context, l *Listing, at *url.URL, depth in
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if l.cut {
+		if l.truncated {
 			break
 		}
-		u := cleaned(raw)
+		u := canonicalURL(raw)
 		if u == nil {
 			continue
 		}
@@ -51,7 +51,7 @@ func (c *Crawler) sitemap(ctx context.Context, l *Listing, at *url.URL, depth in
 	return ctx.Err()
 }
 
-// messageOf is what an error says to people.
+// messageOf returns the user-facing message of an error.
 func messageOf(err error) string {
 	if e, ok := errors.AsType[*pipeline.Error](err); ok {
 		return e.Message
@@ -59,7 +59,7 @@ func messageOf(err error) string {
 	return "unknown error"
 }
 
-// read takes what one file lists, while it arrives.
+// read parses one sitemap file while it downloads.
 func (c *Crawler) read(ctx context.Context, l *Listing, at *url.URL, inner *[]string) error {
 	r, w := io.Pipe()
 	fetched := make(chan error, 1)
@@ -109,7 +109,7 @@ func sitemapError(what string) error {
 func parseLines(r io.Reader, l *Listing) error {
 	lines, found := bufio.NewScanner(r), false
 	for lines.Scan() {
-		if u := cleaned(strings.TrimPrefix(lines.Text(), "\xEF\xBB\xBF")); u != nil {
+		if u := canonicalURL(strings.TrimPrefix(lines.Text(), "\xEF\xBB\xBF")); u != nil {
 			found = true
 			l.add(Page{URL: u.String()})
 		}
@@ -120,18 +120,18 @@ func parseLines(r io.Reader, l *Listing) error {
 	return nil
 }
 
-// maxEntry is how many bytes one entry of a sitemap may have: it is held in memory.
+// maxEntry limits the bytes of one sitemap entry, which is held in memory.
 const maxEntry = 1 << 20
 
-// paced reads no further than a decoder should have to.
-type paced struct {
+// boundedReader fails once the decoder reads beyond until.
+type boundedReader struct {
 	r     io.Reader
 	n     int64
 	until int64
 }
 
 // Read implements io.Reader.
-func (p *paced) Read(b []byte) (int, error) {
+func (p *boundedReader) Read(b []byte) (int, error) {
 	if p.n > p.until {
 		return 0, errFull
 	}
@@ -147,7 +147,7 @@ type entry struct {
 }
 
 func parseXML(r io.Reader, l *Listing, inner *[]string) error {
-	pace := &paced{r: r, until: maxEntry}
+	pace := &boundedReader{r: r, until: maxEntry}
 	d := xml.NewDecoder(pace)
 	d.CharsetReader = func(label string, in io.Reader) (io.Reader, error) {
 		e, err := htmlindex.Get(label)
@@ -190,12 +190,12 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 			}
 			continue
 		}
-		l.add(Page{URL: e.Loc, Changed: changed(e.LastMod)})
+		l.add(Page{URL: e.Loc, Changed: parseLastMod(e.LastMod)})
 	}
 }
 
-// changed is the end of the time that a W3C date names: a day is over at midnight.
-func changed(text string) time.Time {
+// parseLastMod returns the end of the period that a W3C date denotes; a day ends at midnight.
+func parseLastMod(text string) time.Time {
 	text = strings.TrimSpace(text)
 	for _, form := range []struct {
 		layout string

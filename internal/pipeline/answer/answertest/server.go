@@ -1,5 +1,5 @@
-// Package answertest has a server that speaks the protocol of OpenAI's chat completions, for
-// tests: well, or badly on purpose.
+// Package answertest provides a fake OpenAI-compatible chat completions server for tests. It can
+// respond correctly or misbehave on purpose.
 package answertest
 
 import (
@@ -12,10 +12,10 @@ import (
 	"testing"
 )
 
-// Key is what the server wants to be shown.
+// Key is the API key that the server requires.
 const Key = "sk-sesame-open"
 
-// Request is what the server was asked.
+// Request is a request that the server received.
 type Request struct {
 	Model     string
 	Stream    bool
@@ -25,7 +25,7 @@ type Request struct {
 	Header http.Header `json:"-"`
 }
 
-// Prompt is all that the model was told.
+// Prompt returns all messages of the request as one text.
 func (r Request) Prompt() string {
 	var b strings.Builder
 	for _, m := range r.Messages {
@@ -34,9 +34,9 @@ func (r Request) Prompt() string {
 	return b.String()
 }
 
-// Server is the server. Make it with [Start].
+// Server is the fake server. Create it with [Start].
 type Server struct {
-	URL string // up to and without /chat/completions
+	URL string // base URL, without /chat/completions
 
 	mu    sync.Mutex
 	asked []Request
@@ -67,7 +67,7 @@ func Start(t testing.TB, text string) *Server {
 	return s
 }
 
-// Say has the server answer with a text from now on, word by word or whole, as it is asked.
+// Say makes the server respond with text, streamed word by word if the request asks for streaming.
 func (s *Server) Say(text string) {
 	s.Behave(func(w http.ResponseWriter, _ *http.Request, q Request) {
 		if !q.Stream {
@@ -82,14 +82,14 @@ func (s *Server) Say(text string) {
 	})
 }
 
-// Behave has the server do something else from now on.
+// Behave replaces the server's handler.
 func (s *Server) Behave(serve func(http.ResponseWriter, *http.Request, Request)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.serve = serve
 }
 
-// Asked are the requests with the right key.
+// Asked returns the authenticated requests received so far.
 func (s *Server) Asked() []Request {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,22 +106,22 @@ func Begin(w http.ResponseWriter) {
 func Piece(w http.ResponseWriter, text string) {
 	data, err := json.Marshal(text)
 	if err != nil {
-		return // no text does that
+		return // marshaling a string cannot fail
 	}
 	Event(w, `{"model":"small-1","choices":[{"index":0,"delta":{"content":`+string(data)+`},"finish_reason":null}]}`)
 }
 
-// End ends a stream as it should.
+// End ends a stream correctly.
 func End(w http.ResponseWriter) {
 	Event(w, `{"model":"small-1","choices":[{"index":0,"delta":{},"finish_reason":"stop"}]}`)
 	Event(w, `{"model":"small-1","choices":[],"usage":{"prompt_tokens":321,"completion_tokens":12}}`)
 	Event(w, "[DONE]")
 }
 
-// Event sends an event, whatever it is.
+// Event sends an arbitrary server-sent event.
 func Event(w http.ResponseWriter, data string) {
 	_, _ = fmt.Fprintf(w, "data: %s\n\n", data)
-	_ = http.NewResponseController(w).Flush() // who is gone hears nothing
+	_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
 }
 
 // Whole sends an answer in one piece.

@@ -1,9 +1,9 @@
-// Package attention computes softmax(q·kᵀ)·v of transformers, for the models that have it.
+// Package attention computes transformer self-attention, softmax(q·kᵀ)·v.
 package attention
 
 import "granary.dev/granary/internal/pipeline/embed/gemm"
 
-// Space is the memory of one head over one text. It serves one call at a time.
+// Space is the scratch memory for one head over one text. It serves one call at a time.
 type Space struct {
 	keys   []float32 // packed kᵀ: depth × tokens, later packed v: tokens × depth
 	scores []float32 // tokens × tokens, both rounded up to tiles
@@ -29,8 +29,8 @@ func (s *Space) Attend(kernel gemm.Kernel, wide, attended []float32, first, n, w
 	scores := s.scores[:rows*cols]
 	out := s.out[:rows*depth]
 	for head := range heads {
-		// Tiles may reach into the rows of the next text: what comes of that lies
-		// in rows of scores and out that are not read.
+		// Tiles may extend into the next text's rows. Those results land in rows of scores and out
+		// that are never read.
 		q := wide[first*stride+head*depth:]
 		k := q[width:]
 		v := k[width:]

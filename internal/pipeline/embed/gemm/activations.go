@@ -2,9 +2,9 @@ package gemm
 
 import "math"
 
-// spread repeats each number over a register of AVX2, so that the assembly can read it as an
-// operand. One list thus serves both forms of a function.
-func spread(numbers ...float32) [][TileCols / 2]float32 {
+// broadcast repeats each number across an AVX2 register, so that assembly can use it as a memory
+// operand. The Go and assembly versions of a function thus share one list.
+func broadcast(numbers ...float32) [][TileCols / 2]float32 {
 	out := make([][TileCols / 2]float32, len(numbers))
 	for i, v := range numbers {
 		for j := range out[i] {
@@ -14,21 +14,20 @@ func spread(numbers ...float32) [][TileCols / 2]float32 {
 	return out
 }
 
-// geluEnd is where the normal distribution's share below x is taken as 0 or 1. In between it
-// is ½ + x·p(u), where u = x²·geluSquare − 1 lies in [−1, 1]. The coefficients of p, the highest
-// power first, keep the error of x times that share below 5e-6 (Remez' algorithm).
+// geluEnd is the |x| beyond which the normal CDF is taken as 0 or 1. In between, the CDF is ½ +
+// x·p(u), where u = x²·geluSquare − 1 lies in [−1, 1]. The coefficients of p, highest power first,
+// keep the error of x·CDF(x) below 5e-6 (Remez algorithm).
 const (
 	geluEnd    = 4.8
 	geluSquare = 2 / (geluEnd * geluEnd)
 )
 
-var geluNumbers = spread(
+var geluNumbers = broadcast(
 	0.00144375676, -0.00419462705, 0.00539230322, -0.00744335959, 0.0138641335, -0.0221875478,
 	0.0307208113, -0.0405659229, 0.0529040992, -0.0729797632, 0.147212788,
 	0.5, -1, geluSquare, -geluEnd, geluEnd)
 
-// Gelu multiplies each value by the share of the normal distribution below it. There is a
-// multiple of 16 of them.
+// Gelu applies GELU, x·CDF(x), in place. len(values) must be a multiple of 16.
 func (k Kernel) Gelu(values []float32) { k.rows.gelu(values) }
 
 func genericGelu(values []float32) {
@@ -44,8 +43,8 @@ func genericGelu(values []float32) {
 	}
 }
 
-// Constants of exp: ln 2 in two parts, so that x − n·ln 2 loses no digits, and the Taylor
-// series. Below expMin the result is taken as that of expMin, which is next to nothing.
+// Constants of exp: ln 2 in two parts, so that x − n·ln 2 loses no precision, and the Taylor
+// series. Inputs are clamped to expMin, whose result is negligible.
 const (
 	log2e  = 1.44269504088896341
 	ln2Hi  = 0.693359375
@@ -53,10 +52,10 @@ const (
 	expMin = -80
 )
 
-var expNumbers = spread(1.0/5040, 1.0/720, 1.0/120, 1.0/24, 1.0/6, 0.5, 1, 1, expMin, log2e, ln2Hi, ln2Lo)
+var expNumbers = broadcast(1.0/5040, 1.0/720, 1.0/120, 1.0/24, 1.0/6, 0.5, 1, 1, expMin, log2e, ln2Hi, ln2Lo)
 
-// Softmax replaces the first n numbers of a row by their softmax. The others, which fill it up
-// to a multiple of 16, become next to nothing.
+// Softmax replaces the first n values of a row with their softmax. The padding up to a multiple of
+// 16 becomes negligible.
 func (k Kernel) Softmax(row []float32, n int) {
 	for i := n; i < len(row); i++ {
 		row[i] = -math.MaxFloat32

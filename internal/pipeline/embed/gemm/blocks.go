@@ -2,35 +2,34 @@ package gemm
 
 import "math"
 
-// A processor multiplies twice as many bytes as integers of 16 bits at a time, but only as
-// long as their sums stay in 16 bits. So the left side of a product is rounded in blocks, each
-// to the finest scale at which no sum can overflow: |Σ a·w| ≤ ‖a‖·‖w‖, and the longest ‖w‖
-// that a block meets is known beforehand.
+// A CPU multiplies twice as many int8 as int16 values per instruction, but only while their sums
+// fit in 16 bits. So the left operand is quantized in blocks, each at the finest scale at which no
+// sum can overflow: |Σ a·w| ≤ ‖a‖·‖w‖, and the largest ‖w‖ for each block is known in advance.
 const (
 	blockDepth = 32 // numbers of a row that share a scale
 	blockCols  = 32 // columns of a panel
 	blockBytes = blockDepth * blockCols
 
-	// The instruction wants one side without sign, so weights are kept with an offset. It
-	// saturates at the sum of two products, which mostPair, plus one for rounding, rules out.
+	// The instruction needs one unsigned operand, so weights are stored with an offset. It
+	// saturates the sum of two products, which mostPair (plus one for rounding) prevents.
 	weightOffset = 128
 	mostPair     = 127
 
-	leastScale = 1e-18   // of a block of zeros; squares of much smaller numbers are zero
-	upperHalf  = 1 << 16 // what a sum is worth in the upper half of 32 bits
-	cachedRows = 96      // stay in the second-level cache while all panels pass
+	leastScale = 1e-18   // scale of an all-zero block; squares of much smaller values underflow
+	upperHalf  = 1 << 16 // weight of a sum in the upper half of 32 bits
+	cachedRows = 96      // rows that stay in the L2 cache across all panels
 	cacheLine  = 64
 )
 
-// block is blockDepth rounded numbers. The assembly knows its layout.
+// block holds blockDepth quantized values. The assembly depends on its layout.
 type block struct {
-	pairs [blockDepth / 2][4]int8 // each pair twice: spreading 32 bits over a register is a mere load
-	start [2]int16                // −weightOffset·sum, twice: where sums begin, so that the offset cancels
+	pairs [blockDepth / 2][4]int8 // each pair twice, because a 32-bit broadcast is a plain load
+	start [2]int16                // −weightOffset·sum, twice: the initial accumulator that cancels the offset
 	scale float32                 // of a sum in the upper half of 32 bits
 	sum   int32
 }
 
-// blockKernel multiplies by bytes.
+// blockKernel multiplies in int8.
 type blockKernel struct {
 	// round fills dst from src. The scale of block i is at least grains[i] times its norm; it is
 	// stored times unit.
@@ -41,8 +40,9 @@ type blockKernel struct {
 // blockTile adds the product of 1 to TileRows rows, lda blocks apart, and a panel to c.
 type blockTile func(rows int, a []block, lda int, panel []byte, c []float32, ldc int, next fetch)
 
-// fetch is a tile's share in loading the next panel: from an offset to its own panel on, a step
-// of so many bytes for each two lines that it reads. A question would wait for memory otherwise.
+// fetch is a tile's share of prefetching the next panel. It starts at offset from, relative to the
+// tile's own panel, and advances step bytes for every two cache lines read. Without it, a query
+// would stall on memory.
 type fetch struct{ from, step int }
 
 // Matrix is [Bytes] in the form that one kernel multiplies fastest.
@@ -53,7 +53,7 @@ type Matrix struct {
 	grains []float32 // for each block that a row does not share with the one before
 }
 
-// Exact returns the kernel without products of bytes: what they are compared with.
+// Exact returns the kernel without int8 products, as a reference for comparison.
 func (k Kernel) Exact() Kernel {
 	k.blocks = nil
 	return k
@@ -78,13 +78,13 @@ func (k Kernel) Prepare(b Bytes, lda int) Matrix {
 	return m
 }
 
-// lane is the place of a panel's column among sums of 16 bits. The first half of the columns
-// is in the lower halves of 32 bits, so that widening needs no shuffle.
+// lane returns the position of a panel's column among the 16-bit sums. The first half of the
+// columns occupies the lower halves of 32 bits, so widening needs no shuffle.
 func lane(col int) int { return col%TileCols*2 + col/TileCols }
 
-// packColumn copies the weights of one block and column, and returns the finest scale for
-// numbers of norm 1 at which their sum fits. Nobody else writes either side, and the race detector
-// would take a second to watch a model go by.
+// packColumn copies the weights of one block and column, and returns the finest scale at which the
+// sum fits for inputs of norm 1. Race detection is off because nothing else writes either slice,
+// and it would add a second to loading a model.
 //
 //go:norace
 func packColumn(to, from []byte) float32 {
@@ -99,7 +99,7 @@ func packColumn(to, from []byte) float32 {
 	return float32(norm / (math.MaxInt16 - byRounding*norm))
 }
 
-// ApplyRows returns how many rows [Kernel.Apply] takes for n: as many, or whole tiles.
+// ApplyRows returns the row count that [Kernel.Apply] needs for n rows: n, or n rounded up to whole tiles.
 func (k Kernel) ApplyRows(n int) int {
 	if k.blocks != nil {
 		return n
@@ -107,9 +107,9 @@ func (k Kernel) ApplyRows(n int) int {
 	return k.Rows(n)
 }
 
-// Apply adds a·m to c, for a number of rows that [Kernel.ApplyRows] gave and a matrix that this kernel
-// prepared. Where that is faster it rounds the numbers of a to bytes, which changes a product by
-// about a fiftieth. What a row gives does not depend on the others.
+// Apply adds a·m to c. rows must come from [Kernel.ApplyRows], and m must be prepared by this
+// kernel. Where that is faster, a is quantized to int8, which changes a product by about 2%. Each
+// row's result is independent of the others.
 func (k Kernel) Apply(rows int, a []float32, m *Matrix, c []float32, ldc int, s *Scratch) {
 	if k.blocks == nil {
 		k.MultiplyAddRounded(rows, a, m.lda, m.Bytes, c, ldc, s)
@@ -117,7 +117,7 @@ func (k Kernel) Apply(rows int, a []float32, m *Matrix, c []float32, ldc int, s 
 	}
 	for first, parts := 0, (rows+cachedRows-1)/cachedRows; parts > 0; parts-- {
 		n := (rows - first) / parts
-		makeWay(rows, 0)
+		maybeYield(rows, 0)
 		k.blocks.roundRows(n, a[first*m.lda:], m, s)
 		for col := 0; col < m.Cols; col += blockCols {
 			k.blocks.column(n, s.blocks, len(m.grains), m.panels[col*m.Rows:][:blockCols*m.Rows], c[first*ldc+col:], ldc)
@@ -126,7 +126,8 @@ func (k Kernel) Apply(rows int, a []float32, m *Matrix, c []float32, ldc int, s 
 	}
 }
 
-// roundRows fills s.blocks. What rows share is rounded once, and what is between them is left out.
+// roundRows quantizes rows into s.blocks. Overlapping parts are quantized once, and gaps between
+// rows are skipped.
 func (k *blockKernel) roundRows(rows int, a []float32, m *Matrix, s *Scratch) {
 	step := len(m.grains)
 	s.blocks = grown(s.blocks, (rows-1)*step+m.Rows/blockDepth)

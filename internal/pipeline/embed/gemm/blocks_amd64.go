@@ -4,7 +4,7 @@ package gemm
 
 import "golang.org/x/sys/cpu"
 
-// bestBlocks is for processors that have AVX2 at least.
+// bestBlocks returns the fastest int8 kernel. It requires AVX2.
 func bestBlocks() *blockKernel {
 	if cpu.X86.HasAVX512F && cpu.X86.HasAVX512BW {
 		if wide := assemblyBlocks(blockTileAVX512); wide.agrees() {

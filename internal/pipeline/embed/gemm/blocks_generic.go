@@ -36,8 +36,8 @@ func genericBlockTile(rows int, a []block, lda int, panel []byte, c []float32, l
 	}
 }
 
-// times adds the product with weights to c. Four sums share an integer of 64 bits: what they carry
-// into each other on the way is gone at the end, when each fits its 16 bits.
+// times adds the block's product with weights to c. Four sums share a uint64; carries between them
+// cancel by the end, when each fits in 16 bits.
 func (b *block) times(weights *[blockBytes]byte, c *[blockCols]float32) {
 	const (
 		each   = 0x0001_0001_0001_0001

@@ -1,14 +1,13 @@
 package gemm
 
-// bytesDepth is how many rows of a panel are unpacked at a time: 16 KiB, half of the
-// first-level cache.
+// bytesDepth is the number of panel rows unpacked at a time: 16 KiB, half of the L1 cache.
 const bytesDepth = 256
 
 // ScratchSize is the length of the scratch memory of [Kernel.MultiplyAddBytes].
 const ScratchSize = bytesDepth * TileCols
 
-// Bytes is a matrix packed for the kernel: each value is Scale times an int8. The
-// kernel unpacks it on the way, so that Data can stay where it is.
+// Bytes is a packed int8 matrix: each value is Scale times an int8. The kernel unpacks it on the
+// fly, so Data need not be copied.
 type Bytes struct {
 	Rows, Cols int // Cols is a multiple of TileCols
 	Scale      float32
@@ -28,7 +27,7 @@ func (k Kernel) MultiplyAddBytes(rows int, a []float32, lda int, b Bytes, c []fl
 		depth := min(bytesDepth, b.Rows-d)
 		panel := scratch[:depth*TileCols]
 		for col := 0; col < b.Cols; col += TileCols {
-			makeWay(rows, col)
+			maybeYield(rows, col)
 			k.unpack(panel, b.Data[col*b.Rows+d*TileCols:][:len(panel)], b.Scale)
 			k.column(rows, depth, a[d:], lda, panel, c[col:], ldc)
 		}

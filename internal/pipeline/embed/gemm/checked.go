@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// The assembly works with raw pointers and checks nothing: these do, by bounds checks.
+// The assembly uses raw pointers without checks, so these wrappers do the bounds checks.
 
 func checked(rows int, f func(depth int, a *float32, lda int, b *float32, c *float32, ldc int)) tile {
 	return func(depth int, a []float32, lda int, b []float32, c []float32, ldc int) {
@@ -42,8 +42,8 @@ func checkedBlocks(tile rawBlockTile) blockTile {
 	}
 }
 
-// agrees tells whether tiles of each size give what plain Go does. No machine that runs the
-// tests has all kinds of instructions, and wrong vectors would be stored unnoticed.
+// agrees is a self-test that compares every tile size with the pure Go kernel. No test machine has
+// all instruction sets, and wrong vectors would be stored unnoticed.
 func (k *blockKernel) agrees() bool {
 	const depth, ldc = 3 * blockDepth, blockCols + 3
 	b := Bytes{Rows: depth, Cols: blockCols, Scale: 1, Data: make([]byte, depth*blockCols)}
@@ -62,7 +62,7 @@ func (k *blockKernel) agrees() bool {
 		copy(got, want)
 		k.column(rows, s.blocks, len(m.grains), m.panels, got, ldc)
 		plain.blocks.column(rows, s.blocks, len(m.grains), m.panels, want, ldc)
-		// Products are some hundreds, and the assembly is off by less than a step of each block.
+		// Products are in the hundreds, and the assembly differs by less than one step per block.
 		if !slices.EqualFunc(got, want, func(x, y float32) bool { return math.Abs(float64(x-y)) < 0.5 }) {
 			return false
 		}

@@ -16,12 +16,12 @@ const (
 	depthBlock = 512
 	rowBlock   = 192
 
-	// A batch of more rows than a question has lets others run after this many
-	// columns of a block, some hundred microseconds of work; the runtime would let
-	// them wait for ten milliseconds each time. A question never makes way.
-	questionRows = 132
+	// A batch with more rows than a query yields the CPU every yieldCols columns, a few hundred
+	// microseconds of work. Preemption alone would make other goroutines wait 10 ms each time. A
+	// query never yields.
+	maxQueryRows = 132
 	yieldCols    = 128
-	smallMatrix  = 1 << 14 // such as of one head of attention: done sooner than others are woken
+	smallMatrix  = 1 << 14 // e.g. one attention head: finishes faster than a yield takes
 )
 
 // tile adds a tile to c: c[r][j] += Σ_i a[r][i]·b[i][j] for i < depth. a and c are
@@ -34,7 +34,7 @@ type row func(a []float32, b []byte, scale float32, c []float32)
 
 const rowStep = 4
 
-// Kernel multiplies with the instructions of one kind of processor.
+// Kernel multiplies with one instruction set.
 type Kernel struct {
 	name   string
 	tile   tile                                           // of TileRows rows
@@ -42,12 +42,12 @@ type Kernel struct {
 	unpack func(dst []float32, src []byte, scale float32) // dst = scale × int8
 	row    row
 	rows   rowKernel
-	// integers are for processors on which they are faster; else nil.
+	// integers is set on CPUs where int16 products are faster, and nil otherwise.
 	integers *integers
-	blocks   *blockKernel // likewise
+	blocks   *blockKernel // likewise, for int8 products
 }
 
-// Name tells which instructions the kernel uses.
+// Name returns the kernel's instruction set.
 func (k Kernel) Name() string { return k.name }
 
 // Panels is a matrix packed for the kernel. Missing columns of the last panel are zero.
@@ -79,7 +79,7 @@ func (k Kernel) MultiplyAdd(rows int, a []float32, lda int, b Panels, c []float3
 			block := min(rowBlock, rows-r)
 			for col := 0; col < b.Cols; col += TileCols {
 				if b.Rows*b.Cols > smallMatrix {
-					makeWay(rows, col)
+					maybeYield(rows, col)
 				}
 				k.column(block, depth, a[r*lda+d:], lda, b.Data[col*b.Rows+d*TileCols:], c[r*ldc+col:], ldc)
 			}
@@ -98,14 +98,13 @@ func (k Kernel) column(rows, depth int, a []float32, lda int, b []float32, c []f
 	}
 }
 
-func makeWay(rows, col int) {
-	if rows > questionRows && col%yieldCols == 0 {
+func maybeYield(rows, col int) {
+	if rows > maxQueryRows && col%yieldCols == 0 {
 		runtime.Gosched()
 	}
 }
 
-// checkTile panics, by a bounds check, unless the slices hold a whole tile. It
-// stands before the assembly, which checks nothing.
+// checkTile panics unless the slices hold a whole tile. It guards the assembly, which has no bounds checks.
 func checkTile(rows, depth int, a []float32, lda int, b []float32, c []float32, ldc int) {
 	_ = a[(rows-1)*lda+depth-1]
 	_ = b[depth*TileCols-1]

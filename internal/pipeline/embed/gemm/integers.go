@@ -1,12 +1,11 @@
 package gemm
 
-// integers multiplies by integers of 16 bits, twice as many at a time as of 32-bit floats.
-// The weights have 8 bits, so they stay as they are. Of the other side, stretches of
-// numbers are rounded, each with a scale of its own: to 1/32767 of the largest.
+// integers multiplies in int16, twice as many values per instruction as in float32. The int8
+// weights are exact. The other operand is quantized in stretches, each with its own scale of
+// 1/32767 of its largest value.
 type integers struct {
-	// panel adds the product of so many rows of a stretch each, times a scale for each of
-	// them, and a panel to c. It reads whole tiles of a. Meanwhile the processor fetches next,
-	// the bytes of another panel.
+	// panel adds to c the product of a panel and rows rows of one stretch each, scaled per row. It
+	// reads whole tiles of a, and prefetches next, the bytes of another panel.
 	panel  func(rows, depth int, a []int16, lda int, b []int16, scales []float32, c []float32, ldc int, next []byte)
 	unpack func(dst []int16, src []byte)                    // pairs of rows side by side, for panel
 	round  func(dst []int16, src []float32) (scale float32) // src ≈ scale × dst
@@ -14,10 +13,9 @@ type integers struct {
 
 // The longest stretch: the sum of its products stays below 2³¹, and panel and tile stay in the
 // first-level cache.
-const mostStretch = 512
+const maxStretch = 512
 
-// Scratch is memory that products use on their way. It serves one call at a
-// time, and grows to what the largest product needs.
+// Scratch is temporary memory for products. It serves one call at a time and grows as needed.
 type Scratch struct {
 	floats []float32
 	blocks []block
@@ -28,7 +26,8 @@ type Scratch struct {
 	rows   []float32 // of the stretch that each row has in a block
 }
 
-// Rows returns how many rows [Kernel.MultiplyAddRounded] takes for n: as many, or whole tiles.
+// Rows returns the row count that [Kernel.MultiplyAddRounded] needs for n rows: n, or n rounded up
+// to whole tiles.
 func (k Kernel) Rows(n int) int {
 	if k.integers != nil || n == 1 {
 		return n
@@ -50,7 +49,7 @@ func (k Kernel) MultiplyAddRounded(rows int, a []float32, lda int, b Bytes, c []
 // stretch is how many numbers share a scale, so that each row has whole stretches, and shares
 // whole ones with rows that it overlaps.
 func stretch(lda, width int) int {
-	n := mostStretch
+	n := maxStretch
 	for width%n != 0 || min(lda, width)%n != 0 {
 		n -= TileCols
 	}
@@ -59,7 +58,7 @@ func stretch(lda, width int) int {
 
 func (k Kernel) multiplyAddIntegers(rows int, a []float32, lda int, b Bytes, c []float32, ldc int, s *Scratch) {
 	depth := stretch(lda, b.Rows)
-	// Rows may overlap. What they share is rounded once, and what is between them is left out.
+	// Rows may overlap. Overlapping parts are quantized once, and gaps between rows are skipped.
 	step, width := min(lda, b.Rows)/depth, b.Rows/depth
 	stretches := (RoundUp(rows, TileRows)-1)*step + width
 	s.a, s.scales, s.rows = grown(s.a, stretches*depth), grown(s.scales, stretches), grown(s.rows, rows)
@@ -75,7 +74,7 @@ func (k Kernel) multiplyAddIntegers(rows int, a []float32, lda int, b Bytes, c [
 			s.rows[r] = b.Scale * s.scales[r*step+d]
 		}
 		for col := 0; col < b.Cols; col += TileCols {
-			makeWay(rows, col)
+			maybeYield(rows, col)
 			k.integers.unpack(s.panel, b.Data[col*b.Rows+d*len(s.panel):])
 			next := min(col+TileCols, b.Cols-TileCols)*b.Rows + d*len(s.panel)
 			k.integers.panel(rows, depth, s.a[d*depth:], step*depth, s.panel, s.rows, c[col:], ldc, b.Data[next:])

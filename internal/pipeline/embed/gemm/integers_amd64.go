@@ -21,7 +21,7 @@ func avx2Integers() *integers {
 	}
 }
 
-// intPanelAVX2 takes four times fours rows of b.
+// intPanelAVX2 processes 4×fours rows of b.
 //
 //go:noescape
 func intPanelAVX2(rows, fours int, a *int16, lda int, b *int16, scales *float32, c *float32, ldc int, next *byte)
@@ -31,7 +31,7 @@ func intPanelAVX2(rows, fours int, a *int16, lda int, b *int16, scales *float32,
 //go:noescape
 func intUnpackAVX2(dst *int16, src *byte, pairs int)
 
-// roundAVX2 rounds 16 times n numbers.
+// roundAVX2 quantizes 16×n values.
 //
 //go:noescape
 func roundAVX2(dst *int16, src *float32, n int, scale *float32)

@@ -29,7 +29,7 @@ func narrowAVX512(depth int, a *float32, lda int, b *float32, c *float32, ldc in
 //go:noescape
 func tileAVX512(depth int, a *float32, lda int, b *float32, c *float32, ldc int)
 
-// These unpack n times 16 values.
+// These unpack 16×n values.
 //
 //go:noescape
 func unpackAVX2(dst *float32, src *byte, n int, scale float32)
@@ -37,7 +37,7 @@ func unpackAVX2(dst *float32, src *byte, n int, scale float32)
 //go:noescape
 func unpackAVX512(dst *float32, src *byte, n int, scale float32)
 
-// These multiply one row, of four times fours elements.
+// These multiply one row of 4×fours elements.
 //
 //go:noescape
 func rowAVX2(fours int, a *float32, b *byte, scale float32, c *float32)

@@ -2,8 +2,7 @@ package gemm
 
 import "math"
 
-// rowKernel is what models do with single rows between products. Rows have a multiple of
-// 16 numbers.
+// rowKernel holds the element-wise operations between products. Row lengths are multiples of 16.
 type rowKernel struct {
 	moments    func(row []float32) (sum, squares float32)
 	normalise  func(row []float32, mean, factor float32, scale, bias []float32)
@@ -41,7 +40,7 @@ func (k Kernel) AddNormal(sum, row []float32, mean, factor float32) {
 // Add adds a row to sum.
 func (k Kernel) Add(sum, row []float32) { k.rows.addNormal(sum, row[:len(sum)], 0, 1) }
 
-// RectifyAdd replaces what is below zero in row by it and then adds other.
+// RectifyAdd applies ReLU to row and then adds other.
 func (k Kernel) RectifyAdd(row, other []float32) { k.rows.rectifyAdd(row, other[:len(row)]) }
 
 func genericRows() rowKernel {

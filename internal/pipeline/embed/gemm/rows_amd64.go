@@ -2,7 +2,7 @@
 
 package gemm
 
-// avx2Rows is for slices of equal length, which the callers in rows.go see to.
+// avx2Rows requires slices of equal length, which the callers in rows.go ensure.
 func avx2Rows() rowKernel {
 	return rowKernel{
 		moments: func(row []float32) (sum, squares float32) { return momentsAVX2(&row[0], len(row)/TileCols) },

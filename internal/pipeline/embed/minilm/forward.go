@@ -66,7 +66,7 @@ func (m *Model) check(ws *Workspace, texts [][]int32) (total int, err error) {
 	return total, nil
 }
 
-// lookUp starts each row with the embedding of its token and of its place in the text.
+// lookUp initializes each row with its token and position embeddings.
 func (m *Model) lookUp(ws *Workspace, texts [][]int32) {
 	rest := ws.residual
 	for _, tokens := range texts {
@@ -91,15 +91,15 @@ func (m *Model) layer(ws *Workspace, l *layer, texts [][]int32, rows int) {
 	}
 	clear(ws.attended[first*Dims : rows*Dims])
 	m.apply(ws, l.out, rows, ws.attended, ws.wide)
-	m.join(ws.residual, ws.wide, rows, l.attended)
+	m.addAndNorm(ws.residual, ws.wide, rows, l.attended)
 
 	m.apply(ws, l.expand, rows, ws.residual, ws.wide)
 	m.kernel.Gelu(ws.wide[:rows*wideWidth])
 	m.apply(ws, l.contract, rows, ws.wide, ws.attended)
-	m.join(ws.residual, ws.attended, rows, l.fed)
+	m.addAndNorm(ws.residual, ws.attended, rows, l.fed)
 }
 
-// apply sets to, rows of d.Cols, to what d makes of from, rows of d.Rows.
+// apply runs the dense layer d on from (rows of d.Rows) and writes to (rows of d.Cols).
 func (m *Model) apply(ws *Workspace, d dense, rows int, from, to []float32) {
 	to = to[:rows*d.Cols]
 	clear(to)
@@ -109,8 +109,8 @@ func (m *Model) apply(ws *Workspace, d dense, rows int, from, to []float32) {
 	}
 }
 
-// join adds to each row what a part of the layer made of it, and normalises it.
-func (m *Model) join(to, from []float32, rows int, n layerNorm) {
+// addAndNorm adds a sublayer's output to the residual and normalizes each row.
+func (m *Model) addAndNorm(to, from []float32, rows int, n layerNorm) {
 	for r := range rows {
 		row := to[r*Dims:][:Dims]
 		m.kernel.Add(row, from[r*Dims:])

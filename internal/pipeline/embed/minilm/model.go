@@ -30,14 +30,14 @@ type dense struct {
 type layerNorm struct{ scale, bias []float32 }
 
 type layer struct {
-	qkv, out         dense // queries, keys and values side by side; their factor is in the queries
+	qkv, out         dense // queries, keys and values side by side; the scaling is folded into the queries
 	attended         layerNorm
 	expand, contract dense
 	fed              layerNorm
 }
 
-// Model is the network. It is immutable and safe for concurrent use. The embeddings
-// of tokens are read where they lie in the program.
+// Model is the network. It is immutable and safe for concurrent use. Token embeddings are read in
+// place from the binary.
 type Model struct {
 	wordScales []float32
 	words      []byte    // a row of Dims for each token
@@ -47,7 +47,7 @@ type Model struct {
 	kernel     gemm.Kernel
 }
 
-// Open returns the tokenizer and the model in the program's data. It costs some 40 ms.
+// Open returns the embedded tokenizer and model. It takes about 40 ms.
 func Open() (*Tokenizer, *Model, error) { return open(weights, gemm.Best()) }
 
 func open(file []byte, k gemm.Kernel) (*Tokenizer, *Model, error) {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Markers around each text, and what stands for a word that the vocabulary cannot spell.
+// Special tokens: the unknown word, and the start and end of a text.
 const (
 	UnknownToken = 100
 	BeginToken   = 101
@@ -16,8 +16,8 @@ const (
 )
 
 const (
-	maxWord = 100  // characters; longer words are unknown
-	inside  = "##" // in front of pieces that go on with a word
+	maxWord            = 100  // characters; longer words are unknown
+	continuationPrefix = "##" // prefix of pieces that continue a word
 )
 
 // Tokenizer splits text into the pieces of a WordPiece vocabulary, without regard to case
@@ -37,8 +37,8 @@ func newTokenizer(vocabulary string) *Tokenizer {
 	return t
 }
 
-// Encode returns the tokens of the beginning of a text, at most limit with both markers.
-// It reads no more of the text than it needs.
+// Encode tokenizes text up to limit tokens, including both special tokens. It reads no more text
+// than necessary.
 func (t *Tokenizer) Encode(text string, limit int) []int32 {
 	tokens := []int32{BeginToken}
 	var word []byte
@@ -82,7 +82,7 @@ func (t *Tokenizer) appendWord(tokens []int32, word []byte) []int32 {
 	for rest := word; len(rest) > 0; {
 		key = key[:0]
 		if len(rest) < len(word) {
-			key = append(key, inside...)
+			key = append(key, continuationPrefix...)
 		}
 		prefix := len(key)
 		key = append(key, rest[:min(len(rest), t.longest)]...)
@@ -100,7 +100,7 @@ func (t *Tokenizer) appendWord(tokens []int32, word []byte) []int32 {
 	return tokens
 }
 
-// standsAlone tells whether a character is a word of its own: punctuation, ASCII symbols,
+// standsAlone reports whether a character is a word of its own: punctuation, ASCII symbols,
 // and Chinese characters.
 func standsAlone(r rune) bool {
 	if r < utf8.RuneSelf {

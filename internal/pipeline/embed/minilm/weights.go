@@ -10,11 +10,10 @@ import (
 
 const magic = "GRMINI01"
 
-// ErrWeights says that the weight file is damaged or of another version.
+// ErrWeights means that the weight file is damaged or of another version.
 var ErrWeights = errors.New("minilm: the weight file is damaged")
 
-// The linker puts this into the program's data, of which the operating system loads
-// the pages that are read.
+// The weights are in the binary's data segment, which the operating system pages in on demand.
 //
 //go:embed weights.bin
 var weights []byte

@@ -1,5 +1,4 @@
-// Package packed reads the weight files of built-in models: sections behind one another, each
-// with its length in front.
+// Package packed reads the weight files of built-in models, which are sequences of length-prefixed sections.
 package packed
 
 import (
@@ -12,7 +11,7 @@ import (
 // nothing.
 type Reader struct {
 	Rest    []byte
-	Damaged error // what errors are
+	Damaged error // sentinel that all errors wrap
 	Err     error
 }
 

@@ -22,7 +22,7 @@ import (
 // Value = scale × int8. Shapes are those of denseShapes and normWidths.
 const blobMagic = "GRUSEL01"
 
-// ErrBlob says that a weight file is damaged or of another version.
+// ErrBlob means that a weight file is damaged or of another version.
 var ErrBlob = errors.New("uselite: weight file is damaged")
 
 //go:embed weights.bin

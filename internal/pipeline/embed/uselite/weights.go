@@ -87,7 +87,7 @@ func (w *Weights) norms() []*Norm {
 	return out
 }
 
-// denseShapes gives [in, out] of each of [Weights.denses].
+// denseShapes returns [in, out] of each of [Weights.denses].
 func denseShapes() [][2]int {
 	return [][2]int{
 		{embedWidth, 3 * embedWidth}, {embedWidth, Dims}, {Dims, ffnWidth}, {ffnWidth, Dims},
@@ -96,7 +96,7 @@ func denseShapes() [][2]int {
 	}
 }
 
-// normWidths gives the width of each of [Weights.norms].
+// normWidths returns the width of each of [Weights.norms].
 func normWidths() []int { return []int{embedWidth, Dims, Dims, Dims} }
 
 // Validate checks every shape, so that the forward pass need not.

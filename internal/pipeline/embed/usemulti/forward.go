@@ -7,17 +7,17 @@ import (
 	"granary.dev/granary/internal/pipeline/embed/gemm"
 )
 
-// Window is a stretch of a text's tokens to embed: From ≤ i < To.
+// Window is a range of a text's tokens to embed: From ≤ i < To.
 type Window struct{ From, To int }
 
-// Text is a text's tokens, with the markers, and what of it to embed. Only the tokens
-// that the windows need are looked at, and each of them once.
+// Text holds a text's tokens, including the special ones, and the windows to embed. Only the
+// tokens that the windows need are processed, each once.
 type Text struct {
 	Tokens  []int32
 	Windows []Window
 }
 
-// span is the part of a text that its windows are made of.
+// span returns the range that the windows cover.
 func (t Text) span() Window {
 	s := Window{From: len(t.Tokens)}
 	for _, w := range t.Windows {
@@ -32,7 +32,7 @@ func (t Text) needed() Window {
 	return Window{From: max(0, s.From-reach), To: min(len(t.Tokens), s.To+reach)}
 }
 
-// Rows returns how much of a [Workspace] the text takes beside others.
+// Rows returns the number of [Workspace] rows that the text takes in a batch.
 func (t Text) Rows() int {
 	n := t.needed()
 	return n.To - n.From + gap
@@ -45,7 +45,7 @@ type Workspace struct {
 	tokens  []float32 // rows × tokenWidth
 	in, out []float32 // rows × branchWidth, of one branch, behind a gap
 	scratch gemm.Scratch
-	windows [6][]float32 // what is known of the windows, rows × some width
+	windows [6][]float32 // per-window activations, rows × a layer's width
 }
 
 // NewWorkspace allocates for the given number of rows, 8 KB for each. One text alone has a
@@ -227,7 +227,7 @@ func (m *Model) finish(ws *Workspace, sums []float32, windows int) [][]float32 {
 	return out
 }
 
-// layer returns n zeros.
+// layer returns buffer i with n zeroed values.
 func (ws *Workspace) layer(i, n int) []float32 {
 	if cap(ws.windows[i]) < n {
 		ws.windows[i] = make([]float32, n)

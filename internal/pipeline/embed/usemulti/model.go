@@ -14,11 +14,11 @@ const Dims = 512
 const (
 	wordWidth   = 512  // of a token's embedding
 	branchWidth = 256  // of each n-gram branch
-	tokenWidth  = 1280 // of what is known of a token: its embedding and the three branches
+	tokenWidth  = 1280 // token features: its embedding and the three branches
 	hiddenWidth = 320  // inside the last layers
 	branchCount = 3
 	reach       = 4 // tokens on either side that a token's vector depends on
-	gap         = 2 // rows of zeros between texts: what a branch sees outside of one
+	gap         = 2 // zero rows between texts, which pad the convolutions
 )
 
 // dense is y = x·W + bias.
@@ -30,8 +30,7 @@ type dense struct {
 // norm is a layer normalisation.
 type norm struct{ scale, bias []float32 }
 
-// branch sees n tokens at a time, the first of them left of the token it is about, and
-// that twice over.
+// branch is a two-layer convolution over n tokens, left of which precede the current one.
 type branch struct {
 	n, left int
 	project dense
@@ -39,8 +38,8 @@ type branch struct {
 	layers  [2]dense
 }
 
-// Model is the network. It is immutable and safe for concurrent use. The embeddings of tokens
-// are read where they lie in the program.
+// Model is the network. It is immutable and safe for concurrent use. Token embeddings are read in
+// place from the binary.
 type Model struct {
 	words    table
 	branches [branchCount]branch
@@ -53,7 +52,7 @@ type Model struct {
 // head turns the sum over a text into its embedding.
 type head struct{ d0, d1, p1, d2, d3, p3 gemm.Bytes }
 
-// Open returns the tokenizer and the model in the program's data. It costs some 5 ms.
+// Open returns the embedded tokenizer and model. It takes about 5 ms.
 func Open() (*Tokenizer, *Model, error) { return open(weights, gemm.Best()) }
 
 func open(file []byte, k gemm.Kernel) (*Tokenizer, *Model, error) {
@@ -90,8 +89,8 @@ func open(file []byte, k gemm.Kernel) (*Tokenizer, *Model, error) {
 	return t, m, nil
 }
 
-// prepare readies the products that each token goes through. Those of whole windows stay
-// finer: they are few, and no mean over tokens evens out what they would round.
+// prepare packs the per-token products for int8. Per-window products keep higher precision: they
+// are few, and no averaging over tokens would cancel their rounding errors.
 func (m *Model) prepare() {
 	for i := range m.branches {
 		b := &m.branches[i]

@@ -15,8 +15,8 @@ type rules struct {
 	replacements []byte // each ends with a zero byte
 }
 
-// next returns what the beginning of text becomes, and how many bytes that took. The
-// longest rule wins.
+// next returns the replacement for the start of text and the number of bytes consumed. The longest
+// rule wins.
 func (r rules) next(text string) (becomes []byte, took int) {
 	at, number := r.found.root(), int32(-1)
 	for i := 0; i < len(text) && text[i] != 0; i++ {
@@ -56,7 +56,7 @@ func (r rules) normalise(text string) []byte {
 			}
 		default:
 			var char rune
-			char, took = utf8.DecodeRuneInString(text) // U+FFFD for a byte that is none
+			char, took = utf8.DecodeRuneInString(text) // U+FFFD for an invalid byte
 			out, spaced = utf8.AppendRune(out, char), false
 		}
 		for _, b := range becomes {

@@ -13,9 +13,9 @@ type table interface {
 	row(dst []float32, token int32) // dst has wordWidth numbers
 }
 
-// A row of the packed table is a float16 scale for each block, followed by the blocks:
-// byte i has number i in its low half and number 32 + i in its high one. Half a byte is
-// a sign and one of eight magnitudes.
+// A row of the packed table is one float16 scale per block, followed by the blocks. Byte i holds
+// value i in its low nibble and value 32 + i in its high nibble. A nibble is a sign and one of
+// eight magnitudes.
 const (
 	blockSize  = 64
 	rowBlocks  = wordWidth / blockSize
@@ -24,7 +24,7 @@ const (
 )
 
 type packedTable struct {
-	numbers [16]float32 // what half a byte means, without scale
+	numbers [16]float32 // unscaled value of each nibble
 	rows    []byte
 }
 

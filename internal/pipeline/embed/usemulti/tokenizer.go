@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// The markers of a text's beginning and end, and the token of what no piece spells.
+// Special tokens: unknown input, and the start and end of a text.
 const (
 	UnknownToken = 0
 	BeginToken   = 1
@@ -34,7 +34,7 @@ func (t *Tokenizer) Encode(text string) []int32 {
 	for at := len(normal); at > 0; at = int(path[at].from) {
 		token := path[at].token
 		if token == UnknownToken && tokens[len(tokens)-1] == UnknownToken {
-			continue // a run of them is one
+			continue // consecutive unknown tokens collapse
 		}
 		tokens = append(tokens, token)
 	}
@@ -43,14 +43,14 @@ func (t *Tokenizer) Encode(text string) []int32 {
 	return tokens
 }
 
-// arrival is the best way to a place in a text: its last piece and the sum of scores.
-type arrival struct {
+// viterbiNode is the best path to a position in a text: its last piece and total score.
+type viterbiNode struct {
 	from, token int32 // token −1: not reached yet
 	score       float32
 }
 
-func (t *Tokenizer) bestPath(text []byte) []arrival {
-	path := make([]arrival, len(text)+1)
+func (t *Tokenizer) bestPath(text []byte) []viterbiNode {
+	path := make([]viterbiNode, len(text)+1)
 	for i := range path {
 		path[i].token = -1
 	}
@@ -58,9 +58,9 @@ func (t *Tokenizer) bestPath(text []byte) []arrival {
 	for start := 0; start < len(text); {
 		_, size := utf8.DecodeRune(text[start:])
 		offer := func(end int, token int32, score float32) {
-			// Of equal ways the first one stays, as in the published tokenizer.
+			// On a tie the first path wins, as in the published tokenizer.
 			if score += path[start].score; path[end].token < 0 || score > path[end].score {
-				path[end] = arrival{from: int32(start), token: token, score: score}
+				path[end] = viterbiNode{from: int32(start), token: token, score: score}
 			}
 		}
 		spelled := false

@@ -29,8 +29,8 @@ func (t trie) unit(at uint32) uint32 {
 // root is where the walk begins.
 func (t trie) root() uint32 { return children(0, t.unit(0)) }
 
-// step walks from a position by one byte of a text. It returns the next position,
-// noPosition if no string goes on so, and the number of the string that ends here, or -1.
+// step follows one byte from a position. It returns the next position, or noPosition if no string
+// continues that way, and the number of the string that ends here, or -1.
 func (t trie) step(at uint32, by byte) (next uint32, number int32) {
 	at ^= uint32(by)
 	unit := t.unit(at)

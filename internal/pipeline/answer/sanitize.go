@@ -9,21 +9,21 @@ import (
 // noAnswer is what the model writes when the passages do not answer the question.
 const noAnswer = "NO_ANSWER"
 
-// What means something to a model or to us, by how it begins: a tag or a token by which models
-// tell who speaks (<|im_start|>, </s>, [INST]), and a citation ([1]).
+// These patterns match the start of text with special meaning: tags and chat-template tokens
+// (<|im_start|>, </s>, [INST]), and citations ([1]).
 var (
 	tags  = regexp.MustCompile(`<([^\s\d<=-])`)
 	marks = regexp.MustCompile(`(?i)([\[【])(\d|passage|/?[A-Z_]{3,}\])`)
 )
 
-// quoted makes a text of somebody else's fit to stand in a prompt. It reads as before, but a
-// space keeps it from having a form that means something, and what nobody sees is gone.
-func quoted(text string) string {
+// sanitize makes untrusted text safe to include in a prompt. The text stays readable, but special
+// tokens are broken up with a space, and invisible characters are removed.
+func sanitize(text string) string {
 	text = strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\t':
 			return r
-		case r == '\u200c' || r == '\u200d': // letters of some scripts, and emoji, are joined by them
+		case r == '\u200c' || r == '\u200d': // joiners, needed by some scripts and by emoji
 			return r
 		case r == '\u2028' || r == '\u2029' || r == '\u0085':
 			return '\n'
@@ -36,12 +36,12 @@ func quoted(text string) string {
 	return strings.ReplaceAll(text, noAnswer, "NO ANSWER")
 }
 
-// line is the beginning of text, [quoted] on a single line of at most n bytes.
-func line(text string, n int) string {
-	return clip(strings.Join(strings.Fields(quoted(clip(text, 4*n))), " "), n)
+// sanitizeLine returns the sanitized text on one line of at most n bytes.
+func sanitizeLine(text string, n int) string {
+	return clip(strings.Join(strings.Fields(sanitize(clip(text, 4*n))), " "), n)
 }
 
-// clip is the beginning of text, at most n bytes, without half a character.
+// clip truncates text to at most n bytes at a rune boundary.
 func clip(text string, n int) string {
 	if len(text) <= n {
 		return text

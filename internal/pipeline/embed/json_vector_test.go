@@ -11,7 +11,7 @@ func FuzzNumbersAreReadAsTheLibraryReadsThem(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		var got numbers
+		var got jsonVector
 		var want []float32
 		err, wantErr := json.Unmarshal(data, &got), json.Unmarshal(data, &want)
 		if (err == nil) != (wantErr == nil) || !reflect.DeepEqual([]float32(got), want) {

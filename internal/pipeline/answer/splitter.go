@@ -1,0 +1,165 @@
+package answer
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+
+	"granary.dev/granary/internal/pipeline/chunk"
+)
+
+// maxStatementBytes is the length at which a statement is cut unconditionally.
+const maxStatementBytes = 16 << 10
+
+// citations are the marks that the model writes for passages: [1], [1, 2], [passage 1], 【1】.
+var citations = regexp.MustCompile(`(?i)\[(?:passages? )?\d{1,3}(?:[,;] ?\d{1,3})*\]|【\d{1,3}[^】\n]{0,20}】`)
+
+var (
+	unfinished = regexp.MustCompile(`(?i)^(?:\[(?:p[a-z]{0,7} ?)?[\d,; ]{0,40}|【[^】\n]{0,23})$`) // a prefix of a citation
+	listItem   = regexp.MustCompile(`^(?:[-*+•]|\d{1,3}[.)])[ \t]+`)
+	closing    = regexp.MustCompile("(?m)^[ \t]*(?:`{3,}|~{3,})[ \t\r]*(?:\n|\\z)")
+)
+
+// statementSplitter splits streamed text into statements: sentences with their trailing citations,
+// tables and code blocks. A lead-in, such as a heading or a line ending in a colon, stays with
+// what follows. The result does not depend on how the stream is fragmented.
+type statementSplitter struct{ rest string }
+
+// add appends a fragment and returns the statements that are now complete.
+func (c *statementSplitter) add(piece string) []string {
+	c.rest += piece
+	return c.cut(false)
+}
+
+// end returns the remaining statements.
+func (c *statementSplitter) end() []string { return c.cut(true) }
+
+func (c *statementSplitter) cut(last bool) (out []string) {
+	for c.rest != "" {
+		n := firstStatementLen(c.rest, last)
+		if n == 0 && len(c.rest) > maxStatementBytes {
+			n = len(c.rest)
+		}
+		if n == 0 {
+			break
+		}
+		out = append(out, c.rest[:n])
+		c.rest = c.rest[n:]
+	}
+	return out
+}
+
+// firstStatementLen returns the length of the first statement of text, or 0 if more input is
+// needed. last means that the input is complete.
+func firstStatementLen(text string, last bool) int {
+	masked := text
+	if strings.ContainsAny(text, "[【") {
+		masked = citations.ReplaceAllStringFunc(text, func(c string) string { return strings.Repeat(" ", len(c)) })
+	}
+	for at := 0; ; {
+		at += leadingSpace(masked[at:])
+		end, whole := len(text), false
+		if n := strings.IndexByte(masked[at:], '\n'); n >= 0 {
+			end, whole = at+n, true
+		}
+		line := masked[at:end]
+		if !whole && !last && (line == "" || mayBeBlock(line)) {
+			return 0
+		}
+		switch {
+		case isFence(line):
+			var behind []int
+			if strings.Contains(masked[end:], "```") || strings.Contains(masked[end:], "~~~") {
+				behind = closing.FindStringIndex(masked[end:])
+			}
+			if !whole || behind == nil {
+				return zeroIf(!last, len(text))
+			}
+			return statementEnd(text, masked, end+behind[1], last)
+		case strings.HasPrefix(line, "|"):
+			if !whole || end+1 == len(text) && !last {
+				return zeroIf(!last, len(text))
+			}
+			if strings.HasPrefix(masked[end+1:], "|") {
+				at = end + 1
+				continue
+			}
+			return statementEnd(text, masked, end, last)
+		}
+		if n := firstSentenceEnd(line); n > 0 {
+			return statementEnd(text, masked, at+n, last)
+		}
+		if !whole {
+			return zeroIf(!last, len(text))
+		}
+		if !isLeadIn(line) {
+			return statementEnd(text, masked, end, last)
+		}
+		at = end
+	}
+}
+
+// mayBeBlock reports whether a possibly incomplete line is, or may become, a heading, table or code fence.
+func mayBeBlock(line string) bool {
+	return line[0] == '#' || line[0] == '|' || isFence(line) || len(line) < 3 && strings.Trim(line, line[:1]) == "" && strings.ContainsAny(line[:1], "`~")
+}
+
+// isFence reports whether a line begins a block of code.
+func isFence(line string) bool {
+	return strings.HasPrefix(line, "~~~") || strings.HasPrefix(line, "```") && !strings.Contains(strings.TrimLeft(line, "`"), "`")
+}
+
+// isLeadIn reports whether a line only introduces what follows.
+func isLeadIn(line string) bool {
+	line = strings.TrimRight(line, " \t\r")
+	title := strings.HasPrefix(line, "#") || len(line) > 4 && strings.HasPrefix(line, "**") && strings.Index(line[2:], "**") == len(line)-4
+	line = strings.TrimRight(line, "*_")
+	return title || strings.HasSuffix(line, ":") || strings.HasSuffix(line, "：") || !strings.ContainsFunc(line, isWordRune)
+}
+
+func isWordRune(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
+
+// firstSentenceEnd returns the end of a line's first sentence, or 0 unless a second one follows.
+func firstSentenceEnd(line string) int {
+	from := len(listItem.FindString(line))
+	end, n := 0, 0
+	chunk.Sentences(line[from:], func(_, to int) {
+		if n++; n == 1 {
+			end = from + to
+		}
+	})
+	if n < 2 {
+		return 0
+	}
+	return end
+}
+
+// statementEnd extends a statement whose words end at at over the citations and white space that
+// follow. The next line's indentation is left to that line.
+func statementEnd(text, masked string, at int, last bool) int {
+	next := at + leadingSpace(masked[at:])
+	if !last && (next == len(text) || unfinished.MatchString(text[next:])) {
+		return 0
+	}
+	if !last && !strings.ContainsFunc(masked[next:], isWordRune) && len(masked)-next < 16 {
+		return 0 // whether a sentence ended depends on how the next one begins
+	}
+	cited := at
+	for _, c := range citations.FindAllStringIndex(text[at:next], -1) {
+		cited = at + c[1]
+	}
+	if n := strings.LastIndexByte(text[cited:next], '\n'); n >= 0 {
+		return cited + n + 1
+	}
+	return next
+}
+
+func leadingSpace(s string) int { return len(s) - len(strings.TrimLeftFunc(s, unicode.IsSpace)) }
+
+// zeroIf returns 0 if unknown is true, and n otherwise.
+func zeroIf(unknown bool, n int) int {
+	if unknown {
+		return 0
+	}
+	return n
+}

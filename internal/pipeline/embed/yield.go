@@ -1,0 +1,22 @@
+package embed
+
+import "context"
+
+// TurnBytes is roughly how much text [BuiltinModel] embeds between yields: batchRows tokens of
+// about four bytes each.
+const TurnBytes = 1800
+
+type turnKey struct{}
+
+// WithTurns makes an in-process embedder call turn between batches, so that other work can go
+// first. An error from turn stops the embedding.
+func WithTurns(ctx context.Context, turn func(context.Context) error) context.Context {
+	return context.WithValue(ctx, turnKey{}, turn)
+}
+
+func yield(ctx context.Context) error {
+	if turn, ok := ctx.Value(turnKey{}).(func(context.Context) error); ok {
+		return turn(ctx)
+	}
+	return nil
+}
