@@ -133,8 +133,6 @@ type scaled struct {
 	busy   float64       // share of a core each process used
 	idle   float64       // and used before, without requests
 	failed int64
-
-	clients time.Duration // CPU time of who asked, for an operation
 }
 
 // measureScale holds every process to its share and keeps them busy.
