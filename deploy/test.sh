@@ -6,28 +6,13 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-memory="" # a folder there
-beside="" # process group of the tests that run beside the others
-leave() {
-	[ -z "$beside" ] || kill -INT -- "-$beside" 2>/dev/null || true
-	[ -z "$memory" ] || rm -rf "$memory"
-}
-trap leave EXIT
-
-# Stores sync each write, which takes milliseconds on a disk and none in memory. What a
-# crash of the whole machine takes is not tested, and processes that are killed lose
-# nothing of either. TMPDIR says otherwise. What go builds stays on the disk.
-in_memory() {
-	local dir
-	[ "$(df -k --output=avail /dev/shm 2>/dev/null | tail -n 1)" -gt $((4 << 20)) ] 2>/dev/null || return 0
-	dir=$(mktemp -d /dev/shm/gr.XXXXXX) || return 0
-	memory=$dir
-	chmod 755 "$dir" # PostgreSQL's account enters it
-	if cp "$(type -P true)" "$dir/true" && "$dir/true" 2>/dev/null; then # programs may run there
-		export GOTMPDIR=${GOTMPDIR:-/tmp} TMPDIR=$dir
-	fi
-}
-[ -n "${TMPDIR:-}" ] || in_memory
+# Stores sync each write, which takes milliseconds on a disk and no time in memory. No test needs
+# the disk: a killed process loses nothing in either place. Go's cache of results is keyed by
+# TMPDIR, so the path is constant. GOTMPDIR stays unset, because t.TempDir would follow it.
+if [ -z "${TMPDIR:-}" ] && [ -w /dev/shm ] && grep ' /dev/shm ' /proc/mounts | grep -qv noexec &&
+	[ "$(df -k --output=avail /dev/shm | tail -n 1)" -gt $((6 << 20)) ]; then
+	export TMPDIR=/dev/shm
+fi
 
 # Without the checkout's path in them, packages are built once for all checkouts.
 export GOFLAGS="-trimpath ${GOFLAGS:-}"
@@ -138,7 +123,7 @@ race=(
 )
 
 # The longest begin first, so that none is left running alone at the end.
-long=(./cmd/internal/node ./storage/sealed ./storage/postgres ./storage/embedded ./gateway ./cluster/transport)
+long=(./cmd/internal/node ./actors ./storage/sealed ./storage/postgres ./storage/embedded ./gateway ./cluster/transport)
 
 # Tests that compute in one goroutine, in packages that have others, run without the detector
 # for the same reason. Two more kinds do in part: the conformance suite of stores, of which the
@@ -162,13 +147,20 @@ mkdir -p build
 log=build/test.log
 : >"$log"
 
-# These tests start the binary as a process; what races there is, is found by the others.
-# They mostly wait, for leases and restarts, and so run beside the others from the beginning.
-programs=$(mktemp)
-set -m # a process group of their own, which ^C reaches by way of leave
-go test -vet=off -parallel 6 -timeout 30m -skip TestTheConsole ${TESTFLAGS:-} ./deploy/e2e >"$programs" 2>&1 &
+# The end-to-end tests start the binary as a process; the other tests find its races. They mostly
+# wait for leases and restarts, so they run beside the others. The browser tests follow them,
+# because real leases would expire beside a browser. Go cannot see that either kind depends on the
+# server's sources, so their results are never cached.
+end_to_end() {
+	local status=0
+	go test -vet=off -count 1 -parallel 6 -timeout 30m -skip TestTheConsole ${TESTFLAGS:-} ./deploy/e2e || status=1
+	go test -vet=off -count 1 -timeout 20m -run TestTheConsole ${TESTFLAGS:-} ./deploy/e2e && return $status
+}
+set -m # a process group of their own, to which the trap passes ^C
+end_to_end >build/test-e2e.log 2>&1 &
 beside=$!
 set +m
+trap 'kill -INT -- "-$beside" 2>/dev/null || true' EXIT
 
 failed=0
 # run goes on after a failure, so that one run names all of them.
@@ -180,20 +172,13 @@ run go -C cmd/granary-kms test -vet=off ${TESTFLAGS:-} ./...
 run go -C cmd/granary-autoscaler test -vet=off ${TESTFLAGS:-} ./...
 run go test -vet=off ${TESTFLAGS:-} "${calm[@]}"
 run go test -vet=off ${TESTFLAGS:-} "${apart[@]}" -run "$compute|Conformance|Memory|PDF"
-# Those below actors compute for minutes, and go first. Beside them and the programs, whole nodes
-# would wait seconds for a processor, and lose their leases.
-first=$(go list ./actors/... ./internal/... | grep -vxF "$(go list "${calm[@]}")")
-rest=$(go list "${long[@]}" ./... | grep -vxF "$(go list ./deploy/e2e ./actors/... ./internal/... "${calm[@]}")")
-for packages in "$first" "$rest"; do
-	# Memory is collected less often, which takes a fifteenth less of the processors.
-	GOGC=300 run go test "${race[@]}" -skip "$compute" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $packages
-done
+rest=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${long[@]}" ./... |
+	grep -vxF "$(go list ./deploy/e2e "${calm[@]}")")
+# Memory is collected less often, which takes a fifteenth less of the processors.
+GOGC=300 run go test "${race[@]}" -skip "$compute" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
 wait "$beside" || failed=1
-beside=""
-tee -a "$log" <"$programs"
-rm -f "$programs"
-# Browsers take all processors, and beside them clusters would lose their leases. What they read, go does not see: no cache.
-run go test -vet=off -count 1 -timeout 20m -run TestTheConsole ${TESTFLAGS:-} ./deploy/e2e
+trap - EXIT
+tee -a "$log" <build/test-e2e.log
 
 # What failed, without what else the tests printed.
 if [ "$failed" -ne 0 ]; then

@@ -31,19 +31,16 @@ import (
 var binary string // the granary binary under test
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "granary-e2e-")
+	// The binary stays in build/, where go build links it again only after a change.
+	path, err := filepath.Abs(filepath.Join("..", "..", "build", "e2e", "granary"))
+	if err == nil {
+		binary, err = build(path, "granary.dev/granary/cmd/granary")
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	code := 1
-	if binary, err = build(filepath.Join(dir, "granary"), "granary.dev/granary/cmd/granary"); err == nil {
-		code = m.Run()
-	} else {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	_ = os.RemoveAll(dir)
-	os.Exit(code)
+	os.Exit(m.Run())
 }
 
 // build makes a program, without what only debuggers read: that takes half the time.
