@@ -58,6 +58,11 @@ const looks = [
   [1440, "light"],
 ] as const;
 
+/** Axe is a large script, so a page that has loaded it keeps it. */
+async function axeFor(page: Page): Promise<AxeBuilder> {
+  return new AxeBuilder((await page.evaluate(() => "axe" in window)) ? { page, axeSource: ";" } : { page });
+}
+
 /** At both widths in light and dark: nothing sticks out, and axe finds nothing. Screenshots go to build/console/shots. */
 export async function looksRight(page: Page, name: string): Promise<void> {
   await expect(page.getByRole("status", { name: "Loading" })).toHaveCount(0);
@@ -67,15 +72,13 @@ export async function looksRight(page: Page, name: string): Promise<void> {
     await page.setViewportSize({ width, height: 900 });
     await page.emulateMedia({ colorScheme });
     await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
-    await page.screenshot({
-      path: join(root, `build/console/shots/${look}.png`),
-      fullPage: true,
-      animations: "disabled",
-      caret: "initial",
-    });
+    if (process.env.CONSOLE_TEST_SHOTS !== "0") {
+      const path = join(root, `build/console/shots/${look}.png`);
+      await page.screenshot({ path, fullPage: true, animations: "disabled", caret: "initial" });
+    }
     expect.soft(await page.evaluate(() => document.documentElement.scrollWidth), look).toBeLessThanOrEqual(width);
     // All rules once for each width; the dark differs in its colours only.
-    const axe = new AxeBuilder({ page }).setLegacyMode().options({ resultTypes: ["violations"], preload: false });
+    const axe = (await axeFor(page)).setLegacyMode().options({ resultTypes: ["violations"], preload: false });
     const { violations } = await (colorScheme === "dark"
       ? axe.withRules(["color-contrast", "link-in-text-block"])
       : axe
