@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -37,55 +38,59 @@ func (w *world) slowUpload(token string, meanwhile ...func()) (*v1.UploadDocumen
 }
 
 func TestACredentialThatEndsDuringAnUploadIsJudgedWhenItBegins_C3(t *testing.T) {
-	verifier := verifierFunc(func(context.Context, string) (gateway.Principal, error) {
-		return gateway.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"editor"}, Expires: time.Now().Add(soon)}, nil
-	})
-	w := start(t, peppered, func(c *gateway.Config) { c.Verifier = verifier })
-	r := newRegistry(w)
-	w.grains.setScript(func(ctx context.Context, a asked) (proto.Message, error) {
-		if m, ok := a.msg.(*nodev1.KnowledgeBaseCall); ok && m.GetAddDocument() != nil {
-			return addReply(false), nil
+	synctest.Test(t, func(t *testing.T) {
+		verifier := verifierFunc(func(context.Context, string) (gateway.Principal, error) {
+			return gateway.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"editor"}, Expires: time.Now().Add(soon)}, nil
+		})
+		w := startInMemory(t, peppered, func(c *gateway.Config) { c.Verifier = verifier })
+		r := newRegistry(w)
+		w.grains.setScript(func(ctx context.Context, a asked) (proto.Message, error) {
+			if m, ok := a.msg.(*nodev1.KnowledgeBaseCall); ok && m.GetAddDocument() != nil {
+				return addReply(false), nil
+			}
+			return r.script(ctx, a)
+		})
+		if out, err := w.slowUpload("x"); err != nil || out.GetDocument().GetName() == "" {
+			t.Errorf("a token: %v, %v", out, err)
 		}
-		return r.script(ctx, a)
+		k := r.key(t, "acme", &nodev1.Grant{Role: "editor"})
+		r.set(func() { r.keys["acme/"+k.ID].ExpireTime = timestamppb.New(time.Now().Add(2 * soon)) })
+		if out, err := w.slowUpload(k.Reveal()); err != nil || out.GetDocument().GetName() == "" {
+			t.Errorf("an API key: %v, %v", out, err)
+		}
+		if _, err := w.slowUpload(k.Reveal()); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
+			t.Errorf("an API key that had ended before: %v", err)
+		}
+		k = r.key(t, "acme", &nodev1.Grant{Role: "editor"})
+		revoke := func() { r.set(func() { delete(r.keys, "acme/"+k.ID) }) }
+		if _, err := w.slowUpload(k.Reveal(), revoke); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
+			t.Errorf("an API key that was revoked on the way: %v", err)
+		}
 	})
-	if out, err := w.slowUpload("x"); err != nil || out.GetDocument().GetName() == "" {
-		t.Errorf("a token: %v, %v", out, err)
-	}
-	k := r.key(t, "acme", &nodev1.Grant{Role: "editor"})
-	r.set(func() { r.keys["acme/"+k.ID].ExpireTime = timestamppb.New(time.Now().Add(2 * soon)) })
-	if out, err := w.slowUpload(k.Reveal()); err != nil || out.GetDocument().GetName() == "" {
-		t.Errorf("an API key: %v, %v", out, err)
-	}
-	if _, err := w.slowUpload(k.Reveal()); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
-		t.Errorf("an API key that had ended before: %v", err)
-	}
-	k = r.key(t, "acme", &nodev1.Grant{Role: "editor"})
-	revoke := func() { r.set(func() { delete(r.keys, "acme/"+k.ID) }) }
-	if _, err := w.slowUpload(k.Reveal(), revoke); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
-		t.Errorf("an API key that was revoked on the way: %v", err)
-	}
 }
 
 func TestAWatchEndsWithItsCredential_B1(t *testing.T) {
-	verifier := verifierFunc(func(context.Context, string) (gateway.Principal, error) {
-		return gateway.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Expires: time.Now().Add(soon)}, nil
-	})
-	w := start(t, func(c *gateway.Config) { c.Verifier = verifier })
-	s := &stage{uid: "u1", head: 1}
-	s.next = func(ctx context.Context, _ int, r *nodev1.ReadEvents) error {
-		return hang(ctx, r.GetWait().AsDuration())
-	}
-	w.grains.setScript(s.ask)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	stream := w.watch(ctx, &v1.WatchEventsRequest{})
-	for {
-		if _, err := stream.Receive(); err != nil {
-			if reasonOf(t, err) != "UNAUTHENTICATED" {
-				t.Errorf("ended by %v", err)
-			}
-			w.log.await(t, `"auth_failure":"expired"`, 10*time.Second)
-			return
+	synctest.Test(t, func(t *testing.T) {
+		verifier := verifierFunc(func(context.Context, string) (gateway.Principal, error) {
+			return gateway.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Expires: time.Now().Add(soon)}, nil
+		})
+		w := startInMemory(t, func(c *gateway.Config) { c.Verifier = verifier })
+		s := &stage{uid: "u1", head: 1}
+		s.next = func(ctx context.Context, _ int, r *nodev1.ReadEvents) error {
+			return hang(ctx, r.GetWait().AsDuration())
 		}
-	}
+		w.grains.setScript(s.ask)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		stream := w.watch(ctx, &v1.WatchEventsRequest{})
+		for {
+			if _, err := stream.Receive(); err != nil {
+				if reasonOf(t, err) != "UNAUTHENTICATED" {
+					t.Errorf("ended by %v", err)
+				}
+				w.log.await(t, `"auth_failure":"expired"`, 10*time.Second)
+				return
+			}
+		}
+	})
 }

@@ -9,7 +9,6 @@ import (
 	"hash"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -27,6 +26,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/memnet"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -265,6 +265,21 @@ func start(t *testing.T, change ...func(*gateway.Config)) *world {
 // startWith lets a test turn an unexported screw before anything is served.
 func startWith(t *testing.T, turn func(*gateway.Gateway), change ...func(*gateway.Config)) *world {
 	t.Helper()
+	return startOn(t, "127.0.0.1:0", turn, change...)
+}
+
+// network has the gateways of tests that run on the fake clock of synctest, and reaches the
+// others over TCP.
+var network memnet.Network
+
+// startInMemory is start for a test on the fake clock.
+func startInMemory(t *testing.T, change ...func(*gateway.Config)) *world {
+	t.Helper()
+	return startOn(t, network.Addr(), func(*gateway.Gateway) {}, change...)
+}
+
+func startOn(t *testing.T, addr string, turn func(*gateway.Gateway), change ...func(*gateway.Config)) *world {
+	t.Helper()
 	authority, err := auth.Open(filepath.Join(t.TempDir(), "key.pem"))
 	if err != nil {
 		t.Fatal(err)
@@ -283,7 +298,7 @@ func startWith(t *testing.T, turn func(*gateway.Gateway), change ...func(*gatewa
 		t.Fatal(err)
 	}
 	turn(w.gateway)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := network.Listen(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -328,7 +343,7 @@ func httpClient(t *testing.T, h2 bool) *http.Client {
 	p := new(http.Protocols)
 	p.SetHTTP1(!h2)
 	p.SetUnencryptedHTTP2(h2)
-	transport := &http.Transport{Protocols: p}
+	transport := &http.Transport{Protocols: p, DialContext: network.DialContext}
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }

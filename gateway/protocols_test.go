@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -37,7 +38,8 @@ const getKB = "/granary.v1.KnowledgeBaseService/GetKnowledgeBase"
 
 func dialGRPC(t *testing.T, w *world) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient(w.address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("passthrough:///"+w.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return network.DialContext(ctx, "tcp", addr) }))
 	if err != nil {
 		t.Fatal(err)
 	}

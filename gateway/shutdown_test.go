@@ -6,7 +6,9 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -22,87 +24,92 @@ func defaultGrace(c *gateway.Config) { c.Grace = 0 }
 // longGrace does not end by itself, however slow the machine is.
 func longGrace(c *gateway.Config) { c.Grace = time.Minute }
 
-// stall is for how long a busy machine may keep a goroutine from running.
-const stall = 5 * time.Second
-
 // wantStoppedInTime checks that a shutdown is given less than 2 s, and has kept to that.
 func (w *world) wantStoppedInTime(begin time.Time) {
 	w.Helper()
-	if most, took := w.gateway.StopTime(), time.Since(begin); most > 2*time.Second || took > most+stall {
+	if most, took := w.gateway.StopTime(), time.Since(begin); most > 2*time.Second || took > most {
 		w.Errorf("Shutdown took %v, and is given %v", took, most)
 	}
 }
 
 func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
-	w := start(t, longGrace)
-	stream, err := healthpb.NewHealthClient(dialGRPC(t, w)).Watch(t.Context(), &healthpb.HealthCheckRequest{Service: "granary.v1.SearchService"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if m, err := stream.Recv(); err != nil || m.GetStatus() != healthpb.HealthCheckResponse_SERVING {
-		t.Fatal(m, err)
-	}
-	begin := time.Now()
-	go func() { _ = w.gateway.Shutdown(context.Background()) }()
-	if m, err := stream.Recv(); err != nil || m.GetStatus() != healthpb.HealthCheckResponse_NOT_SERVING {
-		t.Fatal(m, err)
-	}
-	if took := time.Since(begin); took > stall {
-		t.Errorf("NOT_SERVING came after %v", took)
-	}
-	w.gateway.EndGrace()
-	if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
-		t.Errorf("end: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := startInMemory(t, longGrace)
+		stream, err := healthpb.NewHealthClient(dialGRPC(t, w)).Watch(t.Context(), &healthpb.HealthCheckRequest{Service: "granary.v1.SearchService"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m, err := stream.Recv(); err != nil || m.GetStatus() != healthpb.HealthCheckResponse_SERVING {
+			t.Fatal(m, err)
+		}
+		begin := time.Now()
+		var stopping sync.WaitGroup
+		stopping.Go(func() { _ = w.gateway.Shutdown(context.Background()) })
+		defer stopping.Wait()
+		if m, err := stream.Recv(); err != nil || m.GetStatus() != healthpb.HealthCheckResponse_NOT_SERVING {
+			t.Fatal(m, err)
+		}
+		if took := time.Since(begin); took > 0 {
+			t.Errorf("NOT_SERVING came after %v", took)
+		}
+		w.gateway.EndGrace()
+		if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
+			t.Errorf("end: %v", err)
+		}
+	})
 }
 
 func TestShutdownLetsACallInFlightEnd_H3(t *testing.T) {
-	w := start(t, longGrace)
-	asking := make(chan struct{})
-	w.grains.setScript(func(ctx context.Context, _ asked) (proto.Message, error) {
-		close(asking)
-		return knowledgeBaseReply("handbook", 1), hang(ctx, 200*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		w := startInMemory(t, longGrace)
+		asking := make(chan struct{})
+		w.grains.setScript(func(ctx context.Context, _ asked) (proto.Message, error) {
+			close(asking)
+			return knowledgeBaseReply("handbook", 1), hang(ctx, 200*time.Millisecond)
+		})
+		result := make(chan int, 1)
+		go func() {
+			res, _ := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`)
+			result <- res.StatusCode
+		}()
+		<-asking
+		if err := w.gateway.Shutdown(context.Background()); err != nil {
+			t.Error(err)
+		}
+		if code := <-result; code != 200 {
+			t.Errorf("the call in flight got %d", code)
+		}
 	})
-	result := make(chan int, 1)
-	go func() {
-		res, _ := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`)
-		result <- res.StatusCode
-	}()
-	<-asking
-	if err := w.gateway.Shutdown(context.Background()); err != nil {
-		t.Error(err)
-	}
-	if code := <-result; code != 200 {
-		t.Errorf("the call in flight got %d", code)
-	}
 }
 
 func TestShutdownEndsWithACallThatHearsNothing_H3(t *testing.T) {
-	w := start(t, defaultGrace)
-	asking, release := make(chan struct{}), make(chan struct{})
-	w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
-		close(asking)
-		<-release // deaf to its context
-		return nil, context.Canceled
-	})
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		req, _ := http.NewRequest(http.MethodPost, w.url+getKB, strings.NewReader(`{"name":"handbook"}`))
-		req.Header.Set("Content-Type", "application/json")
-		req.Header.Set("Authorization", "Bearer "+w.token("viewer"))
-		if res, err := httpClient(t, false).Do(req); err == nil {
-			_ = res.Body.Close()
+	synctest.Test(t, func(t *testing.T) {
+		w := startInMemory(t, defaultGrace)
+		asking, release := make(chan struct{}), make(chan struct{})
+		w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
+			close(asking)
+			<-release // deaf to its context
+			return nil, context.Canceled
+		})
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			req, _ := http.NewRequest(http.MethodPost, w.url+getKB, strings.NewReader(`{"name":"handbook"}`))
+			req.Header.Set("Content-Type", "application/json")
+			req.Header.Set("Authorization", "Bearer "+w.token("viewer"))
+			if res, err := httpClient(t, false).Do(req); err == nil {
+				_ = res.Body.Close()
+			}
+		}()
+		<-asking
+		begin := time.Now()
+		if err := w.gateway.Shutdown(context.Background()); err == nil {
+			t.Error("nothing is said of the call that was cut off")
 		}
-	}()
-	<-asking
-	begin := time.Now()
-	if err := w.gateway.Shutdown(context.Background()); err == nil {
-		t.Error("nothing is said of the call that was cut off")
-	}
-	w.wantStoppedInTime(begin)
-	close(release)
-	<-ended
+		w.wantStoppedInTime(begin)
+		close(release)
+		<-ended
+	})
 }
 
 func TestShutdownBeforeServe(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -131,50 +132,54 @@ func TestWatchFromNowOnBeginsWithAHeartbeatAndMissesNothing(t *testing.T) {
 }
 
 func TestHeartbeatsComeInTime(t *testing.T) {
-	w := start(t)
-	s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, _ int, r *nodev1.ReadEvents) error {
-		return hang(ctx, r.GetWait().AsDuration())
-	}}
-	w.grains.setScript(s.ask)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	begin := time.Now() // the first one is on its way when the stream is open
-	stream := w.watch(ctx, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Second)})
-	for range 2 {
-		if m, err := stream.Receive(); err != nil || m.GetHeartbeat() == nil {
-			t.Fatal(m, err)
+	synctest.Test(t, func(t *testing.T) {
+		w := startInMemory(t)
+		s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, _ int, r *nodev1.ReadEvents) error {
+			return hang(ctx, r.GetWait().AsDuration())
+		}}
+		w.grains.setScript(s.ask)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		begin := time.Now() // the first one is on its way when the stream is open
+		stream := w.watch(ctx, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Second)})
+		for range 2 {
+			if m, err := stream.Receive(); err != nil || m.GetHeartbeat() == nil {
+				t.Fatal(m, err)
+			}
 		}
-	}
-	if took := time.Since(begin); took < 900*time.Millisecond || took > time.Second+stall {
-		t.Errorf("the second heartbeat came after %v, want 1 s", took)
-	}
-	for _, a := range w.grains.all() {
-		if wait := a.kb().GetReadEvents().GetWait().AsDuration(); wait > time.Second {
-			t.Errorf("a read may wait %v, beyond the next heartbeat", wait)
+		if took := time.Since(begin); took != time.Second {
+			t.Errorf("the second heartbeat came after %v, want 1 s", took)
 		}
-	}
+		for _, a := range w.grains.all() {
+			if wait := a.kb().GetReadEvents().GetWait().AsDuration(); wait > time.Second {
+				t.Errorf("a read may wait %v, beyond the next heartbeat", wait)
+			}
+		}
+	})
 }
 
 func TestWatchRidesOutAnOwnersMove_E2(t *testing.T) {
-	w := start(t)
-	s := &stage{uid: "u1", head: 2, next: func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
-		switch read {
-		case 1, 2:
-			return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "moving")
-		case 3:
-			return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "full")
+	synctest.Test(t, func(t *testing.T) {
+		w := startInMemory(t)
+		s := &stage{uid: "u1", head: 2, next: func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
+			switch read {
+			case 1, 2:
+				return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "moving")
+			case 3:
+				return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "full")
+			}
+			return nil
+		}}
+		w.grains.setScript(s.ask)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		stream := w.watch(ctx, &v1.WatchEventsRequest{FromStart: true})
+		for want := int64(1); want <= 2; want++ {
+			if m, err := stream.Receive(); err != nil || m.GetEvent().GetRevision() != want {
+				t.Fatal(m, err)
+			}
 		}
-		return nil
-	}}
-	w.grains.setScript(s.ask)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	stream := w.watch(ctx, &v1.WatchEventsRequest{FromStart: true})
-	for want := int64(1); want <= 2; want++ {
-		if m, err := stream.Receive(); err != nil || m.GetEvent().GetRevision() != want {
-			t.Fatal(m, err)
-		}
-	}
+	})
 }
 
 func TestWatchErrors(t *testing.T) {
@@ -234,32 +239,35 @@ func TestAWatchEndsWhenItsKnowledgeBaseIsReplaced(t *testing.T) {
 }
 
 func TestAClientThatGoesEndsItsWatchAtOnce(t *testing.T) {
-	w := start(t)
-	reading, ended := make(chan struct{}), make(chan error, 1)
-	s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, read int, _ *nodev1.ReadEvents) error {
-		if read == 1 {
-			return nil
+	synctest.Test(t, func(t *testing.T) {
+		w := startInMemory(t)
+		reading, ended := make(chan struct{}), make(chan error, 1)
+		s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, read int, _ *nodev1.ReadEvents) error {
+			if read == 1 {
+				return nil
+			}
+			close(reading)
+			<-ctx.Done()
+			ended <- ctx.Err()
+			return ctx.Err()
+		}}
+		w.grains.setScript(s.ask)
+		ctx, cancel := context.WithCancel(t.Context())
+		if _, err := w.watch(ctx, &v1.WatchEventsRequest{}).Receive(); err != nil {
+			t.Fatal(err)
 		}
-		close(reading)
-		<-ctx.Done()
-		ended <- ctx.Err()
-		return ctx.Err()
-	}}
-	w.grains.setScript(s.ask)
-	ctx, cancel := context.WithCancel(t.Context())
-	if _, err := w.watch(ctx, &v1.WatchEventsRequest{}).Receive(); err != nil {
-		t.Fatal(err)
-	}
-	<-reading
-	cancel()
-	select {
-	case err := <-ended:
-		if !errors.Is(err, context.Canceled) {
-			t.Errorf("the read ended by its own time, not with its client: %v", err)
+		<-reading
+		cancel()
+		synctest.Wait()
+		select {
+		case err := <-ended:
+			if !errors.Is(err, context.Canceled) {
+				t.Errorf("the read ended by its own time, not with its client: %v", err)
+			}
+		default:
+			t.Fatal("the read goes on")
 		}
-	case <-time.After(time.Minute):
-		t.Fatal("the read goes on")
-	}
+	})
 }
 
 func TestWatchOverHTTP1WithJSON_A6(t *testing.T) {
@@ -280,38 +288,40 @@ func TestWatchOverHTTP1WithJSON_A6(t *testing.T) {
 }
 
 func TestShutdownWithAnOpenWatch_H3(t *testing.T) {
-	w := start(t, defaultGrace)
-	s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, read int, _ *nodev1.ReadEvents) error {
-		if read == 1 {
-			return nil
+	synctest.Test(t, func(t *testing.T) {
+		w := startInMemory(t, defaultGrace)
+		s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, read int, _ *nodev1.ReadEvents) error {
+			if read == 1 {
+				return nil
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		}}
+		w.grains.setScript(s.ask)
+		stream := w.watch(t.Context(), &v1.WatchEventsRequest{})
+		first, err := stream.Receive()
+		if err != nil {
+			t.Fatal(err)
 		}
-		<-ctx.Done()
-		return ctx.Err()
-	}}
-	w.grains.setScript(s.ask)
-	stream := w.watch(t.Context(), &v1.WatchEventsRequest{})
-	first, err := stream.Receive()
-	if err != nil {
-		t.Fatal(err)
-	}
-	begin := time.Now()
-	done := make(chan error, 1)
-	go func() { done <- w.gateway.Shutdown(context.Background()) }()
-	_, err = stream.Receive()
-	if d := detailsOf(t, err); connect.CodeOf(err) != connect.CodeUnavailable || d.retry.GetRetryDelay().AsDuration() <= 0 {
-		t.Errorf("the stream ended with %v", err)
-	}
-	if took := time.Since(begin); took < 400*time.Millisecond {
-		t.Errorf("the stream was cut after %v, before the grace of 0.5 s", took)
-	}
-	if err := <-done; err != nil {
-		t.Errorf("Shutdown: %v", err)
-	}
-	w.wantStoppedInTime(begin)
-	if first.GetResumeToken() == "" {
-		t.Error("no token to resume with")
-	}
-	if err := w.gateway.Shutdown(context.Background()); err != nil {
-		t.Errorf("again: %v", err)
-	}
+		begin := time.Now()
+		done := make(chan error, 1)
+		go func() { done <- w.gateway.Shutdown(context.Background()) }()
+		_, err = stream.Receive()
+		if d := detailsOf(t, err); connect.CodeOf(err) != connect.CodeUnavailable || d.retry.GetRetryDelay().AsDuration() <= 0 {
+			t.Errorf("the stream ended with %v", err)
+		}
+		if took := time.Since(begin); took != 500*time.Millisecond {
+			t.Errorf("the stream was cut after %v, want the grace period of 0.5 s", took)
+		}
+		if err := <-done; err != nil {
+			t.Errorf("Shutdown: %v", err)
+		}
+		w.wantStoppedInTime(begin)
+		if first.GetResumeToken() == "" {
+			t.Error("no token to resume with")
+		}
+		if err := w.gateway.Shutdown(context.Background()); err != nil {
+			t.Errorf("again: %v", err)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"granary.dev/granary/cluster/transport"
@@ -115,61 +116,61 @@ func TestErrorsTellTheTruthWhenConnectionsAreCut_A4_E5(t *testing.T) {
 }
 
 func TestSilentNodeIsGivenUpWhileCallsWait_E5(t *testing.T) {
-	noLeaks(t)
-	arrived := make(chan struct{}, 1)
-	h := &handler{call: func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
-		if string(call.GetRequest()) == "x" {
-			reply(answer(call))
-			return
+	synctest.Test(t, func(t *testing.T) {
+		arrived := make(chan struct{}, 1)
+		h := &handler{call: func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
+			if string(call.GetRequest()) == "x" {
+				reply(answer(call))
+				return
+			}
+			arrived <- struct{}{}
+			context.AfterFunc(ctx, func() { reply(nil) })
+		}}
+		p := serveInMemory(t, transport.ServerConfig{Handler: h})
+		c := dialAsNodesDo(t, transport.Config{})
+		reached := func() bool {
+			_, err := c.Call(context.Background(), p.addr, request("x"))
+			return err == nil
 		}
-		arrived <- struct{}{}
-		context.AfterFunc(ctx, func() { reply(nil) })
-	}}
-	n := serve(t, transport.ServerConfig{Handler: h})
-	p := newProxy(t, n.addr)
-	c, now := dialAsNodesDo(t, transport.Config{}), stopwatch(t)
-	reached := func() bool {
-		_, err := c.Call(context.Background(), p.addr, request("x"))
-		return err == nil
-	}
-	until(t, "the node is reached", reached)
-	result := make(chan error, 1)
-	go func() {
-		_, err := c.Call(context.Background(), p.addr, request("hang"))
-		result <- err
-	}()
-	wait(t, arrived, "call")
-	blocked, start := time.Now(), now()
-	p.block()
-	err := wait(t, result, "result")
-	took := time.Since(blocked)
-	if !errors.Is(err, transport.ErrLost) || took < time.Second || now()-start > 4*time.Second {
-		t.Errorf("after %v: %v", took, err)
-	}
-	t.Logf("given up after %v", took)
-	// A node that accepts connections and does not greet is not there either.
-	start = now()
-	if _, err := c.Call(context.Background(), p.addr, request("x")); !errors.Is(err, transport.ErrNotSent) {
-		t.Errorf("a call to a node that does not greet: %v", err)
-	}
-	if took := now() - start; took > 3*time.Second {
-		t.Errorf("found out after %v", took)
-	}
-	p.open()
-	until(t, "the node is reached again", reached)
+		until(t, "the node is reached", reached)
+		result := make(chan error, 1)
+		go func() {
+			_, err := c.Call(context.Background(), p.addr, request("hang"))
+			result <- err
+		}()
+		wait(t, arrived, "call")
+		blocked := time.Now()
+		p.block()
+		err := wait(t, result, "result")
+		took := time.Since(blocked)
+		if !errors.Is(err, transport.ErrLost) || took < time.Second || took > 2*time.Second {
+			t.Errorf("after %v: %v", took, err)
+		}
+		// A node that accepts connections and does not greet is not there either.
+		start := time.Now()
+		if _, err := c.Call(context.Background(), p.addr, request("x")); !errors.Is(err, transport.ErrNotSent) {
+			t.Errorf("a call to a node that does not greet: %v", err)
+		}
+		if took := time.Since(start); took > time.Second {
+			t.Errorf("found out after %v", took)
+		}
+		p.open()
+		until(t, "the node is reached again", reached)
+	})
 }
 
 func TestSlowHandlerIsNotSilence(t *testing.T) {
-	noLeaks(t)
-	const keepAlive = 750 * time.Millisecond
-	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
-		time.AfterFunc(2*keepAlive, func() { reply(answer(call)) })
-	}}
-	n := serve(t, transport.ServerConfig{Handler: h})
-	c := dial(t, transport.Config{KeepAlive: keepAlive})
-	if got := outcome(t, c, n.addr, request("x")); got != nodev1.Outcome_OUTCOME_REPLY {
-		t.Errorf("outcome %v", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const keepAlive = 750 * time.Millisecond
+		h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
+			time.AfterFunc(2*keepAlive, func() { reply(answer(call)) })
+		}}
+		n := serveOn(t, network.Addr(), transport.ServerConfig{Handler: h})
+		c := dial(t, transport.Config{KeepAlive: keepAlive})
+		if got := outcome(t, c, n.addr, request("x")); got != nodev1.Outcome_OUTCOME_REPLY {
+			t.Errorf("outcome %v", got)
+		}
+	})
 }
 
 func TestCallersConnectionGoneEndsTheHandlersContexts(t *testing.T) {
@@ -197,19 +198,18 @@ func TestCallersConnectionGoneEndsTheHandlersContexts(t *testing.T) {
 }
 
 func TestUnreachableNodeFailsFast_E5(t *testing.T) {
-	noLeaks(t)
-	c := dial(t, transport.Config{})
-	ctx, addr := within(t), ports.Addr(t)
-	start := time.Now()
-	const calls = 20_000
-	for range calls {
-		_, err := c.Call(ctx, addr, request("x"))
-		isOneOf(t, err, transport.ErrNotSent)
-	}
-	t.Logf("%d calls to nobody in %v", calls, time.Since(start))
-	if took := time.Since(start); took > 10*time.Second {
-		t.Errorf("they took %v", took)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := dial(t, transport.Config{})
+		ctx, addr := within(t), network.Addr()
+		start := time.Now()
+		for range 1000 {
+			_, err := c.Call(ctx, addr, request("x"))
+			isOneOf(t, err, transport.ErrNotSent)
+		}
+		if took := time.Since(start); took > 0 {
+			t.Errorf("the calls waited for %v", took)
+		}
+	})
 }
 
 func TestHundredsOfRedialsLeakNothing(t *testing.T) {
@@ -241,78 +241,82 @@ func TestHundredsOfRedialsLeakNothing(t *testing.T) {
 }
 
 func TestRestartedNodeIsReachedAtOnce_E5_H3(t *testing.T) {
-	noLeaks(t)
-	c := dial(t, transport.Config{})
-	n := serveOn(t, ports.Addr(t), transport.ServerConfig{Handler: &handler{}})
-	outcome(t, c, n.addr, request("x"))
-	n.kill()
-	// Long enough for the longest back-off.
-	down := time.Now()
-	until(t, "the node was down for a while", func() bool {
-		_, err := c.Call(t.Context(), n.addr, request("x"))
-		if err == nil {
-			t.Fatal("a call was answered by nobody")
+	synctest.Test(t, func(t *testing.T) {
+		c := dial(t, transport.Config{})
+		n := serveOn(t, network.Addr(), transport.ServerConfig{Handler: &handler{}})
+		outcome(t, c, n.addr, request("x"))
+		n.kill()
+		// Long enough for the longest back-off.
+		down := time.Now()
+		until(t, "the node was down for a while", func() bool {
+			_, err := c.Call(t.Context(), n.addr, request("x"))
+			if err == nil {
+				t.Fatal("a call was answered by nobody")
+			}
+			return time.Since(down) > 600*time.Millisecond
+		})
+		again := serveOn(t, n.addr, transport.ServerConfig{Handler: &handler{}})
+		start := time.Now()
+		until(t, "the node is reached", func() bool {
+			_, err := c.Call(t.Context(), again.addr, request("x"))
+			return err == nil
+		})
+		if took := time.Since(start); took > 250*time.Millisecond {
+			t.Errorf("reached after %v", took)
 		}
-		return time.Since(down) > 600*time.Millisecond
 	})
-	again := serveOn(t, n.addr, transport.ServerConfig{Handler: &handler{}})
-	now := stopwatch(t)
-	until(t, "the node is reached", func() bool {
-		_, err := c.Call(t.Context(), again.addr, request("x"))
-		return err == nil
-	})
-	if took := now(); took > 500*time.Millisecond {
-		t.Errorf("reached after %v", took)
-	}
 }
 
 func TestFirstCallAfterIdleTimeRedials(t *testing.T) {
-	noLeaks(t)
-	n := serve(t, transport.ServerConfig{Handler: &handler{}})
-	p := newProxy(t, n.addr)
-	c := dial(t, transport.Config{})
-	outcome(t, c, p.addr, request("x"))
-	// One that was not up for long counts as a failure; this one was.
-	<-time.After(250 * time.Millisecond)
-	p.cut()
-	until(t, "the cut is noticed, without a call", func() bool { return !c.Connected(p.addr) })
-	if _, err := c.Call(within(t), p.addr, request("x")); err != nil {
-		t.Errorf("the first call: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p := serveInMemory(t, transport.ServerConfig{Handler: &handler{}})
+		c := dial(t, transport.Config{})
+		outcome(t, c, p.addr, request("x"))
+		// One that was not up for long counts as a failure; this one was.
+		time.Sleep(250 * time.Millisecond)
+		p.cut()
+		synctest.Wait()
+		if c.Connected(p.addr) {
+			t.Error("the cut is not noticed without a call")
+		}
+		if _, err := c.Call(within(t), p.addr, request("x")); err != nil {
+			t.Errorf("the first call: %v", err)
+		}
+	})
 }
 
 func TestForgottenNodesCallsFailAtOnce_A2(t *testing.T) {
-	noLeaks(t)
-	arrived := make(chan struct{}, 1)
-	h := &handler{call: func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
-		if string(call.GetRequest()) == "x" {
-			reply(answer(call))
-			return
+	synctest.Test(t, func(t *testing.T) {
+		arrived := make(chan struct{}, 1)
+		h := &handler{call: func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
+			if string(call.GetRequest()) == "x" {
+				reply(answer(call))
+				return
+			}
+			arrived <- struct{}{}
+			context.AfterFunc(ctx, func() { reply(nil) })
+		}}
+		p := serveInMemory(t, transport.ServerConfig{Handler: h})
+		c := dial(t, transport.Config{})
+		result := make(chan error, 1)
+		go func() {
+			_, err := c.Call(context.Background(), p.addr, request("hang"))
+			result <- err
+		}()
+		wait(t, arrived, "call")
+		p.block()
+		start := time.Now()
+		c.Forget(p.addr)
+		isOneOf(t, wait(t, result, "result"), transport.ErrLost)
+		if took := time.Since(start); took > 0 {
+			t.Errorf("it took %v", took)
 		}
-		arrived <- struct{}{}
-		context.AfterFunc(ctx, func() { reply(nil) })
-	}}
-	n := serve(t, transport.ServerConfig{Handler: h})
-	p := newProxy(t, n.addr)
-	c := dial(t, transport.Config{})
-	result := make(chan error, 1)
-	go func() {
-		_, err := c.Call(context.Background(), p.addr, request("hang"))
-		result <- err
-	}()
-	wait(t, arrived, "call")
-	p.block()
-	now := stopwatch(t)
-	c.Forget(p.addr)
-	isOneOf(t, wait(t, result, "result"), transport.ErrLost)
-	if took := now(); took > time.Second {
-		t.Errorf("it took %v", took)
-	}
-	p.open()
-	c.Forget("127.0.0.1:1") // unknown
-	if got := outcome(t, c, p.addr, request("x")); got != nodev1.Outcome_OUTCOME_REPLY {
-		t.Errorf("a later call to the same address: %v", got)
-	}
+		p.open()
+		c.Forget("127.0.0.1:1") // unknown
+		if got := outcome(t, c, p.addr, request("x")); got != nodev1.Outcome_OUTCOME_REPLY {
+			t.Errorf("a later call to the same address: %v", got)
+		}
+	})
 }
 
 func TestClosedClientFailsAllCalls(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -167,36 +168,26 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 }
 
 func TestDeadlineTravelsAndEndsTheHandlersContext_E5(t *testing.T) {
-	noLeaks(t)
-	var arrived atomic.Bool
-	ended := make(chan error, 1)
-	h := &handler{call: func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
-		if string(call.GetRequest()) == "behind" {
-			reply(answer(call))
-			return
-		}
-		arrived.Store(true)
-		go func() {
-			<-ctx.Done()
-			ended <- ctx.Err()
-			reply(answer(call))
-		}()
-	}}
-	n := serve(t, transport.ServerConfig{Handler: h})
-	c := dial(t, transport.Config{})
-	// A call whose time is over on the way rightly reaches no handler: the next one gets more.
-	for limit := 50 * time.Millisecond; !arrived.Load() && limit < patience; limit *= 2 {
-		ctx, cancel := context.WithTimeout(t.Context(), limit)
-		_, err := c.Call(ctx, n.addr, request("x"))
-		cancel()
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(chan error, 1)
+		h := &handler{call: func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
+			go func() {
+				<-ctx.Done()
+				ended <- ctx.Err()
+				reply(answer(call))
+			}()
+		}}
+		n := serveOn(t, network.Addr(), transport.ServerConfig{Handler: h})
+		c := dial(t, transport.Config{})
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
 		// The handler answers when its context ends, which may be first.
-		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := c.Call(ctx, n.addr, request("x")); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the caller got %v", err)
 		}
-		outcome(t, c, n.addr, request("behind")) // calls are taken in order
-	}
-	// Its own timer or the caller's cancel, whichever came first.
-	isOneOf(t, wait(t, ended, "end of the context"), context.DeadlineExceeded, context.Canceled)
+		// Its own timer or the caller's cancel, whichever came first.
+		isOneOf(t, wait(t, ended, "end of the context"), context.DeadlineExceeded, context.Canceled)
+	})
 }
 
 func TestContextThatIsOverSendsNothing(t *testing.T) {

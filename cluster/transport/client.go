@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,6 +51,7 @@ type Client struct {
 	buffers *bufferPool
 	spare   *pendings
 	backoff time.Duration // the longest; tests make it shorter
+	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	self   atomic.Pointer[string]
 	onView atomic.Pointer[func(addr string, version int64)]
@@ -66,7 +68,7 @@ func NewClient(cfg Config) *Client {
 	c := &Client{
 		cfg: cfg, logger: cfg.Logger, codec: newCodec(),
 		buffers: new(bufferPool), spare: new(pendings),
-		backoff: maxBackoff, peers: map[string]*peer{},
+		backoff: maxBackoff, dial: new(net.Dialer).DialContext, peers: map[string]*peer{},
 	}
 	c.SetSelf(cfg.Self)
 	return c

@@ -79,7 +79,7 @@ func (c *Client) dialOptions() []grpc.DialOption {
 			if dialled.Swap(true) {
 				return nil, errOneDial
 			}
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+			return c.dial(ctx, "tcp", addr)
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.DefaultConfig, MinConnectTimeout: c.cfg.DialTimeout,

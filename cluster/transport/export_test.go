@@ -1,6 +1,18 @@
 package transport
 
-import "time"
+import (
+	"context"
+	"net"
+	"time"
+)
+
+// NewServer is [Listen] for a listener that exists.
+func NewServer(l net.Listener, cfg ServerConfig) *Server { return newServer(l, cfg) }
+
+// SetDialer changes how the client connects, before its first call.
+func (c *Client) SetDialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) {
+	c.dial = dial
+}
 
 // SetBackoff changes the longest time between redials.
 func (c *Client) SetBackoff(longest time.Duration) { c.backoff = longest }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"granary.dev/granary/cluster/transport"
@@ -101,76 +102,76 @@ func TestTooLargeOrUnencodableCostsItsOwnCall(t *testing.T) {
 // The wire carries 8 MB/s, so that 16 MiB take two seconds. Small calls beside
 // them must not take part of that.
 func TestLargeMessagesDoNotStallSmallOnes(t *testing.T) {
-	noLeaks(t)
-	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
-		if string(call.GetRequest()) == "large" {
-			reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY, Reply: make([]byte, 16<<20)})
-			return
-		}
-		reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY})
-	}}
-	n := serve(t, transport.ServerConfig{Handler: h})
-	p := newProxy(t, n.addr)
-	c, now := dialAsNodesDo(t, transport.Config{DialTimeout: patience}), stopwatch(t)
-	outcome(t, c, p.addr, request("x"))
-	p.rate.Store(8 << 20)
-	for _, direction := range []string{"reply", "request"} {
-		big := request("large")
-		if direction == "request" {
-			big = request(strings.Repeat("x", 16<<20))
-		}
-		done := make(chan time.Duration, 1)
-		start := now()
-		go func() {
-			outcome(t, c, p.addr, big)
-			done <- now() - start
-		}()
-		var small int
-		var worst, took time.Duration
-		for ended := false; !ended; {
-			begin := now()
-			outcome(t, c, p.addr, request("x"))
-			small, worst = small+1, max(worst, now()-begin)
-			select {
-			case took = <-done:
-				ended = true
-			default:
+	synctest.Test(t, func(t *testing.T) {
+		h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
+			if string(call.GetRequest()) == "large" {
+				reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY, Reply: make([]byte, 16<<20)})
+				return
+			}
+			reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY})
+		}}
+		p := serveInMemory(t, transport.ServerConfig{Handler: h})
+		c := dialAsNodesDo(t, transport.Config{})
+		outcome(t, c, p.addr, request("x"))
+		p.rate.Store(8 << 20)
+		for _, direction := range []string{"reply", "request"} {
+			big := request("large")
+			if direction == "request" {
+				big = request(strings.Repeat("x", 16<<20))
+			}
+			done := make(chan time.Duration, 1)
+			start := time.Now()
+			go func() {
+				outcome(t, c, p.addr, big)
+				done <- time.Since(start)
+			}()
+			var small int
+			var worst, took time.Duration
+			for ended := false; !ended; {
+				begin := time.Now()
+				outcome(t, c, p.addr, request("x"))
+				small, worst = small+1, max(worst, time.Since(begin))
+				select {
+				case took = <-done:
+					ended = true
+				default:
+				}
+			}
+			t.Logf("large %s: %v; %d small calls meanwhile, the slowest took %v", direction, took, small, worst)
+			if small < 3 || worst > took/2 {
+				t.Errorf("%s of 16 MiB took %v; of %d small calls the slowest took %v", direction, took, small, worst)
 			}
 		}
-		t.Logf("large %s: %v; %d small calls meanwhile, the slowest took %v", direction, took, small, worst)
-		if small < 3 || worst > took/2 {
-			t.Errorf("%s of 16 MiB took %v; of %d small calls the slowest took %v", direction, took, small, worst)
-		}
-	}
+	})
 }
 
 func TestLargeCallGivenUpHalfWayFreesItsRoom(t *testing.T) {
-	noLeaks(t)
-	var calls atomic.Int64
-	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
-		if len(call.GetRequest()) > 1 {
-			calls.Add(1)
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int64
+		h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
+			if len(call.GetRequest()) > 1 {
+				calls.Add(1)
+			}
+			reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY})
+		}}
+		const most = 8 << 20
+		p := serveInMemory(t, transport.ServerConfig{Handler: h, MaxMessage: most, MaxHeld: most})
+		c := dial(t, transport.Config{MaxMessage: most, MaxHeld: most})
+		outcome(t, c, p.addr, request("x"))
+		p.rate.Store(8 << 20) // a second for each
+		body := strings.Repeat("x", most-1)
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			_, err := c.Call(ctx, p.addr, request(body))
+			cancel()
+			isOneOf(t, err, context.DeadlineExceeded)
 		}
-		reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY})
-	}}
-	const most = 8 << 20
-	n := serve(t, transport.ServerConfig{Handler: h, MaxMessage: most, MaxHeld: most})
-	p := newProxy(t, n.addr)
-	c := dial(t, transport.Config{MaxMessage: most, MaxHeld: most})
-	outcome(t, c, p.addr, request("x"))
-	p.rate.Store(8 << 20) // a second for each
-	body := strings.Repeat("x", most-1)
-	for range 3 {
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		_, err := c.Call(ctx, p.addr, request(body))
-		cancel()
-		isOneOf(t, err, context.DeadlineExceeded)
-	}
-	p.rate.Store(0)
-	if got := outcome(t, c, p.addr, request(body)); got != nodev1.Outcome_OUTCOME_REPLY {
-		t.Errorf("after three were given up: %v", got)
-	}
-	if calls.Load() != 1 {
-		t.Errorf("the handler had %d large calls, of which one was sent to the end", calls.Load())
-	}
+		p.rate.Store(0)
+		if got := outcome(t, c, p.addr, request(body)); got != nodev1.Outcome_OUTCOME_REPLY {
+			t.Errorf("after three were given up: %v", got)
+		}
+		if calls.Load() != 1 {
+			t.Errorf("the handler had %d large calls, of which one was sent to the end", calls.Load())
+		}
+	})
 }

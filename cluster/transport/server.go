@@ -81,18 +81,22 @@ func Listen(ctx context.Context, addr string, cfg ServerConfig) (*Server, error)
 	if cfg.Handler == nil {
 		return nil, fmt.Errorf("transport: listen on %s: a handler is required", addr)
 	}
-	cfg = cfg.withDefaults()
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}
+	return newServer(listener, cfg), nil
+}
+
+func newServer(listener net.Listener, cfg ServerConfig) *Server {
+	cfg = cfg.withDefaults()
 	s := &Server{
 		cfg: cfg, logger: cfg.Logger, listener: listener, buffers: new(bufferPool),
 		idle: make(chan struct{}, 1), sessions: map[*session]struct{}{},
 	}
 	s.grpc = grpc.NewServer(s.options()...)
 	s.grpc.RegisterService(description(), s)
-	return s, nil
+	return s
 }
 
 func (s *Server) options() []grpc.ServerOption {

@@ -15,6 +15,7 @@ import (
 
 	"granary.dev/granary/cluster/internal/porttest"
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/internal/memnet"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -25,6 +26,10 @@ const patience = 40 * time.Second
 
 // ports are for servers that come back at their address, and for nobody.
 var ports = porttest.From(14000)
+
+// network has the servers of tests that run on the fake clock of synctest, and reaches the
+// others over TCP.
+var network memnet.Network
 
 // handler is a node as the transport sees it. What is not set answers plainly.
 type handler struct {
@@ -90,10 +95,11 @@ func serveOn(t *testing.T, addr string, cfg transport.ServerConfig) *node {
 	if cfg.Logger == nil {
 		cfg.Logger = logger(t)
 	}
-	s, err := transport.Listen(t.Context(), addr, cfg)
+	l, err := network.Listen(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
+	s := transport.NewServer(l, cfg)
 	n := &node{Server: s, addr: s.Addr().String()}
 	n.served.Go(func() {
 		if err := s.Serve(); err != nil {
@@ -127,6 +133,7 @@ func dialAsNodesDo(t *testing.T, cfg transport.Config) *transport.Client {
 	}
 	cfg.Self = "n2#b"
 	c := transport.NewClient(cfg)
+	c.SetDialer(network.DialContext)
 	t.Cleanup(c.Close)
 	return c
 }
@@ -179,23 +186,6 @@ func until(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// stopwatch gives a clock that leaves out the time in which this process does not get to run.
-func stopwatch(t *testing.T) (now func() time.Duration) {
-	const step = 10 * time.Millisecond
-	var steps atomic.Int64
-	var running sync.WaitGroup
-	running.Go(func() {
-		tick := time.NewTicker(step) // it drops what nobody takes
-		defer tick.Stop()
-		for t.Context().Err() == nil {
-			<-tick.C
-			steps.Add(1)
-		}
-	})
-	t.Cleanup(running.Wait)
-	return func() time.Duration { return time.Duration(steps.Load()) * step }
-}
-
 // proxy is a wire to a server that can be cut, blocked and slowed down.
 type proxy struct {
 	addr     string
@@ -214,7 +204,18 @@ type proxy struct {
 
 func newProxy(t *testing.T, target string) *proxy {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	return newProxyOn(t, "127.0.0.1:0", target)
+}
+
+// serveInMemory starts a server and a proxy to it for a test on the fake clock.
+func serveInMemory(t *testing.T, cfg transport.ServerConfig) *proxy {
+	t.Helper()
+	return newProxyOn(t, network.Addr(), serveOn(t, network.Addr(), cfg).addr)
+}
+
+func newProxyOn(t *testing.T, addr, target string) *proxy {
+	t.Helper()
+	l, err := network.Listen(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +242,7 @@ func (p *proxy) accept() {
 			return
 		}
 		p.dials.Add(1)
-		out, err := net.Dial("tcp", *p.target.Load())
+		out, err := network.DialContext(context.Background(), "tcp", *p.target.Load())
 		if err != nil {
 			_ = in.Close()
 			continue
