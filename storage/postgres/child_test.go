@@ -28,6 +28,8 @@ type childTask struct {
 	URL   string
 	Fence journal.Fence
 	Scope *journal.Scope // where it writes chunks; nil: it appends
+	// Linger keeps its session open until the test ends it. Otherwise the server does, as for a node.
+	Linger bool
 }
 
 func (do childTask) write(ctx context.Context, q querier) error {
@@ -58,7 +60,7 @@ func childRun(task string) string {
 	if err := json.Unmarshal([]byte(task), &do); err != nil {
 		return err.Error()
 	}
-	p, err := openPool(ctx, Config{URL: Secret(do.URL)}, "none", 1, lockTimeout, commitTimeout)
+	p, err := openPool(ctx, Config{URL: Secret(do.URL)}, "none", 1, patience, patience)
 	if err != nil {
 		return err.Error()
 	}
@@ -66,12 +68,14 @@ func childRun(task string) string {
 	if err != nil {
 		return err.Error()
 	}
-	_, err = c.Exec(ctx, "BEGIN")
-	err = errors.Join(err, do.write(ctx, c))
+	_, err = c.Exec(ctx, "BEGIN; SET idle_in_transaction_session_timeout = 0") // however long the write takes
+	if err = errors.Join(err, do.write(ctx, c)); err == nil && !do.Linger {
+		_, err = c.Exec(ctx, "RESET idle_in_transaction_session_timeout")
+	}
 	if err != nil {
 		return err.Error()
 	}
-	fmt.Println("has written")
+	fmt.Println("has written in session", c.Conn().PgConn().PID())
 	_, _ = bufio.NewReader(os.Stdin).ReadString('\n')
 	if _, err := c.Exec(ctx, "COMMIT"); err != nil {
 		return "refused"
@@ -79,14 +83,12 @@ func childRun(task string) string {
 	return "committed"
 }
 
-// stopSlack is what a machine under load may add.
-const stopSlack = 3 * time.Second
-
 // stopped is an old owner that was stopped in the middle of a write.
 type stopped struct {
-	cmd  *exec.Cmd
-	in   io.Writer
-	said *bufio.Reader
+	cmd     *exec.Cmd
+	in      io.Writer
+	said    *bufio.Reader
+	session int32 // process id at the server
 }
 
 func stopWriter(t *testing.T, do childTask) *stopped {
@@ -101,7 +103,8 @@ func stopWriter(t *testing.T, do childTask) *stopped {
 	check(t, err, p.cmd.Start())
 	p.said = bufio.NewReader(out)
 	line, err := p.said.ReadString('\n')
-	if check(t, err); line != "has written\n" {
+	check(t, err)
+	if _, err := fmt.Sscanf(line, "has written in session %d", &p.session); err != nil {
 		t.Fatalf("child: %s", line)
 	}
 	check(t, p.cmd.Process.Signal(syscall.SIGSTOP))
@@ -132,16 +135,13 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 			child := stopWriter(t, childTask{URL: url, Fence: f})
 			renewals := make(chan error, 1)
 			go func() { renewals <- renewWhile(t.Context(), s, idleTimeout) }()
-			start := time.Now()
-			next, head, err := s.Acquire(t.Context(), id, claim)
-			took := time.Since(start)
+			next, head, err := s.Acquire(t.Context(), id, claim) // it gives up after commitTimeout
 			if check(t, err); head != 0 || next.Epoch != f.Epoch+1 {
 				t.Fatalf("acquired %+v at head %d", next, head)
 			}
-			if time.Since(before) < idleTimeout || took > idleTimeout+stopSlack {
+			if took := time.Since(before); took < idleTimeout {
 				t.Fatalf("the takeover took %v; the session of the old owner ends after %v", took, idleTimeout)
 			}
-			t.Logf("took over %v after the old owner was stopped", took)
 			check(t, <-renewals, s.Append(t.Context(), next, journal.Batch{Events: testEvents(0, 1, "new")}))
 			if got := child.wake(t); got != "refused" {
 				t.Fatalf("the old owner, awake again: %s", got)
@@ -162,19 +162,23 @@ func TestE5_OwnerStoppedWhileItWritesChunksBlocksNobody(t *testing.T) {
 	sc := journal.Scope{Tenant: "acme", UID: "u"}
 	f, _, err := s.Acquire(t.Context(), id, longPlaced(v, "old"))
 	check(t, err)
-	child := stopWriter(t, childTask{URL: url, Fence: f, Scope: &sc})
-	start := time.Now()
+	child := stopWriter(t, childTask{URL: url, Fence: f, Scope: &sc, Linger: true})
 	next, _, err := s.Acquire(t.Context(), id, longPlaced(v, "new"))
 	check(t, err, s.Append(t.Context(), next, journal.Batch{Events: testEvents(0, 1, "new")}))
-	if took := time.Since(start); took >= lockTimeout {
-		t.Fatalf("the takeover and the first write took %v", took)
+	var list []journal.Attempt
+	listed := make(chan error, 1)
+	go func() {
+		var err error
+		list, err = s.AttemptsOf(t.Context(), sc)
+		listed <- err
+	}()
+	if waits, err := waitsForSession(t, s, child.session, listed); !waits {
+		t.Fatalf("listed %v without waiting for the writer: %v", list, err)
 	}
-	list, err := s.AttemptsOf(t.Context(), sc)
-	took := time.Since(start)
-	if check(t, err); len(list) != 0 || took > idleTimeout+stopSlack {
-		t.Fatalf("listed %v after %v", list, took)
+	check(t, rowOf(t.Context(), root(t, s.commits), `SELECT pg_terminate_backend($1)`, []any{child.session}, new(bool)))
+	if check(t, <-listed); len(list) != 0 {
+		t.Fatalf("listed %v", list)
 	}
-	t.Logf("took over at once; the scope was free %v after its writer was stopped", took)
 	check(t, s.PutChunks(t.Context(), next, journal.Attempt{Scope: sc, Document: "d", ID: "new"}, testChunks(partRows+1, 0)))
 	if got := child.wake(t); got != "refused" {
 		t.Fatalf("the old owner, awake again: %s", got)

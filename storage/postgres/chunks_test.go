@@ -100,6 +100,11 @@ func TestINV9_DeletionBesideWritingNeverTakesAVectorInUse(t *testing.T) {
 // holds tx, or has ended.
 func waitsFor(t *testing.T, s *Store, tx pgx.Tx, ended <-chan error) (waits bool, err error) {
 	t.Helper()
+	return waitsForSession(t, s, int32(tx.Conn().PgConn().PID()), ended)
+}
+
+func waitsForSession(t *testing.T, s *Store, session int32, ended <-chan error) (waits bool, err error) {
+	t.Helper()
 	for {
 		select {
 		case err := <-ended:
@@ -108,7 +113,7 @@ func waitsFor(t *testing.T, s *Store, tx pgx.Tx, ended <-chan error) (waits bool
 		}
 		var blocked bool
 		check(t, rowOf(t.Context(), root(t, s.commits), `SELECT EXISTS (SELECT 1 FROM pg_stat_activity
-			WHERE datname = current_database() AND $1 = ANY (pg_blocking_pids(pid)))`, []any{int32(tx.Conn().PgConn().PID())}, &blocked))
+			WHERE datname = current_database() AND $1 = ANY (pg_blocking_pids(pid)))`, []any{session}, &blocked))
 		if blocked {
 			return true, nil
 		}

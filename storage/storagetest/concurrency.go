@@ -40,6 +40,11 @@ func takeovers(t *testing.T, s *suite) {
 		wg.Go(func() { results[w], errs[w] = s.fight(w, grain("acme", fmt.Sprint("k", w%grains))) })
 	}
 	wg.Wait()
+	for w := range results { // writers in step can fence each other every time: those try once more, alone
+		if len(results[w]) == 0 && errs[w] == nil {
+			results[w], errs[w] = s.fight(w, grain("acme", fmt.Sprint("k", w%grains)))
+		}
+	}
 	must(t, errors.Join(errs...))
 	total, acknowledged := 0, 0
 	journals := map[journal.Identity][]journal.Event{}
@@ -67,10 +72,7 @@ func (s *suite) fight(w int, id journal.Identity) ([]acked, error) {
 	var out []acked
 	rng := rand.New(rand.NewPCG(uint64(w), 42))
 	f, head, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: fmt.Sprint("node-", w)})
-	for n := 0; (n < s.opts.Commits || len(out) == 0) && err == nil; n++ {
-		if n >= s.opts.Commits && rng.IntN(2) == 0 { // writers in step can fence each other every time
-			time.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
-		}
+	for n := 0; n < s.opts.Commits && err == nil; n++ {
 		if rng.IntN(8) == 0 {
 			f, head, err = s.Journal.Acquire(s.ctx, id, journal.Claim{Node: f.Node})
 			continue

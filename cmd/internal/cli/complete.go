@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -153,7 +154,7 @@ func (a *app) offer(kind string) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer s.transport.close()
-		ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
+		ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.env.completeTime, completeTime))
 		defer cancel()
 		names, err := list(ctx, s, args)
 		if err != nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -17,11 +16,7 @@ import (
 // offered is what a shell offers at the end of a command line.
 func offered(t *testing.T, url string, args ...string) []string {
 	t.Helper()
-	line, begin := append([]string{"__complete"}, args...), time.Now()
-	r := granary(t, url, world{}, line...)
-	if time.Since(begin) >= completeTime { // it has rightly given up on a machine that stood still
-		r = granary(t, url, world{}, line...)
-	}
+	r := granary(t, url, world{}, append([]string{"__complete"}, args...)...)
 	wantCode(t, r, ExitOK)
 	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
 	return lines[:len(lines)-1] // the last is for the shell

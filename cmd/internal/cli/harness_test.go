@@ -321,6 +321,7 @@ func granary(t *testing.T, url string, w world, args ...string) result {
 	if w.config != "" {
 		env.ConfigDir = func() (string, error) { return w.config, nil }
 	}
+	env.completeTime = time.Hour
 	env.ReadHidden = func(context.Context) (string, error) { return w.hidden, nil }
 	env.Sleep = func(ctx context.Context, d time.Duration) error {
 		if w.sleeps != nil {

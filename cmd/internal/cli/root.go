@@ -47,6 +47,8 @@ type Env struct {
 	Sleep func(ctx context.Context, d time.Duration) error
 	// ExtraCommands stand beside the client commands, for example serve.
 	ExtraCommands []*cobra.Command
+
+	completeTime time.Duration // replaces the constant in tests
 }
 
 // OSEnv is the Env of this process.
