@@ -183,8 +183,8 @@ func (n *Node) description() *nodev1.NodeDescription {
 	now := n.standing.Load()
 	lease := s.lease.Load()
 	out.Version, out.View, out.Phase = s.cfg.Version, now.view.Version, s.phase()
-	if out.LeaseValid = lease.Valid(bootClock(), s.cfg.Timing); lease.Held {
-		out.LeaseAgeMillis = (bootClock() - lease.Sent).Milliseconds()
+	if out.LeaseValid = lease.Valid(s.cfg.Clock(), s.cfg.Timing); lease.Held {
+		out.LeaseAgeMillis = (s.cfg.Clock() - lease.Sent).Milliseconds()
 	}
 	out.Load, out.Pending = s.load(), s.pending.Load()
 	out.Lapses, out.Evictions = s.lapses.Load(), s.evictions.Load()
@@ -197,7 +197,7 @@ func (n *Node) description() *nodev1.NodeDescription {
 // problems is what is wrong with this node.
 func (s *sharing) problems() []string {
 	p := slices.Clone(s.cfg.Problems())
-	if s.phase() == "inside" && !s.lease.Load().Valid(bootClock(), s.cfg.Timing) {
+	if s.phase() == "inside" && !s.lease.Load().Valid(s.cfg.Clock(), s.cfg.Timing) {
 		p = append(p, "the lease is not valid")
 	}
 	return p

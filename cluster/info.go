@@ -145,7 +145,7 @@ func (n *Node) Stats() Stats {
 	if s == nil {
 		return out
 	}
-	out.LeaseValid = s.lease.Load().Valid(bootClock(), s.cfg.Timing)
+	out.LeaseValid = s.lease.Load().Valid(s.cfg.Clock(), s.cfg.Timing)
 	out.Lapses, out.Evictions, out.Handovers = s.lapses.Load(), s.evictions.Load(), s.pending.Load()
 	out.View, out.Load = n.standing.Load().view.Version, s.load()
 	return out

@@ -92,7 +92,7 @@ func (s *sharing) newID() protocol.NodeID {
 func (s *sharing) born() (*life, error) {
 	id := s.newID()
 	m, err := protocol.NewNode(protocol.NodeConfig{Self: id, Addr: s.addr, Zone: s.cfg.Zone, Fingerprint: s.fingerprint,
-		Timing: s.cfg.Timing}, bootClock())
+		Timing: s.cfg.Timing}, s.cfg.Clock())
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
@@ -135,7 +135,7 @@ func (l *life) step(in protocol.Input) {
 	if l.over {
 		return
 	}
-	next, out := l.m.Step(bootClock(), in)
+	next, out := l.m.Step(l.s.cfg.Clock(), in)
 	l.m = next
 	lease := next.Lease()
 	if *l.s.lease.Load() != lease {

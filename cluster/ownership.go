@@ -32,7 +32,7 @@ func (n *Node) Lease() (term uint64, ok bool) {
 	}
 	l := n.shared.lease.Load()
 	// Terms count within a life: those of an earlier one must never seem to go on.
-	return uint64(n.shared.evictions.Load())<<32 | l.Term, l.Valid(bootClock(), n.shared.cfg.Timing)
+	return uint64(n.shared.evictions.Load())<<32 | l.Term, l.Valid(n.shared.cfg.Clock(), n.shared.cfg.Timing)
 }
 
 // Outdated tells the node that the store holds a view it does not know.

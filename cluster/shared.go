@@ -48,6 +48,9 @@ type Shared struct {
 	Timing protocol.Timing      // zero = protocol.DefaultTiming; the same on all nodes
 	Table  protocol.TableConfig // zero = protocol.DefaultTableConfig; the same on all nodes
 
+	// Clock is the monotonic time that leases are measured by; nil: the time since boot.
+	Clock func() time.Duration
+
 	// Problems tells what is wrong with this node; nil or an empty answer: nothing.
 	Problems func() []string
 	// Describe adds what others are told of this node; nil: nothing.
@@ -107,6 +110,9 @@ func (s *Shared) complete(name string, kinds map[string]*Kind) error {
 	}
 	if _, err := protocol.NewTable(s.Table, []string{name}); err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	if s.Clock == nil {
+		s.Clock = bootClock
 	}
 	if s.Problems == nil {
 		s.Problems = func() []string { return nil }

@@ -109,7 +109,7 @@ func (s *sharing) leave(ctx context.Context) error {
 	s.draining.Do(func() { close(s.drain) })
 	t := time.NewTicker(s.cfg.Timing.RenewEvery)
 	defer t.Stop()
-	for held := time.Now(); ; {
+	for held := s.cfg.Clock(); ; {
 		select {
 		case <-s.left:
 			return nil
@@ -120,10 +120,10 @@ func (s *sharing) leave(ctx context.Context) error {
 		case <-t.C:
 		}
 		switch {
-		case s.lease.Load().Valid(bootClock(), s.cfg.Timing), s.life.Load() == nil, s.phase() == "parting":
-			held = time.Now()
-		case time.Since(held) > 2*s.cfg.Timing.TTL:
-			return fmt.Errorf("cluster: failed to leave the cluster: no lease since %v", held.UTC().Format(time.RFC3339))
+		case s.lease.Load().Valid(s.cfg.Clock(), s.cfg.Timing), s.life.Load() == nil, s.phase() == "parting":
+			held = s.cfg.Clock()
+		case s.cfg.Clock()-held > 2*s.cfg.Timing.TTL:
+			return fmt.Errorf("cluster: failed to leave the cluster: no lease for %v", 2*s.cfg.Timing.TTL)
 		}
 	}
 }

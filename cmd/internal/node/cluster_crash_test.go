@@ -18,9 +18,6 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// lease is how long a silent node of these tests keeps its share.
-const lease = 2 * time.Second
-
 // write sets the description of a knowledge base within a time, under a key of
 // its own if none is given.
 func write(t *testing.T, s *nodetest.Clients, kb, text, key string, within time.Duration) error {
@@ -111,14 +108,8 @@ func TestACrashedNodesWorkGoesOnElsewhereAndNothingIsLost_E5_A4(t *testing.T) {
 	first := n3.ID()
 	l := load(c, true, n1, n2)
 	docs, kbs, watch := crashWithWork(t, c, web, n3, n1)
-	crashed := time.Now()
 	for _, kb := range kbs {
 		writeUntilAcknowledged(t, n1.Clients, kb, "after")
-	}
-	took := time.Since(crashed)
-	t.Logf("fail-over of %d knowledge bases with a lease of %v: %v", len(kbs), lease, took.Round(time.Millisecond))
-	if took > lease+8*time.Second {
-		t.Errorf("fail-over took %v", took)
 	}
 	if !n1.View().Gone(first) {
 		t.Error("a node took over from one that is a member")
@@ -181,14 +172,18 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	first, kb := n2.ID(), c.KBs(n2, "dev", "cut", 1)[0]
 	n1.CreateKB(t, kb)
-	lapses := n2.Metrics(t).Sum(leaseLapses)
 	writeUntilAcknowledged(t, n1.Clients, kb, "before")
 	n2.Settle(t, n2.AddText(t, kb, "a.txt", "herons stand in the water").GetName())
 	n2.Store.Cut()
-	leasedReads(t, c, n2, kb, lapses)
+	for _, m := range c.Nodes {
+		if got, err := read(t, m.Clients, kb, nodetest.Lease/2); err != nil || got != "before" {
+			t.Errorf("INV6: a read under the lease through %s: %q, %v", m.Name, got, err)
+		}
+	}
 	if err := write(t, n2.Clients, kb, "during", "during", 500*time.Millisecond); !refused(err) {
 		t.Errorf("a write without the store: %v", err)
 	}
+	n2.Expire()
 	writeUntilAcknowledged(t, n1.Clients, kb, "after") // by n1, once n2 is given up
 	if !n1.View().Gone(first) {
 		t.Error("n1 took over from a member")
@@ -207,28 +202,6 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	}
 	if !n2.Logged("WARN", "this node was evicted") {
 		t.Error("n2 did not say what happened to it")
-	}
-}
-
-const leaseLapses = "granary_cluster_lease_lapses_total"
-
-// leasedReads reads through each node what an owner without a store has. Only a lapse of its
-// lease since it counted so many excuses a refusal: a process that stood still trusts no lease.
-func leasedReads(t *testing.T, c *nodetest.Cluster, owner *nodetest.Member, kb string, lapses float64) {
-	t.Helper()
-	for _, m := range c.Nodes {
-		got, err := read(t, m.Clients, kb, lease/2)
-		if err == nil {
-			if got != "before" {
-				t.Fatalf("INV6: read %q", got)
-			}
-			continue
-		}
-		if s := owner.Metrics(t); s.Sum("granary_cluster_lease_valid") == 1 && s.Sum(leaseLapses) == lapses {
-			t.Errorf("leased reads through %s ended with the way to the store: %v", m.Name, err)
-		} else {
-			t.Logf("the lease ended before a read through %s was answered: %v", m.Name, err)
-		}
 	}
 }
 
@@ -253,12 +226,8 @@ func staleAnswer(t *testing.T, m *nodetest.Member, kb string) {
 func stopsWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	n2 := c.Nodes[1]
 	n2.Store.Cut()
-	began := time.Now()
-	n2.Stop()
-	if took := time.Since(began); took > 2*lease+14*time.Second {
-		t.Errorf("it took %v", took)
-	}
-	if !n2.Logged("WARN", "without leaving the cluster") {
+	n2.StopCutOff()
+	if !n2.Logged("WARN", "without leaving the cluster", "no lease") {
 		t.Error("it does not say that it did not leave")
 	}
 	c.Settle(others(c, n2)...)
@@ -349,6 +318,7 @@ func lateStatements(t *testing.T, c *nodetest.Cluster) {
 	for _, kb := range kbs {
 		go func() { late <- write(t, n2.Clients, kb, "late", "", time.Minute) }()
 	}
+	n2.Expire()
 	nodetest.Await(t, "n2 is given up", func() bool { return n1.View().Gone(first) })
 	writeUntilAcknowledged(t, n1.Clients, kbs[0], "new owner")
 	if got := readAnswered(t, n1.Clients, kbs[1]); got != "before" {
@@ -424,21 +394,22 @@ func longOutage(t *testing.T, server *pgtest.Server, c *nodetest.Cluster) error 
 	if err := server.Pause(); err != nil {
 		return err
 	}
-	outage := time.NewTimer(lease + lease/2)
-	defer outage.Stop()
-	<-outage.C
-	first := c.Nodes[0]
-	for _, m := range others(c, first) {
+	for _, m := range c.Nodes {
 		m.Store.Cut()
 	}
 	if err := server.Resume(t.Context()); err != nil {
 		return err
 	}
+	c.DB.Reset()
+	c.Advance(nodetest.Lease + nodetest.Lease/2)
+	first := c.Nodes[0]
+	first.Store.Mend()
 	nodetest.Await(t, "the first node has a lease again", func() bool {
 		var held bool
 		err := c.DB.QueryRow(t.Context(), `SELECT expires > clock_timestamp() FROM node_lease WHERE node = $1`, first.ID().String()).Scan(&held)
 		return err == nil && held
 	})
+	c.Advance(nodetest.Lease / 4)
 	for _, m := range others(c, first) {
 		m.Store.Mend()
 	}

@@ -216,6 +216,7 @@ func storeAway(t *testing.T, c *nodetest.Cluster) {
 	if h := health(t, n2); h.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_UNAVAILABLE || !hasProblem(h, "STORE_UNAVAILABLE", "") {
 		t.Errorf("health as seen without the store: %v", h)
 	}
+	c.Advance(nodetest.Lease * 9 / 10) // a node trusts its lease for so long
 	nodetest.Await(t, "the others say that n2 is not well, until they give it up", func() bool {
 		h := health(t, n1)
 		return hasProblem(h, "NODE_SICK", "nodes/n2") || hasProblem(h, "LEASE_MISSING", "nodes/n2") || n1.View().Gone(first)

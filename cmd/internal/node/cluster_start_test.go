@@ -71,15 +71,15 @@ func TestNodesOfOtherRulesAreRefused_INV11(t *testing.T) {
 	n1 := c.Nodes[0]
 	other := func(cfg *node.Config) { cfg.Cluster.Lease = 3 * time.Second }
 	err := c.Make(other).Begin(t.Context())
-	if !errors.Is(err, protocol.ErrFingerprint) || !strings.Contains(err.Error(), "lease=3s") || !strings.Contains(err.Error(), "lease=2s") {
+	if !errors.Is(err, protocol.ErrFingerprint) || !strings.Contains(err.Error(), "lease=3s") || !strings.Contains(err.Error(), "lease=1m0s") {
 		t.Errorf("another length of the lease: %v", err)
 	}
 	n1.Stop()
-	if _, err := c.DB.Exec(t.Context(), `UPDATE cluster_view SET version = version + 1, active = ARRAY['n9#boot'], fingerprint = 'other/lease=2s',
+	if _, err := c.DB.Exec(t.Context(), `UPDATE cluster_view SET version = version + 1, active = ARRAY['n9#boot'], fingerprint = 'other/lease=1m0s',
 		body = jsonb_set(body, '{members,0}', '{"name":"n9","boot":"boot","addr":"127.0.0.1:1","state":"live"}')`); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Make().Begin(t.Context()); !errors.Is(err, protocol.ErrFingerprint) || !strings.Contains(err.Error(), "other/lease=2s") {
+	if err := c.Make().Begin(t.Context()); !errors.Is(err, protocol.ErrFingerprint) || !strings.Contains(err.Error(), "other/lease=1m0s") {
 		t.Errorf("another partition table: %v", err)
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"net"
@@ -95,10 +96,13 @@ func (c *Completed) defaultCluster() {
 func (c *Completed) timing() protocol.Timing {
 	t := protocol.DefaultTiming()
 	if c.Cluster.Lease != t.TTL {
-		scale := func(d time.Duration) time.Duration { return d * c.Cluster.Lease / t.TTL }
+		scale := func(d time.Duration) time.Duration {
+			return time.Duration(float64(d) / float64(t.TTL) * float64(c.Cluster.Lease))
+		}
 		t.RenewEvery, t.CallTimeout, t.PauseLimit = scale(t.RenewEvery), scale(t.CallTimeout), scale(t.PauseLimit)
 		t.TTL = c.Cluster.Lease
 	}
+	t.RenewEvery = cmp.Or(c.Doubles.RenewEvery, t.RenewEvery)
 	return t
 }
 

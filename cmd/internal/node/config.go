@@ -201,6 +201,8 @@ var ErrConfig = errors.New("configuration")
 // Completed is a configuration that was checked and filled. Only one can run.
 type Completed struct {
 	Config
+	Doubles Doubles
+
 	networks  []netip.Prefix
 	nat64     []netip.Prefix
 	proxies   []netip.Prefix
@@ -217,6 +219,13 @@ type Completed struct {
 	noTracing error        // why not, although the environment asks for them
 
 	masterKeys sealed.Secret // of the environment
+}
+
+// Doubles replace parts of a node in tests. No setting reaches them; zero values mean the real part.
+type Doubles struct {
+	Embedder   *embed.Builtin       // instead of the built-in model
+	Clock      func() time.Duration // that leases are measured by
+	RenewEvery time.Duration        // instead of a sixth of the lease
 }
 
 // ReadFile reads a configuration file. Unknown names are errors.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -314,7 +315,7 @@ func (n *Node) newEmbedders() (embedder, former models.Embedder, err error) {
 		n.push("embedding service", func(context.Context) error { remote.Close(); return nil })
 		return remote, nil, nil
 	}
-	return embed.NewBuiltin(0), embed.NewFormer(0), nil
+	return cmp.Or(n.cfg.Doubles.Embedder, embed.NewBuiltin(0)), embed.NewFormer(0), nil
 }
 
 // startGateway opens the door last, when everything behind it answers.

@@ -78,7 +78,7 @@ The canteen serves soup on Mondays and lasagne on Fridays.
 // C1, C4, C5: from nothing to an answer with a citation.
 func TestDocumentIsFoundByMeaningAndByWordsWithCitation(t *testing.T) {
 	t.Parallel()
-	s := nodetest.Start(t)
+	s := nodetest.StartWithModel(t)
 	created := createKB(t, s, "handbook")
 	if created.GetUid() == "" || created.GetRevision() == 0 || created.GetEtag() == "" {
 		t.Fatalf("incomplete: %v", created)

@@ -176,9 +176,10 @@ func TestThreeNodesAdmitExactlyTheLimitThoughTheOwnerDies_B4(t *testing.T) {
 	}
 	o := &outcomes{}
 	var wg sync.WaitGroup
-	for _, m := range c.Nodes { // all hold blocks
+	var calls atomic.Int64
+	for _, m := range c.Nodes { // all hold blocks, and none is idle for long enough to return its own
 		wg.Go(func() {
-			for range 120 {
+			for calls.Add(1) <= 360 {
 				o.call(t.Context(), m.Server)
 			}
 		})
@@ -192,8 +193,9 @@ func TestThreeNodesAdmitExactlyTheLimitThoughTheOwnerDies_B4(t *testing.T) {
 	if n := o.ok.Load(); n > 1000 || o.counted.Load() > 1000 {
 		t.Errorf("%d calls were answered, %d counted, of 1,000", n, o.counted.Load())
 	}
-	// Lost are what the owner had reserved ahead and the block of its node: 1/32 and 1/64.
-	if n := o.counted.Load(); n < 1000-1000/32-1000/64-2 {
+	// Lost are the 1/32 that the owner had reserved ahead, and what its node held: up to one and a
+	// half blocks of 1/64, since it gets the next one when half is left.
+	if n := o.counted.Load(); n < 1000-1000/32-1000/64*3/2-2 {
 		t.Errorf("only %d calls of 1,000", n)
 	}
 }

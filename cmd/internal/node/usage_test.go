@@ -60,7 +60,7 @@ func TestF2_ReportsAreExactAcrossNodesAndRestarts(t *testing.T) {
 	for range 3 {
 		ask(b, 10*time.Second)
 	}
-	two.Stop()
+	two.StopCutOff()
 	two.Store.Mend()
 	if err := two.Begin(t.Context()); err != nil {
 		t.Fatal(err)

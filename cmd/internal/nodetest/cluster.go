@@ -27,6 +27,7 @@ type Cluster struct {
 	store  *url.URL
 	gossip string // of the first node
 	edit   []func(*node.Config)
+	clock  clock
 }
 
 // Member is one node of a cluster. What it says to the store, and what others say
@@ -37,6 +38,8 @@ type Member struct {
 	Name   string
 	Store  *Link
 	Actors *Link
+
+	cluster *Cluster
 }
 
 // StartCluster starts n nodes, one after the other, on a database at a TCP
@@ -48,7 +51,7 @@ func StartCluster(t testing.TB, store string, n int, edit ...func(*node.Config))
 	if err != nil || u.Host == "" {
 		t.Fatal("the database must have a TCP address")
 	}
-	c := &Cluster{t: t, store: u, gossip: FreeAddr(t), edit: edit}
+	c := &Cluster{t: t, store: u, gossip: FreeAddr(t), edit: edit, clock: clock{start: time.Now()}}
 	if c.DB, err = pgxpool.New(t.Context(), store); err != nil {
 		t.Fatal(err)
 	}
@@ -78,16 +81,16 @@ func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 	if len(c.Nodes) > 0 {
 		gossip = FreeAddr(c.t)
 	}
-	m := &Member{Store: newLink(c.t, c.store.Host), Actors: newLink(c.t, actors)}
+	m := &Member{cluster: c, Store: newLink(c.t, c.store.Host), Actors: newLink(c.t, actors)}
 	address := *c.store
 	address.Host = m.Store.Addr()
 	m.Server = newServer(c.t, slices.Concat([]func(*node.Config){func(cfg *node.Config) {
 		cfg.Node, cfg.Store = fmt.Sprintf("n%d", len(c.Nodes)+1), node.Secret(address.String())
 		cfg.LogLevel = "info"
 		cfg.Cluster = node.ClusterConfig{Gossip: gossip, Actors: actors, AdvertiseActors: m.Actors.Addr(), Join: []string{c.gossip},
-			Lease: 2 * time.Second}
+			Lease: Lease}
 	}}, c.edit, edit)...)
-	m.Name = m.cfg.Node
+	m.Name, m.doubles.Clock, m.doubles.RenewEvery = m.cfg.Node, c.clock.now, renewEvery
 	c.Nodes = append(c.Nodes, m)
 	return m
 }
@@ -108,6 +111,7 @@ func (c *Cluster) Node(name string) *Member {
 
 // close ends the nodes and their links, and checks what they leave.
 func (c *Cluster) close() {
+	c.clock.running.Wait()
 	var all sync.WaitGroup
 	for _, m := range c.Nodes {
 		m.Store.Release()
@@ -211,10 +215,11 @@ func (c *Cluster) Token(tenant, role string) string {
 }
 
 // Crash cuts a node off from the store and from all that others ask of it, as if
-// its machine were gone but for gossip.
+// its machine were gone but for gossip. Its lease then expires, see [Member.Expire].
 func (m *Member) Crash() {
 	m.Store.Cut()
 	m.Actors.Cut()
+	m.Expire()
 }
 
 // ID names this life of the node.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,14 +45,6 @@ func (d *doors) open() []*Member {
 		return all
 	}
 	return open
-}
-
-// lapsed tells whether the lease of one of these nodes has ever lapsed: it was not
-// renewed in time, or the process stood still.
-func (d *doors) lapsed() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.ContainsFunc(d.all, func(x *door) bool { return x.m.Logged("lease expired; reads") })
 }
 
 func (d *doors) pick() *Member {

@@ -97,6 +97,18 @@ func (k *Link) Release() {
 	}
 }
 
+// passes tells whether the link is neither cut nor held.
+func (k *Link) passes() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	select {
+	case <-k.held:
+		return !k.cut
+	default:
+		return false
+	}
+}
+
 func (k *Link) gate() <-chan struct{} {
 	k.mu.Lock()
 	defer k.mu.Unlock()

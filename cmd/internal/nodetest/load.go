@@ -50,9 +50,7 @@ type loadKB struct {
 // Load starts clients on knowledge bases of tenant dev, which it creates. With
 // retry they behave as clients do when nodes fail: what is UNAVAILABLE is sent
 // again, through another node and with the same key, for up to 30 seconds.
-// Without, every error is a failure, as long as the machine gives the nodes the time
-// they need: a node whose lease lapses in an orderly cluster had too little, and then
-// the cluster's own limits refuse calls.
+// Without, every error is a failure.
 func (c *Cluster) Load(kbs []string, retry bool, through ...*Member) *Load {
 	c.t.Helper()
 	l := &Load{t: c.t, retry: retry, stop: make(chan struct{})}
@@ -97,7 +95,7 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 		}
 		err = fmt.Errorf("%s through %s after %v: %w", what, m.Name, time.Since(start).Round(time.Millisecond), err)
 		last = err
-		if !l.retry && !l.doors.lapsed() || !passing(err) || ctx.Err() != nil {
+		if !l.retry || !passing(err) || ctx.Err() != nil {
 			break
 		}
 		select {
@@ -258,9 +256,6 @@ func (l *Load) End() {
 	l.settleDown()
 	close(l.stop)
 	l.wg.Wait()
-	if !l.retry && l.doors.lapsed() {
-		l.t.Log("the machine was too slow to tell whether calls are refused: leases have lapsed")
-	}
 	l.t.Logf("load: %d writes, %d documents, %d reads, %d searches, %d lists; longest call %v: %s", l.Writes.Load(), l.Documents.Load(),
 		l.Reads.Load(), l.Searches.Load(), l.Lists.Load(), l.worst.Round(time.Millisecond), l.slow)
 	for i, f := range l.failed {

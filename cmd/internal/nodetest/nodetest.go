@@ -1,5 +1,6 @@
 // Package nodetest runs whole nodes in one test process: the real store,
-// parsers, embedder, grains and gateway, reached over loopback as a client would.
+// parsers, grains and gateway, reached over loopback as a client would. Nodes embed with
+// a stub, except those of [StartWithModel], and tests control the clock of leases.
 package nodetest
 
 import (
@@ -16,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/storage/embeddedtest"
 )
@@ -53,10 +55,11 @@ type Server struct {
 	URL        string
 	StopWithin time.Duration // longest time an orderly stop may take; 0 = 20 s
 
-	t    testing.TB
-	node *node.Node
-	cfg  node.Config
-	logs *logbook
+	t       testing.TB
+	node    *node.Node
+	cfg     node.Config
+	doubles node.Doubles
+	logs    *logbook
 }
 
 // Start runs a development node in a folder of the test, until the test ends.
@@ -68,10 +71,20 @@ func Start(t testing.TB, edit ...func(*node.Config)) *Server {
 	return s
 }
 
+// StartWithModel is [Start] with the real embedding model, for tests of relevance.
+func StartWithModel(t testing.TB, edit ...func(*node.Config)) *Server {
+	t.Helper()
+	s := newServer(t, edit...)
+	s.doubles.Embedder = nil
+	s.start()
+	t.Cleanup(s.Stop)
+	return s
+}
+
 // newServer makes a node that does not run yet.
 func newServer(t testing.TB, edit ...func(*node.Config)) *Server {
 	t.Helper()
-	s := &Server{t: t, Data: t.TempDir(), logs: newLogbook(t)}
+	s := &Server{t: t, Data: t.TempDir(), logs: newLogbook(t), doubles: node.Doubles{Embedder: embed.NewStub()}}
 	s.cfg = node.Config{Dev: true, Tier: "unlimited", Data: s.Data, Listen: "127.0.0.1:0", LogLevel: "debug"}
 	s.cfg.Metrics.Listen = "127.0.0.1:0"
 	s.cfg.Tracing.Endpoint = "none"      // whatever the environment says
@@ -103,6 +116,7 @@ func (s *Server) tryStart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	cfg.Doubles = s.doubles
 	if s.node, err = node.Start(ctx, cfg, s.logs); err != nil {
 		s.node = nil
 		return err

@@ -50,7 +50,7 @@ func TestC5_QuestionSetsAreMeasuredThroughTheAPI(t *testing.T) {
 	if len(sets) != 2 || sets[0].name != "kitchen" || sets[1].name != "towns" || len(sets[0].questions) != 2 {
 		t.Fatalf("read %+v", sets)
 	}
-	server := nodetest.Start(t)
+	server := nodetest.StartWithModel(t)
 	c := &devserver.Client{KBs: server.KBs, Documents: server.Documents, Search: server.Search, Events: server.Events}
 	for _, s := range sets {
 		if err := c.Add(t.Context(), os.Stderr, s.knowledgeBase(), s.files()); err != nil {
