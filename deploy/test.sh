@@ -128,7 +128,7 @@ long=(./cmd/internal/node ./actors ./storage/sealed ./storage/postgres ./storage
 # Tests that compute in one goroutine, in packages that have others, run without the detector
 # for the same reason. Two more kinds do in part: the conformance suite of stores, of which the
 # detector gets what several goroutines do, and the memory of parsers, of which it takes too much.
-compute='^Test(FirstReleasesDataOpens_I5|I2_ForgedRowsAreNoticed|KernelsAgree|VectorsMatchThePublishedModel)$'
+compute='^Test((First|Second)ReleasesDataOpens_I5|I2_ForgedRowsAreNoticed|KernelsAgree|VectorsMatchThePublishedModel)$'
 compute+='|^Test(P4_RecallAgainstExactFloatsIsOneOnClusteredData|P5_ATenThousandChunkSnapshotLoadsQuickly)$'
 compute+='|^TestN2_Codes'
 compute+='|^Test(WindowsFindAnswersInLongPassages|ParaphrasesAreFoundByTheModel_N1|LongPassagesHaveOverlappingWindows)$'
