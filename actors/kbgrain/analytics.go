@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -16,22 +17,85 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// hoursShown is for how long searches are told by the hour.
-const hoursShown = 48
+const (
+	// hourlyBuckets is how many hours of searches the analytics show by the hour.
+	hourlyBuckets = 48
+	// drainSearchLogTimeout is how long a drain may delay the next owner to save the latest counts.
+	drainSearchLogTimeout = time.Second
+)
 
-// getAnalytics tells what the knowledge base has and how it is used. It loads no index.
-func (g *kbGrain) getAnalytics(c grain.Call) {
-	out, searches := g.countContent(), g.searchLog()
-	out.Ratings = g.kb.Ratings()
-	ix := g.work.index
-	if ix != nil && ix.ready {
-		stats, h := ix.idx.View().Stats(), out.GetIndex()
-		h.Loaded, h.MemoryBytes, h.Segments, h.DeadChunks = true, stats.Bytes, int32(stats.Segments), int64(stats.DeadChunks)
+// searchLog owns the recorder that counts searches and unanswered queries.
+type searchLog struct {
+	part
+	current *searchlog.Recorder // nil until needed
+}
+
+// recorder returns the recorder. The creation of the knowledge base must be committed.
+func (l *searchLog) recorder() *searchlog.Recorder {
+	if l.current == nil {
+		fence := l.Fence()
+		l.current = searchlog.New(searchlog.Config{Shelf: l.cfg.Shelf, Scope: l.scope(), Now: l.cfg.Now,
+			MayWrite: func(ctx context.Context) error { return l.checkWritable(ctx, fence) },
+			Due:      func() { l.tasks.post(func() { l.save(grain.CommitTimeout, func() {}) }) }})
 	}
-	g.readAside(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	return l.current
+}
+
+// checkWritable returns why the log may not be stored now, or nil. It runs off the mailbox.
+func (l *searchLog) checkWritable(ctx context.Context, fence journal.Fence) error {
+	switch {
+	case !l.cfg.Upgraded():
+		return kb.UpgradeUnfinished() // the previous release would not erase the log
+	case l.cfg.Full():
+		return kb.StoreFullError()
+	case l.cfg.SingleNode:
+		return nil
+	}
+	return l.cfg.Store.Verify(ctx, fence)
+}
+
+// save stores the unsaved counts and calls done, even on failure: counts are no reason to keep a grain active.
+func (l *searchLog) save(timeout time.Duration, done func()) {
+	recorder := l.current
+	if recorder == nil || !recorder.Unsaved() {
+		done()
+		return
+	}
+	l.tasks.run(func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return recorder.Save(ctx)
+	}, func(err error) {
+		if err != nil && !kb.Is(err, kb.ReasonUpgradeUnfinished) && !kb.Is(err, kb.ReasonStoreFull) {
+			l.Log().Warn("failed to save the search log", "error", err)
+		}
+		done()
+	})
+}
+
+// detach closes the recorder of a deleted knowledge base, and returns it for erasure.
+func (l *searchLog) detach() *searchlog.Recorder {
+	recorder := l.recorder()
+	recorder.Close()
+	l.current = nil
+	return recorder
+}
+
+func (l *searchLog) close() {
+	if l.current != nil {
+		l.current.Close()
+	}
+}
+
+// getAnalytics reports the content and the use of the knowledge base. It does not load the index.
+func (g *kbGrain) getAnalytics(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
+	out, searches := g.countContent(), g.ensureWork().searchLog.recorder()
+	out.Ratings = g.kb.Ratings()
+	g.work.index.ReportHealth(out.GetIndex())
+	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		l, err := searches.Read(ctx)
 		now := g.cfg.Now()
-		out.Hours, out.Days = searchCounts(&l, now, time.Hour, hoursShown), searchCounts(&l, now, 24*time.Hour, searchlog.Days)
+		out.Hours, out.Days = searchCounts(&l, now, time.Hour, hourlyBuckets), searchCounts(&l, now, 24*time.Hour, searchlog.Days)
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Analytics{Analytics: out}}, err
 	})
 }
@@ -51,7 +115,7 @@ func (g *kbGrain) countContent() *granaryv1.GetAnalyticsResponse {
 		}
 		chunks := int64(d.Live.Chunks)
 		s.Chunks += chunks
-		if keyOf(d, health.GetModel()).embedded {
+		if kbindex.HasVectors(d, health.GetModel()) {
 			health.EmbeddedChunks += chunks
 		} else {
 			health.KeywordOnlyChunks += chunks
@@ -67,7 +131,7 @@ func (g *kbGrain) countContent() *granaryv1.GetAnalyticsResponse {
 	return out
 }
 
-// searchCounts gives n steps of time, of which the last has begun.
+// searchCounts returns n buckets of the given length. The last one contains now.
 func searchCounts(l *searchlog.Log, now time.Time, step time.Duration, n int) []*granaryv1.SearchCount {
 	out := make([]*granaryv1.SearchCount, n)
 	for i := range out {
@@ -79,4 +143,27 @@ func searchCounts(l *searchlog.Log, now time.Time, step time.Duration, n int) []
 		}
 	}
 	return out
+}
+
+func (g *kbGrain) listUnanswered(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
+	searches := g.ensureWork().searchLog.recorder()
+	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		l, err := searches.Read(ctx)
+		out := &granaryv1.ListUnansweredQuestionsResponse{}
+		for _, q := range l.Unanswered() {
+			out.Questions = append(out.Questions, &granaryv1.UnansweredQuestion{Query: q.Query, Searches: q.Searches, Reports: q.Reports, LastTime: wire.Timestamp(q.Last)})
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Unanswered{Unanswered: out}}, err
+	})
+}
+
+func (g *kbGrain) deleteUnanswered(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	searches := g.ensureWork().searchLog.recorder()
+	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		err := searches.Save(ctx, m.GetDeleteUnanswered().GetQueries()...)
+		if kb.Is(err, kb.ReasonUpgradeUnfinished) || kb.Is(err, kb.ReasonStoreFull) {
+			return wire.ErrorReply(err), nil
+		}
+		return wire.DoneReply(), err
+	})
 }

@@ -1,7 +1,11 @@
 package kbgrain
 
 import (
+	"cmp"
 	"crypto/ed25519"
+	"maps"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +14,7 @@ import (
 	"granary.dev/granary/actors/drafts"
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
@@ -18,6 +23,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Config is what the knowledge bases of a node share. It must not be copied.
@@ -49,19 +55,19 @@ type Config struct {
 	Growing func()                // called before a large index is loaded; may be nil
 	Filled  func(d time.Duration) // observes how long a new knowledge base took to become usable; may be nil
 
-	secondTurn chan struct{} // admits one document at a time to the rescoring model
-	counts     counts
+	indexes *kbindex.Factory
+	counts  counts
 }
 
 // counts are the counters of a node's knowledge bases.
 type counts struct {
 	erasedDocuments, erasedKnowledgeBases, erasureFailures atomic.Int64
 	ready, retried, failed                                 atomic.Int64
-	builds                                                 shownBuilds
-	queue                                                  queue
+	builds                                                 buildBoard
+	queue                                                  queueTotals
 }
 
-// Stats count what the knowledge bases of a node did since its start.
+// Stats count what the knowledge bases of a node have done since it started.
 type Stats struct {
 	ErasedDocuments, ErasedKnowledgeBases int64
 	ErasureFailures                       int64 // steps that failed and are retried
@@ -74,13 +80,14 @@ type Factory struct{ cfg *Config }
 
 // NewFactory takes ownership of c.
 func NewFactory(c *Config) *Factory {
-	c.secondTurn = make(chan struct{}, 1)
+	c.indexes = kbindex.NewFactory(kbindex.Config{Config: c.Config, Chunks: c.Chunks, Models: c.Models, Cache: c.Cache, Memory: c.Indexes,
+		LargeIndex: c.LargeIndex, Growing: c.Growing, Busy: func() bool { return !c.Pipeline.Slots.Idle() || c.Searcher.Busy() }})
 	return &Factory{cfg: c}
 }
 
 // New returns the grain of a knowledge base.
 func (f *Factory) New(id journal.Identity) actor.Actor {
-	g := &kbGrain{cfg: f.cfg}
+	g := &kbGrain{base: base{cfg: f.cfg}}
 	g.Init(f.cfg.Config, id, g)
 	return g
 }
@@ -90,25 +97,56 @@ func (f *Factory) Stats() Stats {
 	c := &f.cfg.counts
 	return Stats{ErasedDocuments: c.erasedDocuments.Load(), ErasedKnowledgeBases: c.erasedKnowledgeBases.Load(), ErasureFailures: c.erasureFailures.Load(),
 		Ready: c.ready.Load(), Retried: c.retried.Load(), Failed: c.failed.Load(),
-		Queue: kb.Queue{Waiting: c.queue.waiting.Load(), Running: c.queue.running.Load(), Again: c.queue.again.Load()}}
+		Queue: kb.Queue{Waiting: c.queue.waiting.Load(), Running: c.queue.running.Load(), Again: c.queue.retrying.Load()}}
 }
 
-// queue is the sum of the knowledge bases' queues.
-type queue struct{ waiting, running, again atomic.Int64 }
+// Builds returns up to limit generations that are being built on this node, oldest first. Callers must not
+// modify them.
+func (f *Factory) Builds(limit int) []*granaryv1.GenerationBuild {
+	return f.cfg.counts.builds.list(limit)
+}
 
-// move replaces what one of them has.
-func (q *queue) move(was, is kb.Queue) {
-	if was == is {
+// queueTotals is the sum of the knowledge bases' processing queues.
+type queueTotals struct{ waiting, running, retrying atomic.Int64 }
+
+// replace swaps one knowledge base's contribution to the totals.
+func (q *queueTotals) replace(before, after kb.Queue) {
+	if before == after {
 		return
 	}
-	q.waiting.Add(is.Waiting - was.Waiting)
-	q.running.Add(is.Running - was.Running)
-	q.again.Add(is.Again - was.Again)
+	q.waiting.Add(after.Waiting - before.Waiting)
+	q.running.Add(after.Running - before.Running)
+	q.retrying.Add(after.Again - before.Again)
 }
 
-// countQueue keeps the node's counters in step with what this knowledge base has to do.
-func (g *kbGrain) countQueue() {
-	w, is := g.ensureWork(), g.kb.Queue()
-	g.cfg.counts.queue.move(w.queue, is)
-	w.queue = is
+// buildBoard lists the generations that a node's knowledge bases are building. Each publishes its own entry,
+// so that an operator's query neither waits in a mailbox nor keeps a grain in memory.
+type buildBoard struct {
+	mu      sync.Mutex
+	entries map[*rebuilder]*granaryv1.GenerationBuild // entries are replaced, never modified
+}
+
+// set replaces an entry; nil removes it.
+func (s *buildBoard) set(owner *rebuilder, b *granaryv1.GenerationBuild) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b == nil {
+		delete(s.entries, owner)
+		return
+	}
+	if s.entries == nil {
+		s.entries = make(map[*rebuilder]*granaryv1.GenerationBuild)
+	}
+	s.entries[owner] = b
+}
+
+func (s *buildBoard) list(limit int) []*granaryv1.GenerationBuild {
+	s.mu.Lock()
+	all := slices.Collect(maps.Values(s.entries))
+	s.mu.Unlock()
+	slices.SortFunc(all, func(a, b *granaryv1.GenerationBuild) int {
+		return cmp.Or(a.GetBeginTime().AsTime().Compare(b.GetBeginTime().AsTime()),
+			cmp.Compare(a.GetTenant(), b.GetTenant()), cmp.Compare(a.GetKnowledgeBase(), b.GetKnowledgeBase()))
+	})
+	return all[:min(limit, len(all))]
 }

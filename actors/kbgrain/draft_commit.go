@@ -11,160 +11,106 @@ import (
 
 	"granary.dev/granary/actors/drafts"
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// judgeDraft decides as a commit would, and commits nothing. What the limits refuse is
-// looked at again without them: people want to know what it is that does not fit.
-func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.Judgement, error) {
-	if err := g.kb.Exists(); err != nil {
-		return nil, err
-	}
-	j := &drafts.Judgement{Effects: make([]granaryv1.DraftEffect, len(sources)), Live: make([]string, len(sources)), Limits: g.work.settings.limits}
-	list, err := g.additions(sources, kb.ChunkingConfig{})
-	if err != nil {
-		return nil, err
-	}
-	for i := range list {
-		list[i].Granted = nil // the tenant is asked, not the grant
-	}
-	added, err := g.kb.AddAll(list)
-	if err != nil {
-		j.Refusal, _ = errors.AsType[*kb.Error](notAdded(sources, err))
-		for i := range list {
-			list[i].Limits = kb.Limits{DocumentsPerKB: kb.Unlimited, StorageBytes: 1 << 60}
+// commitDraft locks and reads a draft off the mailbox, and then decides its commit like any other write.
+func (g *kbGrain) commitDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	dc := &draftCommit{Call: c, id: drafts.ID(m.GetCommitDraft().GetName())}
+	g.ServeOnce(dc, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) {
+		if !g.requireExists(c) {
+			return
 		}
-		added, _ = g.kb.AddAll(list) // none if it is not the limits that refuse
-	}
-	for i, a := range added {
-		there := g.kb.Document(a.ID)
-		j.Effects[i] = granaryv1.DraftEffect_DRAFT_EFFECT_NEW
-		switch {
-		case a.There:
-			j.Effects[i] = granaryv1.DraftEffect_DRAFT_EFFECT_UNCHANGED
-			continue
-		case there != nil:
-			j.Effects[i], j.Grows = granaryv1.DraftEffect_DRAFT_EFFECT_CHANGED, j.Grows-there.Source.Size
-			if there.Live != nil {
-				j.Live[i] = there.Live.Attempt
-			}
-		}
-		j.Grows += sources[i].Source.Size
-	}
-	return j, nil
+		g.ensureWork().drafts.lockForCommit(c, dc, func(draft *kb.Draft) {
+			g.write(c, m, func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
+				return g.decideCommitDraft(m.GetCommitDraft(), draft.Sources)
+			})
+		})
+	})
 }
 
-// draftCommit is a call that commits a draft. From when the draft is read until the caller
-// is answered nobody else changes it; when the answer is that it is committed, it is gone.
+// draftCommit is a call that commits a draft. It holds the draft's lock from the read until the reply. A
+// successful reply deletes the draft.
 type draftCommit struct {
 	grain.Call
-	desk *drafts.Manager
-	id   string
+	manager *drafts.Manager
+	id      string
 
-	mu   sync.Mutex
-	give func() // the turn; nil: this call does not have it
-	done func() // tells the knowledge base that it is over
+	mu     sync.Mutex
+	unlock func() // nil unless this call holds the lock
+	done   func() // ends the grain's task
 }
 
-// Reply implements call, on any goroutine.
+// Reply implements [grain.Call]. It is safe on any goroutine.
 func (c *draftCommit) Reply(m proto.Message, err error) {
 	c.mu.Lock()
-	give, done := c.give, c.done
-	c.give, c.done = nil, nil
+	unlock, done := c.unlock, c.done
+	c.unlock, c.done = nil, nil
 	c.mu.Unlock()
-	if give == nil {
+	if unlock == nil {
 		c.Call.Reply(m, err)
 		return
 	}
 	reply, _ := m.(*nodev1.KnowledgeBaseReply)
 	go func() {
 		if err == nil && reply.GetDraftCommitted() != nil {
-			c.desk.RemoveCommitted(c.id)
+			c.manager.RemoveCommitted(c.id)
 		}
-		done() // before the next one has its turn
-		give()
+		done() // before the next call gets the lock
+		unlock()
 		c.Call.Reply(m, err)
 	}()
 }
 
-// commitDraft reads a draft beside the mailbox and then has its commit decided as any write.
-func (g *kbGrain) commitDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	dc := &draftCommit{Call: c, id: drafts.ID(m.GetCommitDraft().GetName())}
-	g.ServeOnce(dc, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) {
-		if err := g.kb.Exists(); err != nil {
-			g.answer(c, wire.ErrorReply(err))
+// lockForCommit locks and reads the draft of dc, and then calls next on the mailbox. c is the call to reply to,
+// and wraps dc.
+func (s *draftSessions) lockForCommit(c grain.Call, dc *draftCommit, next func(*kb.Draft)) {
+	d := s.open()
+	dc.manager = d
+	s.tasks.begin()
+	ended := s.cfg.Pipeline.Runs.Begin(s.scope(), "drafts")
+	go func() {
+		draft, unlock, err := d.LockForCommit(c.Context(), dc.id)
+		if err != nil {
+			ended()
+			s.tasks.finish(func() {})
+			c.Reply(d.ReplyFor(c, nil, err))
 			return
 		}
-		w, d := g.ensureWork(), g.openDesk()
-		dc.desk = d
-		w.background++
-		ended := g.cfg.Pipeline.Runs.Begin(g.scope(), "drafts")
-		go func() {
-			draft, give, err := d.LockForCommit(c.Context(), dc.id)
-			if err != nil {
-				ended()
-				g.Tell(&backgroundMsg{of: w, done: func() { w.background-- }})
-				c.Reply(d.ReplyFor(c, nil, err))
-				return
-			}
-			dc.mu.Lock()
-			dc.give, dc.done = give, func() {
-				ended()
-				g.Tell(&backgroundMsg{of: w, done: func() {
-					w.background--
-					w.committing = nil
-					g.clearDesk(d)
-				}})
-			}
-			dc.mu.Unlock()
-			// If the activation ends before it is decided, so does the desk, and the caller hears of it.
-			stop := context.AfterFunc(d.Context(), func() { c.Reply(nil, grain.MovedError()) })
-			g.Tell(&backgroundMsg{of: w, done: func() {
-				if stop() {
-					w.committing = draft
-					g.write(c, m)
-				}
-			}})
-		}()
-	})
-}
-
-// additions are the requests that a draft stands for, as of now.
-func (g *kbGrain) additions(sources []*kb.DraftSource, tried kb.ChunkingConfig) ([]kb.AddRequest, error) {
-	out := make([]kb.AddRequest, len(sources))
-	for i, s := range sources {
-		if out[i] = g.onTop(s.Request()); tried == (kb.ChunkingConfig{}) {
-			continue
+		dc.mu.Lock()
+		dc.unlock, dc.done = unlock, func() {
+			ended()
+			s.tasks.finish(func() { s.discardGarbage(d) })
 		}
-		c := drafts.OverrideChunking(s.Chunking, tried)
-		if err := g.checkConfig(g.kb.Config(), kb.Config{Chunking: c}); err != nil {
-			return nil, err
-		}
-		out[i].Chunking = &c
-	}
-	return out, nil
+		dc.mu.Unlock()
+		// If the activation ends first, the posted function never runs, but the manager's context ends.
+		stop := context.AfterFunc(d.Context(), func() { c.Reply(nil, grain.MovedError()) })
+		s.tasks.post(func() {
+			if stop() {
+				next(draft)
+			}
+		})
+	}()
 }
 
 // decideCommitDraft adds all documents of a draft, or none.
-func (g *kbGrain) decideCommitDraft(r *granaryv1.CommitDraftRequest) (decision, error) {
-	tried, err := g.chunkingOverride(r.GetChunking())
+func (g *kbGrain) decideCommitDraft(r *granaryv1.CommitDraftRequest, sources []*kb.DraftSource) (decision, error) {
+	override, err := g.work.settings.chunkingOverride(r.GetChunking())
 	if err != nil {
 		return decision{}, err
 	}
-	if tried == nil {
-		tried = &kb.ChunkingConfig{}
+	if override == nil {
+		override = &kb.ChunkingConfig{}
 	}
-	sources := g.work.committing.Sources
-	list, err := g.additions(sources, *tried)
+	list, err := g.draftAdditions(sources, *override)
 	if err != nil {
 		return decision{}, err
 	}
 	added, err := g.kb.AddAll(list)
 	if err != nil {
-		return decision{}, notAdded(sources, err)
+		return decision{}, withSourceName(sources, err)
 	}
 	d := decision{record: true}
 	for _, a := range added {
@@ -173,21 +119,77 @@ func (g *kbGrain) decideCommitDraft(r *granaryv1.CommitDraftRequest) (decision, 
 	d.reply = func() *nodev1.KnowledgeBaseReply {
 		out := &granaryv1.CommitDraftResponse{}
 		for _, a := range added {
-			out.Documents = append(out.Documents, &granaryv1.CommittedSource{Document: g.document(g.kb.Document(a.ID)), Duplicate: a.There, Updated: a.Updated})
+			out.Documents = append(out.Documents, &granaryv1.CommittedSource{Document: g.documentProto(g.kb.Document(a.ID)), Duplicate: a.There, Updated: a.Updated})
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftCommitted{DraftCommitted: out}}
 	}
 	return d, nil
 }
 
-// notAdded says which source of a draft keeps all of them out.
-func notAdded(sources []*kb.DraftSource, err error) error {
+// judgeDraft predicts the effect of committing the sources, and changes nothing. If a limit refuses them, it
+// decides again without limits, so that the user sees what does not fit.
+func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.Judgement, error) {
+	if err := g.kb.Exists(); err != nil {
+		return nil, err
+	}
+	j := &drafts.Judgement{Effects: make([]granaryv1.DraftEffect, len(sources)), Live: make([]string, len(sources)), Limits: g.work.settings.limits()}
+	list, err := g.draftAdditions(sources, kb.ChunkingConfig{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range list {
+		list[i].Granted = nil // check against the tenant's quota, not against the current grant
+	}
+	added, err := g.kb.AddAll(list)
+	if err != nil {
+		j.Refusal, _ = errors.AsType[*kb.Error](withSourceName(sources, err))
+		for i := range list {
+			list[i].Limits = kb.Limits{DocumentsPerKB: kb.Unlimited, StorageBytes: 1 << 60}
+		}
+		added, _ = g.kb.AddAll(list) // empty if something other than a limit refuses
+	}
+	for i, a := range added {
+		existing := g.kb.Document(a.ID)
+		j.Effects[i] = granaryv1.DraftEffect_DRAFT_EFFECT_NEW
+		switch {
+		case a.There:
+			j.Effects[i] = granaryv1.DraftEffect_DRAFT_EFFECT_UNCHANGED
+			continue
+		case existing != nil:
+			j.Effects[i], j.Grows = granaryv1.DraftEffect_DRAFT_EFFECT_CHANGED, j.Grows-existing.Source.Size
+			if existing.Live != nil {
+				j.Live[i] = existing.Live.Attempt
+			}
+		}
+		j.Grows += sources[i].Source.Size
+	}
+	return j, nil
+}
+
+// draftAdditions returns the requests that would add a draft's sources now.
+func (g *kbGrain) draftAdditions(sources []*kb.DraftSource, override kb.ChunkingConfig) ([]kb.AddRequest, error) {
+	out := make([]kb.AddRequest, len(sources))
+	for i, s := range sources {
+		if out[i] = g.completeRequest(s.Request()); override == (kb.ChunkingConfig{}) {
+			continue
+		}
+		c := drafts.OverrideChunking(s.Chunking, override)
+		if err := g.work.settings.checkConfig(g.kb.Config(), kb.Config{Chunking: c}); err != nil {
+			return nil, err
+		}
+		out[i].Chunking = &c
+	}
+	return out, nil
+}
+
+// withSourceName adds to an error which source caused a draft to be refused.
+func withSourceName(sources []*kb.DraftSource, err error) error {
 	refused, ok := errors.AsType[*kb.NotAdded](err)
-	own, told := errors.AsType[*kb.Error](err)
-	if !ok || !told {
+	cause, hasCause := errors.AsType[*kb.Error](err)
+	if !ok || !hasCause {
 		return err
 	}
-	s, e := sources[refused.Index], *own
-	e.Message = fmt.Sprintf("nothing was added, because of source %d of %d (%s): %s", refused.Index+1, len(sources), cmp.Or(s.Name, s.Source.URL), own.Message)
+	s, e := sources[refused.Index], *cause
+	e.Message = fmt.Sprintf("nothing was added, because of source %d of %d (%s): %s", refused.Index+1, len(sources), cmp.Or(s.Name, s.Source.URL), cause.Message)
 	return &e
 }

@@ -11,184 +11,181 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Drafts are no part of a knowledge base's state: they lie on the shelf, and what is done
-// with them is done beside the mailbox, on the node that has the knowledge base. Only a
-// commit is a decision of the knowledge base.
+// Drafts are not part of the knowledge base's state. They are kept in the TTL store, and the node that owns the
+// knowledge base works on them off the mailbox. Only committing a draft is a write.
 
-// serveDraft carries out what concerns drafts, but for their commit.
-func (g *kbGrain) serveDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	if err := g.kb.Exists(); err != nil {
-		g.answer(c, wire.ErrorReply(err))
-		return
-	}
-	if g.deferUntilCreated(func() { g.serveDraft(c, m) }, c) {
-		return
-	}
-	g.withSettings(grain.OrReply(c, func() {
-		switch op := m.GetOperation().(type) {
-		case *nodev1.KnowledgeBaseCall_GetDraft:
-			g.atDesk(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
-				return d.Get(ctx, op.GetDraft)
-			}, nil)
-		case *nodev1.KnowledgeBaseCall_ListDrafts:
-			g.atDesk(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) { return d.List(ctx) }, nil)
-		case *nodev1.KnowledgeBaseCall_RemoveDraftSource:
-			g.atDesk(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
-				return d.Remove(ctx, op.RemoveDraftSource)
-			}, nil)
-		case *nodev1.KnowledgeBaseCall_DeleteDraft:
-			g.atDesk(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
-				return d.Discard(ctx, op.DeleteDraft)
-			}, nil)
-		default:
-			g.whenUnlocked(m, grain.OrReply(c, func() {
-				if err := g.admits(m); err != nil {
-					g.answer(c, wire.ErrorReply(err))
-					return
-				}
-				g.addToDraft(c, m)
-			}))
-		}
-	}))
+// draftsHost is what the draft sessions need of the grain.
+type draftsHost interface {
+	judgeDraft(sources []*kb.DraftSource) (*drafts.Judgement, error)
 }
 
-// addToDraft carries out what a tenant that is not active may not do. There are no drafts
-// while a node of the first release may have the knowledge base next.
-func (g *kbGrain) addToDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	if !g.cfg.Upgraded() {
-		g.answer(c, wire.ErrorReply(kb.UpgradeUnfinished()))
-		return
+// draftSessions runs the work on drafts. The grain is not idle during that work, and an erasure waits for it.
+type draftSessions struct {
+	part
+	host      draftsHost
+	settings  *tenantSettings
+	collector *collector
+
+	manager *drafts.Manager // nil until a draft is used
+}
+
+// draftTask is one call's work on drafts. It runs off the mailbox.
+type draftTask func(context.Context, *drafts.Manager) (*nodev1.KnowledgeBaseReply, error)
+
+// open returns the draft manager of this activation.
+func (s *draftSessions) open() *drafts.Manager {
+	if s.manager == nil || s.manager.Context().Err() != nil {
+		s.manager = drafts.NewManager(s.tasks.context(), s.cfg.Drafts, s.ID(), s.scope())
 	}
-	switch op := m.GetOperation().(type) {
-	case *nodev1.KnowledgeBaseCall_CreateDraft:
-		h := m.GetHeader()
-		g.atDesk(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
-			return d.Create(ctx, op.CreateDraft, h.GetPrincipal(), h.GetIdempotencyKey())
-		}, nil)
-	case *nodev1.KnowledgeBaseCall_AddDraftSource:
-		q, err := g.addRequest(op.AddDraftSource.GetSpec(), op.AddDraftSource.GetSource())
-		var s *kb.DraftSource
-		if err == nil {
-			s, err = kb.NewDraftSource(q)
-		}
-		if err != nil {
-			g.answer(c, wire.ErrorReply(err))
-			return
-		}
-		room := q.Limits.StorageBytes
-		g.atDesk(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
-			return d.Add(ctx, drafts.ID(op.AddDraftSource.GetParent()), s, room)
-		}, nil)
-	case *nodev1.KnowledgeBaseCall_PreviewDraft:
-		r, err := g.newReader(op.PreviewDraft.GetChunking())
-		if err != nil {
-			g.answer(c, wire.ErrorReply(err))
-			return
-		}
-		g.atDesk(c, func(ctx context.Context, _ *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
-			return r.Preview(ctx, op.PreviewDraft)
-		}, r.Finish)
-	case *nodev1.KnowledgeBaseCall_EstimateDraft:
-		r, err := g.newReader(op.EstimateDraft.GetChunking())
-		if err != nil {
-			g.answer(c, wire.ErrorReply(err))
-			return
-		}
-		g.atDesk(c, func(ctx context.Context, _ *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
-			return r.Estimate(ctx, op.EstimateDraft)
-		}, r.Finish)
+	return s.manager
+}
+
+// close cancels all work on drafts. Waiting callers learn that the knowledge base has moved or is gone.
+func (s *draftSessions) close() {
+	if s.manager != nil {
+		s.manager.Close()
 	}
 }
 
-// atDesk runs work on drafts beside the mailbox and answers with what it gives. The knowledge
-// base does not leave for being idle until rest (nil: nothing) is done too, and an erasure
-// waits for both.
-func (g *kbGrain) atDesk(c grain.Call, work func(context.Context, *drafts.Manager) (*nodev1.KnowledgeBaseReply, error), rest func()) {
-	w, d, revision := g.ensureWork(), g.openDesk(), g.Committed()
-	w.background++
-	ended := g.cfg.Pipeline.Runs.Begin(g.scope(), "drafts")
+// run runs a task and replies with its result. It then calls cleanup, unless that is nil.
+func (s *draftSessions) run(c grain.Call, task draftTask, cleanup func()) {
+	d, revision := s.open(), s.Committed()
+	s.tasks.begin()
+	ended := s.cfg.Pipeline.Runs.Begin(s.scope(), "drafts")
 	go func() {
-		defer g.Tell(&backgroundMsg{of: w, done: func() {
-			w.background--
-			g.clearDesk(d)
-		}})
+		defer s.tasks.finish(func() { s.discardGarbage(d) })
 		defer ended()
 		ctx, cancel := d.WithCaller(c.Context())
 		defer cancel()
-		r, err := d.Guard(func() (*nodev1.KnowledgeBaseReply, error) { return work(ctx, d) })
+		r, err := d.Guard(func() (*nodev1.KnowledgeBaseReply, error) { return task(ctx, d) })
 		if r, err = d.ReplyFor(c, r, err); r != nil {
 			r.Revision = revision
 		}
 		c.Reply(r, err)
-		if rest != nil {
-			rest()
+		if cleanup != nil {
+			cleanup()
 		}
 	}()
 }
 
-// openDesk gives the desk of this activation.
-func (g *kbGrain) openDesk() *drafts.Manager {
-	w := g.ensureWork()
-	if w.desk == nil || w.desk.Context().Err() != nil {
-		w.desk = drafts.NewManager(w.ctx, g.cfg.Drafts, g.ID(), g.scope())
-	}
-	return w.desk
-}
-
-// closeDesk ends all work on drafts: who waits for it hears that the knowledge base moves,
-// or finds it gone.
-func (g *kbGrain) closeDesk() {
-	if g.work != nil && g.work.desk != nil {
-		g.work.desk.Close()
+// discardGarbage deletes the blobs that drafts no longer need. It skips those that a document has claimed,
+// which happens if a draft outlives its commit.
+func (s *draftSessions) discardGarbage(d *drafts.Manager) {
+	if blobs := d.TakeGarbage(); len(blobs) > 0 {
+		s.collector.discard(s.collector.unreferenced(blobs)...)
 	}
 }
 
-// clearDesk removes blobs that drafts have no use for any more. A document may have claimed
-// one whose draft outlived its commit.
-func (g *kbGrain) clearDesk(d *drafts.Manager) {
-	gone := d.TakeGarbage()
-	if len(gone) == 0 || g.Err() != nil || !g.Active() {
+// read runs a task that parses a draft's sources, with the current settings and an optional chunking override.
+func (s *draftSessions) read(c grain.Call, chunking *granaryv1.ChunkingConfig, task func(context.Context, *drafts.Reader) (*nodev1.KnowledgeBaseReply, error)) {
+	override, err := s.settings.chunkingOverride(chunking)
+	if err != nil {
+		s.reply(c, wire.ErrorReply(err))
 		return
 	}
-	scope := g.scope()
-	garbage := kb.Garbage{Blobs: g.unneeded(gone)}
-	g.inBackground(func(ctx context.Context) error { return g.remove(ctx, scope, garbage) }, func(err error) {
-		if err != nil {
-			g.Log().Warn("blobs of a draft not deleted, they are collected later", "error", err)
-		}
+	o := drafts.ReaderOptions{Model: s.cfg.Models.Of(s.kb), PermitKey: s.permitKey(), MaxRuns: s.settings.maxRuns(),
+		MaxSlots: int(s.settings.limits().ConcurrentProcessing), Resolve: s.settings.resolver(), Judge: s.judge}
+	if override != nil {
+		o.Chunking = *override
+	}
+	reader := s.open().NewReader(o)
+	s.run(c, func(ctx context.Context, _ *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+		return task(ctx, reader)
+	}, reader.Finish)
+}
+
+// judge runs judgeDraft on the mailbox and waits for the result. It runs off the mailbox.
+func (s *draftSessions) judge(ctx context.Context, sources []*kb.DraftSource) (*drafts.Judgement, error) {
+	var j *drafts.Judgement
+	done := make(chan error, 1)
+	s.tasks.post(func() {
+		var err error
+		j, err = s.host.judgeDraft(sources)
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return j, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// draftAccess guards the operations that read or shrink drafts.
+func draftAccess(next handler) handler { return onceCreated(withSettings(next)) }
+
+// draftWork guards the operations that store or parse something. They need an active tenant. They also need a
+// finished upgrade, because the first release does not know drafts and could become the next owner.
+func draftWork(next handler) handler {
+	return draftAccess(func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+		settings := &g.work.settings
+		settings.recheckState(m, grain.OrReply(c, func() {
+			switch err := settings.checkState(m); {
+			case err != nil:
+				g.reply(c, wire.ErrorReply(err))
+			case !g.cfg.Upgraded():
+				g.reply(c, wire.ErrorReply(kb.UpgradeUnfinished()))
+			default:
+				next(g, c, m)
+			}
+		}))
 	})
 }
 
-// newReader returns a reader of drafts that has the current settings, and chunking settings to try.
-func (g *kbGrain) newReader(c *granaryv1.ChunkingConfig) (*drafts.Reader, error) {
-	tried, err := g.chunkingOverride(c)
-	if err != nil {
-		return nil, err
-	}
-	o := drafts.ReaderOptions{Model: g.cfg.Models.Of(g.kb), PermitKey: g.placeKey(), MaxRuns: g.mostRuns(),
-		MaxSlots: int(g.work.settings.limits.ConcurrentProcessing), Resolve: g.settled(), Judge: g.newDraftJudge()}
-	if tried != nil {
-		o.Chunking = *tried
-	}
-	return g.openDesk().NewReader(o), nil
+func (g *kbGrain) getDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+		return d.Get(ctx, m.GetGetDraft())
+	}, nil)
 }
 
-// newDraftJudge returns a function that runs judgeDraft on the mailbox, from any goroutine.
-func (g *kbGrain) newDraftJudge() func(context.Context, []*kb.DraftSource) (*drafts.Judgement, error) {
-	w := g.ensureWork()
-	return func(ctx context.Context, sources []*kb.DraftSource) (*drafts.Judgement, error) {
-		var j *drafts.Judgement
-		done := make(chan error, 1)
-		g.Tell(&backgroundMsg{of: w, done: func() {
-			var err error
-			j, err = g.judgeDraft(sources)
-			done <- err
-		}})
-		select {
-		case err := <-done:
-			return j, err
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+func (g *kbGrain) listDrafts(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
+	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+		return d.List(ctx)
+	}, nil)
+}
+
+func (g *kbGrain) removeDraftSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+		return d.Remove(ctx, m.GetRemoveDraftSource())
+	}, nil)
+}
+
+func (g *kbGrain) deleteDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+		return d.Discard(ctx, m.GetDeleteDraft())
+	}, nil)
+}
+
+func (g *kbGrain) createDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+		return d.Create(ctx, m.GetCreateDraft(), m.GetHeader().GetPrincipal(), m.GetHeader().GetIdempotencyKey())
+	}, nil)
+}
+
+func (g *kbGrain) addDraftSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	r := m.GetAddDraftSource()
+	q, err := g.addRequest(r.GetSpec(), r.GetSource())
+	var source *kb.DraftSource
+	if err == nil {
+		source, err = kb.NewDraftSource(q)
 	}
+	if err != nil {
+		g.reply(c, wire.ErrorReply(err))
+		return
+	}
+	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+		return d.Add(ctx, drafts.ID(r.GetParent()), source, q.Limits.StorageBytes)
+	}, nil)
+}
+
+func (g *kbGrain) previewDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	g.work.drafts.read(c, m.GetPreviewDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
+		return r.Preview(ctx, m.GetPreviewDraft())
+	})
+}
+
+func (g *kbGrain) estimateDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	g.work.drafts.read(c, m.GetEstimateDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
+		return r.Estimate(ctx, m.GetEstimateDraft())
+	})
 }

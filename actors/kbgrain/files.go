@@ -3,11 +3,7 @@ package kbgrain
 import (
 	"cmp"
 	"context"
-	"errors"
-	"maps"
-	"strings"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/grain"
@@ -17,13 +13,12 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A document may be made of a file of the tenant, which keeps the bytes. The file takes the
-// document with it when it is deleted. So that none is left behind, this activation first has
-// the store note that it uses the file, and then decides. Either the file was gone by then, or
-// its deletion finds the knowledge base among the users, and asks it to drop the document:
-// before the decision, which is then refused, or after it.
+// A document can be created from a tenant file, whose bytes stay with the tenant. Deleting the file deletes the
+// document. To make that reliable, the grain registers as a user of the file in the store before it decides.
+// Either the file is gone by then, or its deletion finds the knowledge base and asks it to drop the document.
+// If that request arrives before the decision, the decision is refused.
 
-// additionsOf are the documents that a call adds.
+// additionsOf returns the documents that a call adds.
 func additionsOf(m *nodev1.KnowledgeBaseCall) []*nodev1.AddDocument {
 	if a := m.GetAddDocument(); a != nil {
 		return []*nodev1.AddDocument{a}
@@ -31,8 +26,8 @@ func additionsOf(m *nodev1.KnowledgeBaseCall) []*nodev1.AddDocument {
 	return m.GetAddDocuments().GetDocuments()
 }
 
-// filesToUse are the files that a call needs and that nothing is known of yet.
-func filesToUse(m *nodev1.KnowledgeBaseCall) (ids []string) {
+// unresolvedFiles returns the ids of the files that a call refers to and that were not looked up yet.
+func unresolvedFiles(m *nodev1.KnowledgeBaseCall) (ids []string) {
 	for _, a := range additionsOf(m) {
 		if s := a.GetSource(); s.GetFile() != "" && s.GetBlob() == "" {
 			ids = append(ids, s.GetFile())
@@ -41,20 +36,13 @@ func filesToUse(m *nodev1.KnowledgeBaseCall) (ids []string) {
 	return ids
 }
 
-// useFiles goes on with a call when it is known what files it needs.
-func (g *kbGrain) useFiles(c grain.Call, m *nodev1.KnowledgeBaseCall, ids []string) {
-	if err := g.kb.Exists(); err != nil {
-		g.answer(c, wire.ErrorReply(err))
+// resolveFiles registers as a user of the files, and calls next with a copy of the call that describes them.
+func (g *kbGrain) resolveFiles(c grain.Call, m *nodev1.KnowledgeBaseCall, ids []string, next func(*nodev1.KnowledgeBaseCall)) {
+	if !g.requireExists(c) {
 		return
 	}
-	w := g.ensureWork()
-	p := &placing{func(err error) { c.Reply(nil, err) }}
-	if w.placing == nil {
-		w.placing = make(map[*placing]struct{})
-	}
-	w.placing[p] = struct{}{}
 	files := make(map[string]kb.File, len(ids))
-	g.inBackground(func(ctx context.Context) error {
+	g.ensureWork().lookups.run(c, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, grain.CommitTimeout)
 		defer cancel()
 		rows, err := g.cfg.Files.UseFiles(ctx, g.ID(), ids)
@@ -63,42 +51,38 @@ func (g *kbGrain) useFiles(c grain.Call, m *nodev1.KnowledgeBaseCall, ids []stri
 		}
 		return err
 	}, func(err error) {
-		if _, waits := w.placing[p]; !waits {
-			return
-		}
-		delete(w.placing, p)
 		if err != nil {
-			g.Log().Warn("files not read", "error", err)
+			g.Log().Warn("failed to read the tenant's files", "error", err)
 			c.Reply(nil, grain.ReadError())
 			return
 		}
-		full, err := g.withFiles(m, files)
+		resolved, err := g.withFiles(m, files)
 		if err != nil {
-			g.answer(c, wire.ErrorReply(err))
+			g.reply(c, wire.ErrorReply(err))
 			return
 		}
-		g.write(c, full)
+		next(resolved)
 	})
 }
 
-// withFiles completes a call by what is known of files. The caller must be one who may use them.
+// withFiles returns a copy of the call with its files filled in. The caller needs permission to view them.
 func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]kb.File) (*nodev1.KnowledgeBaseCall, error) {
-	m = proto.CloneOf(m) // others may send it again
+	m = proto.CloneOf(m) // the sender may retry with the original
 	h := m.GetHeader()
 	for _, a := range additionsOf(m) {
 		id := a.GetSource().GetFile()
 		if id == "" {
 			continue
 		}
-		f, there := files[id]
-		if !there || !f.There(g.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), kb.RoleViewer) {
+		f, ok := files[id]
+		if !ok || !f.There(g.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), kb.RoleViewer) {
 			return nil, kb.NoFile(id)
 		}
 		a.Source = &nodev1.SourceRef{File: id, Blob: f.Blob, SizeBytes: f.Size, Sha256: f.SHA256}
 		spec := a.GetSpec()
 		spec.DocumentId = id
 		if g.kb.Document(id) != nil {
-			continue // it is called as it is called by now
+			continue // an existing document keeps its name
 		}
 		spec.DisplayName, spec.MediaType = cmp.Or(spec.GetDisplayName(), f.Name), cmp.Or(spec.GetMediaType(), f.MediaType)
 		if spec.GetExpiration() == nil && !f.ExpireAt.IsZero() {
@@ -108,81 +92,22 @@ func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]kb.Fil
 	return m, nil
 }
 
-// stillThere refuses a document of a file that was deleted since it was looked up.
-func (g *kbGrain) stillThere(src *nodev1.SourceRef) error {
-	if id := src.GetFile(); id != "" && g.ensureWork().droppedFiles[id] {
+// checkFileExists refuses a source whose file was deleted after it was looked up.
+func (g *kbGrain) checkFileExists(src *nodev1.SourceRef) error {
+	if id := src.GetFile(); id != "" && g.ensureWork().deletedFiles[id] {
 		return kb.NoFile(id)
 	}
 	return nil
 }
 
-// decideDropFile deletes the document of a file that is being deleted. Nobody can add it again:
-// who looked the file up before is refused by stillThere, for as long as this activation works.
-func (g *kbGrain) decideDropFile(r *nodev1.DropFile) decision {
+// decideDropFile deletes the document of a deleted file. It remembers the file for checkFileExists, so that a
+// call which looked the file up earlier cannot add the document again.
+func (g *kbGrain) decideDropFile(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetDropFile()
 	w := g.ensureWork()
-	if w.droppedFiles == nil {
-		w.droppedFiles = make(map[string]bool)
+	if w.deletedFiles == nil {
+		w.deletedFiles = make(map[string]bool)
 	}
-	w.droppedFiles[r.GetFile()] = true
-	return decision{events: g.kb.DropFile(r.GetFile(), r.GetPrincipal(), r.GetExpired()), reply: wire.DoneReply}
-}
-
-// decideAddAll adds all documents of a batch, or none.
-func (g *kbGrain) decideAddAll(r *nodev1.AddDocuments) (decision, error) {
-	batch := cmp.Or(r.GetBatch(), strings.ReplaceAll(uuid.Must(uuid.NewV7()).String(), "-", ""))
-	list := make([]kb.AddRequest, len(r.GetDocuments()))
-	for i, a := range r.GetDocuments() {
-		err := g.stillThere(a.GetSource())
-		if err == nil {
-			list[i], err = g.addRequest(a.GetSpec(), a.GetSource())
-		}
-		if err != nil {
-			return decision{}, ofFile(a, err)
-		}
-		list[i].Batch = batch
-	}
-	added, err := g.kb.AddAll(list)
-	if refused, ok := errors.AsType[*kb.NotAdded](err); ok {
-		return decision{}, ofFile(r.GetDocuments()[refused.Index], refused.Err)
-	}
-	if err != nil {
-		return decision{}, err
-	}
-	d := decision{reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Added{
-			Added: &granaryv1.BatchCreateDocumentsResponse{Batch: batch, StateCounts: g.batchCounts(batch)}}}
-	}}
-	for _, a := range added {
-		d.events = append(d.events, a.Events...)
-	}
-	return d, nil
-}
-
-// ofFile says which file of a batch keeps all of them out.
-func ofFile(a *nodev1.AddDocument, err error) error {
-	own, ok := errors.AsType[*kb.Error](err)
-	if !ok {
-		return err
-	}
-	e := *own
-	e.Metadata = maps.Clone(own.Metadata)
-	return e.With("file", "files/"+a.GetSource().GetFile())
-}
-
-func (g *kbGrain) decideBatchCancel(r *granaryv1.BatchCancelDocumentsRequest) (decision, error) {
-	events, err := g.kb.CancelBatch(r.GetBatch())
-	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Cancelled{
-			Cancelled: &granaryv1.BatchCancelDocumentsResponse{StateCounts: g.batchCounts(r.GetBatch())}}}
-	}}, err
-}
-
-// batchCounts are the documents of a batch by state.
-func (g *kbGrain) batchCounts(id string) map[string]int64 {
-	counts, _ := g.kb.Batch(id)
-	out := make(map[string]int64, len(counts))
-	for s, n := range counts {
-		out[s.String()] = int64(n)
-	}
-	return out
+	w.deletedFiles[r.GetFile()] = true
+	return decision{events: g.kb.DropFile(r.GetFile(), r.GetPrincipal(), r.GetExpired()), reply: wire.DoneReply}, nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/domain/kb"
@@ -14,52 +13,50 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Vectors of two models cannot be compared. So when a knowledge base is to have another
-// model, or its documents are to be cut in another way, a generation is built beside the one
-// that serves, and searches see all of it at once when it is whole.
+// Vectors of different models cannot be compared. So a change of the model or of the chunking builds a new
+// generation alongside the serving one, and searches switch to it atomically when it is complete.
 
-// keepFormer is how long there is a way back after a promotion.
-const keepFormer = 24 * time.Hour
+const (
+	// rollbackWindow is how long the previous generation is kept after a promotion.
+	rollbackWindow = 24 * time.Hour
+	// upgradePoll is the interval between checks whether the cluster upgrade is finished. No generation is built before.
+	upgradePoll = 5 * time.Minute
+)
 
-// modelOf returns the model that a generation is built with.
-func (g *kbGrain) modelOf(gen kb.Generation) *models.Model {
-	if gen.ID == g.kb.Serving().ID {
-		return g.cfg.Models.Of(g.kb)
-	}
-	return g.cfg.Models.Named(gen.Model)
-}
+// recordedModel returns the model that the journal names. This node may no longer offer it.
+func (b *base) recordedModel() string { return cmp.Or(b.kb.Model(), b.servingModel()) }
 
-// servingModel is the model that questions are embedded by.
-func (g *kbGrain) servingModel() string { return g.cfg.Models.Of(g.kb).Name() }
-
-// wantedModel is the model that the knowledge base is to have by these settings of its own:
-// the one that they name, and else the server's. The tenant's default is for new ones, and
-// holds for those that have it.
-func (g *kbGrain) wantedModel(own kb.Config) string {
-	if m := own.Embedding.Model; m != nil && g.cfg.Models.Offers(*m) {
+// chooseModel returns the model that the knowledge base should have with its own configuration: the one named
+// there, or else the server's default. The tenant's default counts only if the knowledge base has it already.
+func (b *base) chooseModel(own kb.Config, tenantDefault *string) string {
+	if m := own.Embedding.Model; m != nil && b.cfg.Models.Offers(*m) {
 		return *m
 	}
-	if w := g.work; w != nil && w.settings != nil {
-		if m := w.settings.config.Embedding.Model; m != nil && *m == g.recordedModel() && g.cfg.Models.Offers(*m) {
-			return *m
-		}
+	if m := tenantDefault; m != nil && *m == b.recordedModel() && b.cfg.Models.Offers(*m) {
+		return *m
 	}
-	return g.cfg.Models.Default.Name()
+	return b.cfg.Models.Default.Name()
 }
 
-// buildsWait reports whether anything is to be done for generations.
-func (g *kbGrain) buildsWait() bool {
-	b, next := g.builds(), g.kb.Building()
-	return b.serving.len() > 0 || next != nil && !next.Paused || g.wantedModel(g.kb.Config()) != g.recordedModel()
+func (r *rebuilder) targetModel(own kb.Config) string {
+	return r.chooseModel(own, r.settings.defaultModel())
 }
 
-// recordedModel is the model that the journal names, which this node may not have any more.
-func (g *kbGrain) recordedModel() string { return cmp.Or(g.kb.Model(), g.servingModel()) }
+// modelOf returns the model that a generation is built with.
+func (r *rebuilder) modelOf(gen kb.Generation) *models.Model {
+	if gen.ID == r.kb.Serving().ID {
+		return r.cfg.Models.Of(r.kb)
+	}
+	return r.cfg.Models.Named(gen.Model)
+}
 
-// lags reports whether there may be something to do for generations that this activation
-// does not know of yet.
-func (g *kbGrain) lags() bool {
-	if g.kb.Building() != nil || len(g.kb.UnusedModels()) > 0 || g.wantedModel(g.kb.Config()) != g.recordedModel() {
+// mayNeedBuilds reports whether a new activation may have work to do for generations. It does not create a kbWork.
+func (g *kbGrain) mayNeedBuilds() bool {
+	var tenantDefault *string
+	if g.work != nil {
+		tenantDefault = g.work.settings.defaultModel()
+	}
+	if g.kb.Building() != nil || len(g.kb.UnusedModels()) > 0 || g.chooseModel(g.kb.Config(), tenantDefault) != g.recordedModel() {
 		return true
 	}
 	model, vectors := g.servingModel(), g.kb.Serving().Vectors
@@ -71,58 +68,61 @@ func (g *kbGrain) lags() bool {
 	return false
 }
 
-// upgradeLook is how often a knowledge base looks whether the upgrade of the nodes is finished.
-// Until then it has no other generation.
-const upgradeLook = 5 * time.Minute
+// endRollbackWindow ends the previous generation once its time is up.
+func (g *kbGrain) endRollbackWindow() {
+	if g.CanDecide() {
+		g.record(g.kb.EndFormer(g.cfg.Now()), nil)
+	}
+}
 
-// followModel begins a generation by itself when the knowledge base is to have another model.
-func (g *kbGrain) followModel() {
-	has, want, next := g.recordedModel(), g.wantedModel(g.kb.Config()), g.kb.Building()
-	if next != nil && g.cfg.Models.Offers(next.Model) || next == nil && (want == has || want == g.kb.Declined()) || g.work.collecting == want {
+// migrateModel begins a generation automatically if the knowledge base should have another model.
+func (r *rebuilder) migrateModel() {
+	current, want, next := r.recordedModel(), r.targetModel(r.kb.Config()), r.kb.Building()
+	if next != nil && r.cfg.Models.Offers(next.Model) || next == nil && (want == current || want == r.kb.Declined()) || r.collecting == want {
 		return
 	}
-	if !g.cfg.Upgraded() {
-		g.wakeAt(g.cfg.Now().Add(upgradeLook))
+	if !r.cfg.Upgraded() {
+		r.tasks.wakeAt(r.cfg.Now().Add(upgradePoll))
 		return
 	}
 	var events []kb.Event
 	var err error
 	switch {
-	case next != nil && want == has: // the server has lost the model that it was built by
-		events, err = g.kb.CancelBuild(false)
-	case g.cfg.Models.Offers(has):
-		events, err = g.kb.Rebuild(kb.Generation{Model: want, Vectors: g.kb.Serving().Vectors}, has)
+	case next != nil && want == current: // the server no longer offers the model that was being built
+		events, err = r.kb.CancelBuild(false)
+	case r.cfg.Models.Offers(current):
+		events, err = r.kb.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Serving().Vectors}, current)
 	default:
-		// Nobody can embed questions by the former model: documents are found by words until
-		// they have vectors of the new one, each as soon as it does.
-		events, err = g.kb.Replace(kb.Generation{Model: want, Vectors: g.kb.Serving().Vectors}, has, g.cfg.Now().Add(keepFormer))
+		// Queries cannot be embedded with the old model any more. So switch now: each document is found by
+		// keyword search until it has vectors of the new model.
+		events, err = r.kb.Replace(kb.Generation{Model: want, Vectors: r.kb.Serving().Vectors}, current, r.cfg.Now().Add(rollbackWindow))
 	}
 	if err != nil {
 		return
 	}
-	g.Log().Info("the embedding model is another one: documents are embedded anew", "documents", g.kb.Len())
-	g.record(events, nil)
+	r.Log().Info("the embedding model has changed; reindexing the documents", "documents", r.kb.Len())
+	r.host.record(events, nil)
 }
 
-// promoteDue has searches see what is built when it is whole, unless somebody wants to say so.
-func (g *kbGrain) promoteDue() {
-	next := g.kb.Building()
-	if next == nil || next.Hold || next.Paused || !g.whole() || g.work.beside != nil && g.work.beside.loading {
+// promoteIfComplete promotes the next generation once it has all documents, unless it is held or paused.
+func (r *rebuilder) promoteIfComplete() {
+	next := r.kb.Building()
+	if next == nil || next.Hold || next.Paused || !r.isComplete() || r.index.Preparing() {
 		return
 	}
-	g.prepare(*next, func(err error) {
-		if b := g.kb.Building(); err != nil || !g.CanDecide() || b == nil || b.ID != next.ID || b.Hold || b.Paused {
+	r.index.Prepare(*next, func(err error) {
+		if b := r.kb.Building(); err != nil || !r.CanDecide() || b == nil || b.ID != next.ID || b.Hold || b.Paused {
 			return
 		}
-		if events, err := g.kb.Promote(g.cfg.Now().Add(keepFormer), false); err == nil {
-			g.record(events, nil)
+		if events, err := r.kb.Promote(r.cfg.Now().Add(rollbackWindow), false); err == nil {
+			r.host.record(events, nil)
 		}
 	})
 }
 
-// whole reports whether the generation that is being built has all documents.
-func (g *kbGrain) whole() bool {
-	b := g.builds()
+// isComplete reports whether the next generation has all documents.
+func (r *rebuilder) isComplete() bool {
+	b := r.ensurePlan()
 	if b.next.len() > 0 {
 		return false
 	}
@@ -134,159 +134,127 @@ func (g *kbGrain) whole() bool {
 	return true
 }
 
-// endFormer gives up the generation that served before when its time is over.
-func (g *kbGrain) endFormer() {
-	if g.CanDecide() {
-		g.record(g.kb.EndFormer(g.cfg.Now()), nil)
+// prepareSwitch calls done. If the call promotes or rolls back, it first prepares the index of the generation
+// that will serve, so that no search has to wait for it.
+func (r *rebuilder) prepareSwitch(m *nodev1.KnowledgeBaseCall, done func(error)) {
+	var gen *kb.Generation
+	switch {
+	case m.GetPromoteRebuild() != nil:
+		if built, all := r.kb.Built(); built == all {
+			gen = r.kb.Building()
+		}
+	case m.GetRollBack() != nil:
+		gen = r.kb.FormerGeneration()
 	}
-}
-
-// collectVectors removes the vectors of models that no generation has any more.
-func (g *kbGrain) collectVectors() {
-	w, unused := g.work, g.kb.UnusedModels()
-	if len(unused) == 0 || w.collecting != "" || !g.AllCommitted() {
+	if gen == nil || !r.cfg.Models.Offers(gen.Model) || r.kb.Phase() != kb.PhaseActive {
+		done(nil)
 		return
 	}
-	model, scope, fence := unused[0], g.scope(), g.Fence()
-	w.collecting = model
-	g.inBackground(func(ctx context.Context) error {
-		_, err := g.cfg.Chunks.DeleteVectors(ctx, fence, scope, model)
+	r.index.Prepare(*gen, done)
+}
+
+// collectUnusedVectors deletes the vectors of models that no generation uses any more.
+func (r *rebuilder) collectUnusedVectors() {
+	unused := r.kb.UnusedModels()
+	if len(unused) == 0 || r.collecting != "" || !r.AllCommitted() {
+		return
+	}
+	model, scope, fence := unused[0], r.scope(), r.Fence()
+	r.collecting = model
+	r.tasks.run(func(ctx context.Context) error {
+		_, err := r.cfg.Chunks.DeleteVectors(ctx, fence, scope, model)
 		return err
 	}, func(err error) {
-		g.work.collecting = ""
+		r.collecting = ""
 		if err != nil {
-			g.again("vectors of a former model not removed yet", err, g.collectVectors)
+			r.tasks.retryCleanup("failed to delete the vectors of an unused model; will retry", err, r.collectUnusedVectors)
 			return
 		}
-		g.record([]kb.Event{&kb.VectorsCollected{Model: model}}, nil)
+		r.host.record([]kb.Event{&kb.VectorsCollected{Model: model}}, nil)
 	})
 }
 
-// otherConfig checks the settings that a knowledge base is to have, and decides what becomes
-// of generations by them. A model that they named before is not checked again: the server may
-// not offer it any more.
-func (g *kbGrain) otherConfig(c kb.Config) ([]kb.Event, error) {
-	was, m := g.kb.Config(), c.Embedding.Model
+// decideConfigChange validates a new configuration and returns the generation events that follow from it. An
+// unchanged model is not validated again, because the server may no longer offer it.
+func (r *rebuilder) decideConfigChange(c kb.Config) ([]kb.Event, error) {
+	old, m := r.kb.Config(), c.Embedding.Model
 	check := c
-	if m != nil && was.Embedding.Model != nil && *was.Embedding.Model == *m {
+	if m != nil && old.Embedding.Model != nil && *old.Embedding.Model == *m {
 		check.Embedding.Model = nil
 	}
-	if err := g.checkConfig(check, kb.Config{}); err != nil {
+	if err := r.settings.checkConfig(check, kb.Config{}); err != nil {
 		return nil, err
 	}
-	want, next := g.wantedModel(c), g.kb.Building()
+	want, next := r.targetModel(c), r.kb.Building()
 	switch {
-	case want == g.wantedModel(was) && (m == nil || was.Embedding.Model != nil && *was.Embedding.Model == *m), next != nil && next.Model == want:
-		return nil, nil // nobody speaks of the model, or it is on its way
-	case want != g.recordedModel():
-		return g.kb.Rebuild(kb.Generation{Model: want, Vectors: g.kb.Serving().Vectors}, g.recordedModel())
+	case want == r.targetModel(old) && (m == nil || old.Embedding.Model != nil && *old.Embedding.Model == *m), next != nil && next.Model == want:
+		return nil, nil // the model is unchanged, or is being built already
+	case want != r.recordedModel():
+		return r.kb.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Serving().Vectors}, r.recordedModel())
 	case next != nil:
-		return g.kb.CancelBuild(true)
+		return r.kb.CancelBuild(true)
 	}
 	return nil, nil
 }
 
-// decideRebuild begins a generation by request.
-func (g *kbGrain) decideRebuild(r *granaryv1.RebuildKnowledgeBaseRequest) (decision, error) {
-	if err := g.kb.Exists(); err != nil {
-		return decision{}, err
+// decideRebuild returns the events that begin a generation on request.
+func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([]kb.Event, error) {
+	if err := r.kb.Exists(); err != nil {
+		return nil, err
 	}
 	var events []kb.Event
-	own, want := g.kb.Config(), g.servingModel()
-	if m := r.GetModel(); m != "" {
+	own, want := r.kb.Config(), r.servingModel()
+	if m := req.GetModel(); m != "" {
 		want = m
 		if own.Embedding.Model == nil || *own.Embedding.Model != m {
 			own.Embedding.Model = &m
-			if err := g.checkConfig(own, kb.Config{}); err != nil {
-				return decision{}, err
+			if err := r.settings.checkConfig(own, kb.Config{}); err != nil {
+				return nil, err
 			}
-			changed, err := g.kb.Update("", kb.Patch{Config: own}, []string{"config.embedding.model"})
+			changed, err := r.kb.Update("", kb.Patch{Config: own}, []string{"config.embedding.model"})
 			if err != nil {
-				return decision{}, err
+				return nil, err
 			}
 			events = changed
-		} else if !g.cfg.Models.Offers(m) {
-			return decision{}, g.checkConfig(own, kb.Config{})
+		} else if !r.cfg.Models.Offers(m) {
+			return nil, r.settings.checkConfig(own, kb.Config{})
 		}
 	}
-	place, err := g.placeOfVectors(r.GetVectors())
+	store, err := r.vectorStoreFor(req.GetVectors())
 	if err != nil {
-		return decision{}, err
+		return nil, err
 	}
-	next := kb.Generation{Model: want, Vectors: place, Hold: r.GetHold()}
-	if r.GetRechunk() || r.GetModel() == "" && r.GetVectors() == "" {
-		e := g.effective(kb.Config{})
+	next := kb.Generation{Model: want, Vectors: store, Hold: req.GetHold()}
+	if req.GetRechunk() || req.GetModel() == "" && req.GetVectors() == "" {
+		e := r.settings.effective(kb.Config{})
 		next.Chunking = &kb.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences}
 	}
 	var more []kb.Event
-	if next.Chunking != nil || want != g.recordedModel() || place != g.kb.Serving().Vectors {
-		more, err = g.kb.Rebuild(next, g.recordedModel())
-	} else if g.kb.Building() != nil { // it has what is asked for
-		more, err = g.kb.CancelBuild(true)
+	if next.Chunking != nil || want != r.recordedModel() || store != r.kb.Serving().Vectors {
+		more, err = r.kb.Rebuild(next, r.recordedModel())
+	} else if r.kb.Building() != nil { // the serving generation already matches the request
+		more, err = r.kb.CancelBuild(true)
 	}
-	return decision{events: append(events, more...), reply: g.kbReply}, err
+	return append(events, more...), err
 }
 
-// placeOfVectors is where a generation is to have its vectors by a request.
-func (g *kbGrain) placeOfVectors(asked string) (string, error) {
-	switch asked {
+// vectorStoreFor returns the [kb.Generation.Vectors] that a request asks for.
+func (r *rebuilder) vectorStoreFor(requested string) (string, error) {
+	switch requested {
 	case "":
-		return g.kb.Serving().Vectors, nil
+		return r.kb.Serving().Vectors, nil
 	case embeddedVectors:
 		return "", nil
 	}
-	if g.cfg.Vectors == nil {
+	if r.cfg.Vectors == nil {
 		return "", kb.Errorf(kb.CodeInvalidArgument, kb.ReasonConfigInvalid, "this server has no Qdrant: an operator must set qdrant.url")
 	}
-	return asked, nil
+	return requested, nil
 }
 
-// decideGeneration decides the other calls about generations.
-func (g *kbGrain) decideGeneration(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	var events []kb.Event
-	var err error
-	switch op := m.GetOperation().(type) {
-	case *nodev1.KnowledgeBaseCall_Rebuild:
-		return g.decideRebuild(op.Rebuild)
-	case *nodev1.KnowledgeBaseCall_ControlRebuild:
-		if a := op.ControlRebuild.GetAction(); a == granaryv1.RebuildAction_REBUILD_ACTION_CANCEL {
-			events, err = g.kb.CancelBuild(true)
-		} else {
-			events, err = g.kb.PauseBuild(a == granaryv1.RebuildAction_REBUILD_ACTION_PAUSE)
-		}
-	case *nodev1.KnowledgeBaseCall_PromoteRebuild:
-		events, err = g.kb.Promote(g.cfg.Now().Add(keepFormer), false)
-	case *nodev1.KnowledgeBaseCall_RollBack:
-		if f := g.kb.FormerGeneration(); f != nil && f.Model != "" && !g.cfg.Models.Offers(f.Model) {
-			return decision{}, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonGenerationState,
-				"the former generation has model %q, which the server does not offer any more", f.Model)
-		}
-		events, err = g.kb.RollBack()
-	}
-	return decision{events: events, reply: g.kbReply}, err
-}
-
-// whenPrepared makes the index first that a call would have searches see, so that none has to wait.
-func (g *kbGrain) whenPrepared(m *nodev1.KnowledgeBaseCall, then func(error)) {
-	var gen *kb.Generation
-	switch {
-	case m.GetPromoteRebuild() != nil:
-		if built, all := g.kb.Built(); built == all {
-			gen = g.kb.Building()
-		}
-	case m.GetRollBack() != nil:
-		gen = g.kb.FormerGeneration()
-	}
-	if gen == nil || !g.cfg.Models.Offers(gen.Model) || g.kb.Phase() != kb.PhaseActive {
-		then(nil)
-		return
-	}
-	g.prepare(*gen, then)
-}
-
-// KeywordOnly counts the documents that have vectors of another model than the one that serves.
-func (g *kbGrain) byWords() int {
-	b := g.builds()
+// keywordOnlyCount counts the documents whose vectors are not from the serving model.
+func (r *rebuilder) keywordOnlyCount() int {
+	b := r.ensurePlan()
 	n := b.serving.len()
 	for _, run := range b.runs {
 		if run.Serving {
@@ -296,60 +264,39 @@ func (g *kbGrain) byWords() int {
 	return n
 }
 
-// generationsChanged follows an event of generations.
-func (g *kbGrain) generationsChanged() {
-	for _, s := range []*beside{g.work.beside, g.work.former} {
-		if s == nil || s.generation.ID == g.kb.Serving().ID {
-			continue
-		}
-		next, former := g.kb.Building(), g.kb.FormerGeneration()
-		if next != nil && next.ID == s.generation.ID || former != nil && former.ID == s.generation.ID {
-			continue
-		}
-		if s == g.work.former {
-			g.retireFormer()
-		} else {
-			g.dropBeside(grain.MovedError())
-		}
-	}
-	g.replanBuilds()
-}
-
-// otherModel tells in an answer how many documents are found by their words only.
-func (g *kbGrain) otherModel() string {
-	n := g.byWords()
+// searchNotice returns the notice for a semantic or hybrid search while some documents lack usable vectors.
+func (r *rebuilder) searchNotice() string {
+	n := r.keywordOnlyCount()
 	if n == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%d documents were embedded by another model; they are found by their words until that is done anew", n)
 }
 
-// generationsProto are the generations as clients see them, the one that serves first.
-func (g *kbGrain) generationsProto() []*granaryv1.Generation {
-	built, all := g.kb.Built()
-	words := g.byWords()
-	serving := g.kb.Serving()
-	serving.Model = g.servingModel()
-	out := []*granaryv1.Generation{generationProto(g.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-words, all)}
-	if next := g.kb.Building(); next != nil {
-		p := generationProto(g.ID().ID, next, buildState(next, built == all), built, all)
-		if g.work != nil && g.work.builds != nil {
-			p.WaitReason = g.work.builds.waits
-		}
+// generationsProto returns the generations as clients see them, the serving one first.
+func (r *rebuilder) generationsProto() []*granaryv1.Generation {
+	built, all := r.kb.Built()
+	keywordOnly := r.keywordOnlyCount()
+	serving := r.kb.Serving()
+	serving.Model = r.servingModel()
+	out := []*granaryv1.Generation{generationProto(r.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-keywordOnly, all)}
+	if next := r.kb.Building(); next != nil {
+		p := generationProto(r.ID().ID, next, buildState(next, built == all), built, all)
+		p.WaitReason = r.plan.waitReason
 		out = append(out, p)
 	}
-	if former := g.kb.FormerGeneration(); former != nil {
-		out = append(out, generationProto(g.ID().ID, former, granaryv1.GenerationState_GENERATION_STATE_FORMER, 0, 0))
+	if previous := r.kb.FormerGeneration(); previous != nil {
+		out = append(out, generationProto(r.ID().ID, previous, granaryv1.GenerationState_GENERATION_STATE_FORMER, 0, 0))
 	}
 	return out
 }
 
-// buildState is the state of a generation that does not serve yet.
-func buildState(next *kb.Generation, whole bool) granaryv1.GenerationState {
+// buildState returns the state of a generation that does not serve yet.
+func buildState(next *kb.Generation, complete bool) granaryv1.GenerationState {
 	switch {
 	case next.Paused:
 		return granaryv1.GenerationState_GENERATION_STATE_PAUSED
-	case next.Hold && whole:
+	case next.Hold && complete:
 		return granaryv1.GenerationState_GENERATION_STATE_READY
 	}
 	return granaryv1.GenerationState_GENERATION_STATE_BUILDING
@@ -365,4 +312,33 @@ func generationProto(kbID string, gen *kb.Generation, state granaryv1.Generation
 		out.Kept = append(out.Kept, &granaryv1.KeptChunks{Document: wire.DocumentName(kbID, k.Document), Reason: k.Error.Reason, Message: k.Error.Message})
 	}
 	return out
+}
+
+func (g *kbGrain) decideRebuild(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	events, err := g.work.rebuilder.decideRebuild(m.GetRebuild())
+	return decision{events: events, reply: g.knowledgeBaseReply}, err
+}
+
+func (g *kbGrain) decideControlRebuild(m *nodev1.KnowledgeBaseCall) (d decision, err error) {
+	if action := m.GetControlRebuild().GetAction(); action == granaryv1.RebuildAction_REBUILD_ACTION_CANCEL {
+		d.events, err = g.kb.CancelBuild(true)
+	} else {
+		d.events, err = g.kb.PauseBuild(action == granaryv1.RebuildAction_REBUILD_ACTION_PAUSE)
+	}
+	d.reply = g.knowledgeBaseReply
+	return d, err
+}
+
+func (g *kbGrain) decidePromoteRebuild(*nodev1.KnowledgeBaseCall) (decision, error) {
+	events, err := g.kb.Promote(g.cfg.Now().Add(rollbackWindow), false)
+	return decision{events: events, reply: g.knowledgeBaseReply}, err
+}
+
+func (g *kbGrain) decideRollBack(*nodev1.KnowledgeBaseCall) (decision, error) {
+	if gen := g.kb.FormerGeneration(); gen != nil && gen.Model != "" && !g.cfg.Models.Offers(gen.Model) {
+		return decision{}, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonGenerationState,
+			"the previous generation uses model %q, which the server no longer offers", gen.Model)
+	}
+	events, err := g.kb.RollBack()
+	return decision{events: events, reply: g.knowledgeBaseReply}, err
 }

@@ -1,145 +1,160 @@
 package kbgrain
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"granary.dev/granary/actors/drafts"
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sitesync"
-	"granary.dev/granary/actors/supervise"
-	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/domain/quality/searchlog"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// kbGrain is the virtual actor of one knowledge base.
-type kbGrain struct {
+// base is what the grain shares with its parts. The parts never assign to its fields.
+type base struct {
 	grain.Core
-	cfg     *Config
-	kb      *kb.KB
-	storage kbStorage
-	swept   bool // this activation has looked for what earlier ones left
-	report  report
-	since   time.Time    // when this activation began
-	used    time.Time    // what is noted of the last use, if the knowledge base ends without
-	noting  bool         // that is being stored
-	former  *cache.Group // texts of versions that were just replaced
-	// work is what an idle grain does not have; see busy.
-	work *kbWork
+	cfg         *Config
+	kb          *kb.KB // the decided state, including uncommitted events
+	activatedAt time.Time
 }
 
-// kbWork is the part of a knowledge base that exists only while it is used.
-type kbWork struct {
-	settings        *settings // of the tenant, nil until asked for
-	askingSettings  bool
-	settingsWaiters []func(error)
-	placing         map[*placing]struct{}
+// kbGrain is the virtual actor of one knowledge base. A node holds many idle ones, so keep it small: new
+// state belongs in a part of kbWork.
+type kbGrain struct {
+	base
+	work *kbWork // nil while idle; see ensureWork
 
-	storageWaiters []*storageWaiter
-	askingStorage  bool // the tenant is being asked for storage,
-	storageAsked   int  // for so many of those who wait, the first
+	// State of parts that must survive a trim.
+	grant   storageGrant
+	backlog eventBacklog
+	texts   previousTexts
+	sweep   sweepState
 
-	captured   []grain.Effect    // of the decision being enqueued
-	toRun      runQueue          // documents owed a run
-	queue      kb.Queue          // as the node's counters have it
-	children   map[string]*child // by document id
-	sites      map[string]*sitesync.Run
-	wantsPlace bool        // a document waits for a place
-	wantsExtra bool        // for an extra one, too
-	retry      *time.Timer // wakes at the earliest retry
-	retryAt    time.Time   // when that is
-
-	supervisor *supervise.Backoff // of the children, nil until one crashed
-
-	progress        map[string]*progress // by document id
-	ticks           int64                // counts changes of progress
-	watchers        map[*watcher]struct{}
-	revisionWaiters []*minRevision // searches
-
-	searches     *searchlog.Recorder // nil until somebody searches
-	lastSearches bool                // a drain waits until they are saved
-
-	snapshots indexSnapshots
-
-	early         *earlyIndex // nil but while the grain is loaded
-	index         *kbIndex    // nil until somebody searches or ingests
-	background    int         // pieces of work beside the mailbox
-	uncollected   int         // pieces of garbage, also of decisions that are not committed
-	whenCollected []func()    // erasures that wait until there are none
-	toErase       []deletion  // documents, in turn
-	erasingDocs   bool        // some of them are being erased
-	exports       map[string]*export
-	imported      time.Time // when something of an import was last heard
-	dropped       int64     // chunks of the index that the deletion of the knowledge base dropped
-	expiring      int       // decisions that documents expire, not committed yet
-	sweeping      bool      // what earlier activations left is being listed; no run starts
-
-	collectingStrays bool        // the store of vectors is being looked through
-	listing          bool        // the tenant is being told
-	grace            *time.Timer // a drain waits for erasures until then; nil: it does not
-
-	builds     *builds // nil until somebody looks
-	beside     *beside // the index of a generation that is about to serve; nil: none is made
-	former     *beside // of the one that served before, or was rolled back; nil: it is read again
-	collecting string  // model whose vectors are being removed
-	buildShown bool    // operators see that a generation is built
-
-	sides []*sideIndex // of other revisions and generations that are searched, the oldest first
-
-	droppedFiles map[string]bool // files of the tenant that were deleted since this part is there
-	desk         *drafts.Manager // nil when nobody works at a draft
-	// committing is the draft whose commit is being decided.
-	committing *kb.Draft
-
-	owed map[*owed]struct{} // answers to committed writes that wait for more
-	ctx  context.Context    // of what runs beside the mailbox
-	end  context.CancelFunc
+	storingUse bool      // lastUse is being committed
+	lastUse    time.Time // as recorded; only for a knowledge base that expires when idle
 }
 
-// owed is the answer to a write that is committed.
-type owed struct{ send func() }
-
-// child is a running worker.
-type child struct {
-	pid   *actor.PID
-	run   ingest.RunID
-	place *sched.Permit
+// Receive implements actor.Actor.
+func (g *kbGrain) Receive(ctx actor.Context) {
+	if c, ok := ctx.Message().(grain.Call); ok && g.Loading() && !g.Draining() && isSearch(c) {
+		g.ensureWork().settings.fetch() // in parallel with the load
+	}
+	g.Core.Receive(ctx)
 }
 
-// progress is the passing state of a run: never journaled.
-type progress struct {
-	version  int64
-	state    kb.DocumentState
-	fraction float64
-	wait     ingest.Wait
-	tick     int64
-	sent     time.Time
+// ReceiveOwn implements [grain.Behavior]. It handles the messages of runs, timers and background work.
+func (g *kbGrain) ReceiveOwn(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case ingest.Report:
+		g.ensureWork().runner.receiveReport(m)
+	case *settingsMsg:
+		g.ensureWork().settings.receive(m)
+	case *grain.LongLoad:
+		if g.Loading() && !g.Draining() && g.HasWaiting(isSearch) {
+			g.ensureWork().index.ReadEarly()
+		}
+	case *kbindex.Message:
+		m.Deliver(ctx)
+	case *wakeMsg:
+		g.wake(ctx, m)
+	case *staleMsg:
+		m.fallback.continueStale()
+	case interface{ TrimRequested() }:
+		g.trim()
+	default:
+		if g.work != nil {
+			g.receiveForWork(ctx, g.work)
+		}
+	}
 }
 
-// settings is what a knowledge base knows of its tenant.
-type settings struct {
-	version  int64
-	revision int64 // of the tenant's journal
-	config   kb.Config
-	limits   kb.Limits
-	webhooks []kb.WebhookWish
-	state    kb.TenantState
-	at       time.Time
+// receiveForWork handles the messages that are obsolete once their kbWork is dropped.
+func (g *kbGrain) receiveForWork(ctx actor.Context, w *kbWork) {
+	switch m := ctx.Message().(type) {
+	case *taskMsg:
+		if m.owner == &w.tasks && g.Err() == nil {
+			m.run()
+			g.expire()
+			g.startDue(ctx)
+			g.leaveWhenDrained()
+		}
+	case *builtMsg:
+		// If the result is dropped, the next activation's sweep collects what the build wrote.
+		if m.owner == &w.rebuilder && g.CanDecide() {
+			w.rebuilder.finish(m)
+			g.startDue(ctx)
+			g.leaveWhenDrained()
+		}
+	case *storageMsg:
+		if m.owner == &w.quota && g.Err() == nil && w.quota.receive(m) {
+			g.leaveWhenDrained()
+		}
+	case *permitLostMsg:
+		w.runner.pauseWithoutPermit(ctx, m)
+	case *watchTimeoutMsg:
+		w.watchers.end(m.watcher)
+	case *revisionWaiter:
+		w.revisions.expire(m, g.Committed())
+	case *sitesync.Result:
+		w.sites.finish(m)
+	}
 }
 
-// kbState adapts kb.KB to the core.
+// HandleFailure implements actor.SupervisorStrategy for the runs, which are the grain's children.
+func (g *kbGrain) HandleFailure(system *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID,
+	rs *actor.RestartStatistics, reason, message any,
+) {
+	g.ensureWork().runner.supervisor().HandleFailure(system, supervisor, child, rs, reason, message)
+}
+
+// Backlogged lets [grain.Core] delay background commits for batching. Core finds the method by a type assertion.
+func (g *kbGrain) Backlogged() bool { return g.work != nil && g.work.runner.isBacklogged() }
+
+// Restore implements [grain.Behavior]. It runs on the loading goroutine.
+func (g *kbGrain) Restore(snapshot []byte) (grain.State, error) {
+	if len(snapshot) == 0 {
+		return kbState{KB: kb.New(g.ID().ID)}, nil
+	}
+	k, err := kb.Restore(g.ID().ID, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	return kbState{KB: k}, nil
+}
+
+// Adopt implements [grain.Behavior].
+func (g *kbGrain) Adopt(s grain.State, counters []journal.Counter) {
+	g.kb, g.activatedAt, g.lastUse = s.(kbState).KB, g.cfg.Now(), lastUseOf(counters)
+	g.grant, g.backlog, g.sweep = storageGrant{}, eventBacklog{}, sweepState{}
+}
+
+// Freeze implements [grain.Behavior]. A deleted knowledge base needs no snapshot except that of its erasure.
+func (g *kbGrain) Freeze() func() ([]byte, error) {
+	if g.kb.Phase() == kb.PhaseDeleted {
+		return nil
+	}
+	if g.cfg.Upgraded() {
+		return g.kb.FreezePacked()
+	}
+	return g.kb.Freeze()
+}
+
+// kbState adapts kb.KB to [grain.State].
 type kbState struct {
 	*kb.KB
-	capture *[]grain.Effect // nil while replaying
+	capture *[]grain.Effect // collects the effect of each event; nil during replay
 }
 
+// ApplyEvent implements [grain.State].
 func (s kbState) ApplyEvent(e journal.Event, ev kb.Event) error {
 	if s.capture == nil {
 		return s.Apply(e.Seq, e.Time, ev)
@@ -154,7 +169,7 @@ func (s kbState) ApplyEvent(e journal.Event, ev kb.Event) error {
 	return err
 }
 
-// applyToMany notes the event once for itself, and once for each document that it changed.
+// applyToMany captures one effect for the event itself, and one for each document that it changed.
 func (s kbState) applyToMany(e journal.Event, ev kb.Event) error {
 	before := slices.Collect(s.All)
 	err := s.Apply(e.Seq, e.Time, ev)
@@ -169,182 +184,68 @@ func (s kbState) applyToMany(e journal.Event, ev kb.Event) error {
 	return err
 }
 
-// ensureWork gives the working part, making it when there is none.
-func (g *kbGrain) ensureWork() *kbWork {
-	if g.work == nil {
-		g.work = &kbWork{}
-		g.work.ctx, g.work.end = context.WithCancel(context.Background())
+// NeedsCounters implements [grain.State]. The last use of a knowledge base that expires when idle is a counter.
+func (s kbState) NeedsCounters() bool { return s.Idle() > 0 }
+
+// scope identifies the bulk data of this incarnation.
+func (b *base) scope() journal.Scope { return journal.Scope{Tenant: b.ID().Tenant, UID: b.kb.UID()} }
+
+// servingModel returns the name of the model that embeds queries.
+func (b *base) servingModel() string { return b.cfg.Models.Of(b.kb).Name() }
+
+func (b *base) permitKey() sched.PermitKey { return b.cfg.Permits.Key(b.ID().Tenant, b.Fence().Node) }
+
+// isOpen reports whether the knowledge base exists and this activation may decide for it.
+func (b *base) isOpen() bool { return b.CanDecide() && b.kb.Phase() == kb.PhaseActive }
+
+// findDocument returns a document that exists and has not expired.
+func (b *base) findDocument(id string) (*kb.Document, error) {
+	d, err := b.kb.Find(id)
+	if err == nil && b.kb.Expired(d, b.cfg.Now()) {
+		return nil, kb.NoDocument(b.ID().ID, id)
 	}
-	return g.work
+	return d, err
 }
 
-// Receive implements actor.Actor.
-func (g *kbGrain) Receive(ctx actor.Context) {
-	if c, ok := ctx.Message().(grain.Call); ok {
-		g.prefetch(c)
-	}
-	g.Core.Receive(ctx)
+// askTenant calls the tenant's grain. It blocks, so it must run off the mailbox.
+func (b *base) askTenant(m *nodev1.TenantCall) (*nodev1.TenantReply, error) {
+	reply, refusal, err := b.cfg.AskTenant(context.Background(), b.ID().Tenant, m)
+	return reply, cmp.Or(err, refusal)
 }
 
-// ReceiveOwn takes the messages of searches, children and work beside the mailbox.
-func (g *kbGrain) ReceiveOwn(ctx actor.Context) {
-	switch m := ctx.Message().(type) {
-	case ingest.Report:
-		g.receiveReport(ctx, m)
-	case *settingsMsg:
-		g.receiveSettings(m)
-	case *placeLostMsg:
-		g.placeLost(ctx, m)
-	case *storageMsg:
-		g.receiveStorage(m)
-	case *grain.LongLoad:
-		g.readEarly()
-	case *indexLoadedMsg:
-		g.indexLoaded(ctx, m)
-	case *indexRenewedMsg:
-		g.indexRenewed(m)
-	case *giveWayMsg:
-		g.giveWay(m.idx)
-	case *besideMsg:
-		g.besideLoaded(ctx, m)
-	case *builtMsg:
-		g.built(ctx, m)
-	case *wakeMsg:
-		g.wake(ctx, m)
-	case *secondMsg:
-		g.receiveSecond(m)
-	case *backgroundMsg:
-		g.backgroundDone(ctx, m)
-	case *watchDone:
-		g.endWatch(m.w)
-	case *minRevision:
-		g.dropWaiting(m)
-	case *sitesync.Result:
-		g.siteEnded(m)
-	case *staleMsg:
-		g.answerStale(m.search)
-	case interface{ TrimRequested() }:
-		g.trim()
-	}
-}
-
-// Restore makes the state of a snapshot; it runs on the loading goroutine.
-func (g *kbGrain) Restore(snapshot []byte) (grain.State, error) {
-	if len(snapshot) == 0 {
-		return kbState{KB: kb.New(g.ID().ID)}, nil
-	}
-	k, err := kb.Restore(g.ID().ID, snapshot)
-	if err != nil {
-		return nil, err
-	}
-	return kbState{KB: k}, nil
-}
-
-func (g *kbGrain) Adopt(s grain.State, counters []journal.Counter) {
-	g.kb, g.storage, g.swept, g.report, g.since, g.used = s.(kbState).KB, kbStorage{}, false, report{}, g.cfg.Now(), usedOf(counters)
-}
-
-// HasPendingWork reports whether there is work that must not be forgotten.
-func (g *kbGrain) HasPendingWork() bool {
-	switch g.kb.Phase() {
-	case kb.PhaseActive:
-		return g.kb.Importing() || g.kb.Pending() > 0 || g.kb.SiteRunning() || g.kb.Count(kb.StateDeleting) > 0 || !g.kb.Listed() || g.hasGarbage() || g.owesBuilds() || g.report.owed()
-	case kb.PhaseDeleting, kb.PhaseDeleted:
-		return true
-	}
-	return false
-}
-
-// Resume takes up what an earlier activation left.
-func (g *kbGrain) Resume(ctx actor.Context) {
-	g.useEarly()
-	switch g.kb.Phase() {
-	case kb.PhaseDeleting, kb.PhaseDeleted:
-		g.eraseAll()
-		return
-	case kb.PhaseNone:
-		return
-	}
-	if !g.kb.Listed() {
-		g.register(func() {})
-	}
-	g.expire()
-	g.runSites()
-	g.endFormer()
-	if g.lags() {
-		g.ensureWork()
-		g.Tell(&wakeMsg{})
-	}
-	if g.kb.Pending() == 0 && g.kb.Count(kb.StateDeleting) == 0 {
-		return
-	}
-	g.countQueue()
-	var paused []kb.Event
-	for d := range g.kb.All {
-		if !d.State.Pending() {
-			continue
+// reply sends a result that is based on the decided state. It waits until everything decided so far is
+// committed, so that no caller sees a change that could still be lost.
+func (b *base) reply(c grain.Call, r *nodev1.KnowledgeBaseReply) {
+	r.Revision = b.Head()
+	b.AfterCommitted(func(err error) {
+		if err != nil {
+			c.Reply(nil, err)
+			return
 		}
-		g.enqueueRun(d.ID)
-		if d.Running && g.cfg.Pipeline.Runs.WasInterrupted(d.Attempt) {
-			// Its run ended because the store was out, not because it took the
-			// process down: that is no crash of the document's.
-			paused = append(paused, &kb.DocumentPaused{ID: d.ID, Version: d.Version})
-		}
-	}
-	g.record(paused, nil)
-	g.sweep()
-	g.startDue(ctx)
+		c.Reply(r, nil)
+	})
 }
 
-// AfterCommit does what committed decisions ask for.
-func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
-	g.ensureWork()
-	g.applyIndex(done)
-	g.checkpointIndex()
-	g.freed(done)
-	for _, wr := range done {
-		var left kb.Garbage // of events that change any number of documents
-		counted := 0
-		for _, e := range wr.Effects {
-			if e.DocumentID() != "" && kb.OfManyDocuments(e.Event) {
-				gone := kb.GarbageBetween(e.Before, e.After)
-				left.Attempts, left.Blobs = append(left.Attempts, gone.Attempts...), append(left.Blobs, gone.Blobs...)
-			} else {
-				g.followSides(e.Event)
-				g.effect(ctx, e)
-				g.followBuild(e)
+// readAsync replies with the result of a store read. The read runs off the mailbox, once everything decided
+// so far is committed.
+func (b *base) readAsync(c grain.Call, read func(context.Context, journal.Scope) (*nodev1.KnowledgeBaseReply, error)) {
+	scope := b.scope()
+	revision := b.Head()
+	b.AfterCommitted(grain.OrReply(c, func() {
+		go func() {
+			r, err := read(c.Context(), scope)
+			switch {
+			case c.Context().Err() != nil:
+				c.Reply(nil, c.Context().Err())
+			case errors.Is(err, grain.ErrChanged):
+				c.Reply(nil, grain.ChangedError())
+			case err != nil:
+				b.cfg.Logger.Warn("failed to read from the store", "grain", b.ID().String(), "error", err)
+				c.Reply(nil, grain.ReadError())
+			default:
+				r.Revision = revision
+				c.Reply(r, nil)
 			}
-			if leavesGarbage(e) {
-				counted++
-			}
-		}
-		g.work.uncollected -= counted // not before: the wake-up row must stand until what is left counts for itself
-		g.collect(left)
-		if wr.InitialLoad > 0 && g.cfg.Filled != nil {
-			g.cfg.Filled(wr.InitialLoad)
-		}
-		wr.Finish(nil, nil)
-	}
-	g.countQueue()
-	g.Flush()
-	g.notify()
-	g.reportEvents()
-	g.startDue(ctx)
-	g.Checkpoint(g.snapshotEvery())
-	g.leaveWhenDrained()
-}
-
-// snapshotEvery is how many events may need replaying at the next load. It
-// grows with the knowledge base, since the cost of a snapshot does.
-func (g *kbGrain) snapshotEvery() int64 { return 1000 + int64(g.kb.Len())/2 }
-
-// Freeze gives the state for a snapshot. What is deleted needs none but that of its erasure.
-func (g *kbGrain) Freeze() func() ([]byte, error) {
-	if g.kb.Phase() == kb.PhaseDeleted {
-		return nil
-	}
-	if g.cfg.Upgraded() {
-		return g.kb.FreezePacked()
-	}
-	return g.kb.Freeze()
+		}()
+	}))
 }

@@ -16,29 +16,26 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// listDocuments gives a page of documents in order of creation, or the other way round.
-func (g *kbGrain) listDocuments(r *granaryv1.ListDocumentsRequest) *nodev1.KnowledgeBaseReply {
-	if err := g.kb.Exists(); err != nil {
-		return wire.ErrorReply(err)
-	}
-	visit, err := g.listed(r)
+// listDocuments returns a page of documents, oldest or newest first.
+func (g *kbGrain) listDocuments(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	r := m.GetListDocuments()
+	visit, err := listIterator(g.kb, r)
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
-	out := g.pageOf(r, visit)
+	out := g.listPage(r, visit)
 	switch {
 	case r.GetCount() && (r.GetPageToken() != "" || r.GetAfter() != ""):
-		out.StateCounts = g.pageOf(r, g.kb.All).GetStateCounts() // those of earlier pages, too
+		out.StateCounts = g.listPage(r, g.kb.All).GetStateCounts() // includes earlier pages
 	case !r.GetCount() && r.GetBatch() != "":
-		out.StateCounts = g.batchCounts(r.GetBatch())
+		out.StateCounts = batchCounts(g.kb, r.GetBatch())
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Documents{Documents: out}}
 }
 
-// pageOf fills a page and counts in one pass: with many documents, the time goes into fetching
-// each from memory.
-func (g *kbGrain) pageOf(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document]) *granaryv1.ListDocumentsResponse {
-	listed, inState := g.filterOf(r), g.inStates(r.GetStates())
+// listPage fills a page and counts by state in a single pass. With many documents, memory access dominates the time.
+func (g *kbGrain) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document]) *granaryv1.ListDocumentsResponse {
+	listed, inState := g.listFilter(r), g.stateFilter(r.GetStates())
 	size, skip := wire.PageSize(r.GetPageSize(), 1000), r.GetSkip()
 	out := &granaryv1.ListDocumentsResponse{Revision: g.Head()}
 	var counts [kb.StateDeleting + 1]int64
@@ -47,13 +44,13 @@ func (g *kbGrain) pageOf(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.D
 		if !listed(d) {
 			continue
 		}
-		counts[g.shownState(d)]++
+		counts[g.visibleState(d)]++
 		switch {
 		case out.GetNextPageToken() != "" || !inState(d):
 		case skip > 0:
 			skip--
 		case len(out.Documents) < size:
-			out.Documents, last = append(out.Documents, g.document(d)), d.CreatedSeq
+			out.Documents, last = append(out.Documents, g.documentProto(d)), d.CreatedSeq
 		default:
 			if out.NextPageToken = wire.FormatPageToken("d", last); !r.GetCount() {
 				return out
@@ -71,42 +68,9 @@ func (g *kbGrain) pageOf(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.D
 	return out
 }
 
-// listed gives what visits the documents that may be in a list, in its order, from where it
-// goes on.
-func (g *kbGrain) listed(r *granaryv1.ListDocumentsRequest) (func(func(*kb.Document) bool), error) {
-	var from int64
-	switch {
-	case r.GetPageToken() != "":
-		var ok bool
-		if from, ok = wire.ParsePageToken(r.GetPageToken(), "d"); !ok {
-			return nil, wire.PageTokenError()
-		}
-	case r.GetAfter() != "":
-		if from = g.kb.CreatedSeq(wire.DocumentID(r.GetAfter())); from == 0 {
-			return nil, wire.UnknownCursorError(r.GetAfter())
-		}
-	}
-	first := int64(0)
-	if r.GetBatch() != "" {
-		var counts map[kb.DocumentState]int
-		if counts, first = g.kb.Batch(r.GetBatch()); len(counts) == 0 {
-			return func(func(*kb.Document) bool) {}, nil
-		}
-	}
-	if r.GetOrder() != granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST {
-		return func(yield func(*kb.Document) bool) { g.kb.After(max(from, first-1), yield) }, nil
-	}
-	if from == 0 {
-		from = math.MaxInt64
-	}
-	return func(yield func(*kb.Document) bool) {
-		g.kb.Before(from, func(d *kb.Document) bool { return d.CreatedSeq >= first && yield(d) })
-	}, nil
-}
-
-// filterOf tells which documents a list is about, whatever their state.
-func (g *kbGrain) filterOf(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
-	hashes, hasPart, now := setOf(r.GetSha256()), containing(r.GetNameContains()), g.cfg.Now()
+// listFilter returns a predicate for all filters of a request except the states.
+func (g *kbGrain) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
+	hashes, hasPart, now := setOf(r.GetSha256()), substringMatcher(r.GetNameContains()), g.cfg.Now()
 	return func(d *kb.Document) bool {
 		if d.State == kb.StateDeleting || g.kb.Expired(d, now) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
 			return false
@@ -119,26 +83,58 @@ func (g *kbGrain) filterOf(r *granaryv1.ListDocumentsRequest) func(*kb.Document)
 	}
 }
 
-// inStates tells which documents are in one of some states; without any, all are.
-func (g *kbGrain) inStates(states []granaryv1.DocumentState) func(*kb.Document) bool {
+// stateFilter returns a predicate for the given states. Without any, it matches every document.
+func (g *kbGrain) stateFilter(states []granaryv1.DocumentState) func(*kb.Document) bool {
 	return func(d *kb.Document) bool {
-		return len(states) == 0 || slices.Contains(states, granaryv1.DocumentState(g.shownState(d)))
+		return len(states) == 0 || slices.Contains(states, granaryv1.DocumentState(g.visibleState(d)))
 	}
 }
 
-// shownState is the state that clients see: a run knows of stages that are in no event. It
-// allocates nothing, since lists ask it of every document.
-func (g *kbGrain) shownState(d *kb.Document) kb.DocumentState {
-	if d.State.Processing() && g.work != nil {
-		if p := g.work.progress[d.ID]; p != nil && p.version == d.Version {
+// visibleState returns the state that clients see, including the stages that only a run knows. It must not
+// allocate, because lists call it for every document.
+func (g *kbGrain) visibleState(d *kb.Document) kb.DocumentState {
+	if g.work != nil {
+		if p := g.work.progress.find(d); p != nil {
 			return p.state
 		}
 	}
 	return d.State
 }
 
-// containing tells which names have a part in them, in upper or lower case. All share one buffer.
-func containing(part string) func(name string) bool {
+// listIterator iterates over the candidates for a list, in its order, starting after its page token or cursor.
+func listIterator(k *kb.KB, r *granaryv1.ListDocumentsRequest) (iter.Seq[*kb.Document], error) {
+	var from int64
+	switch {
+	case r.GetPageToken() != "":
+		var ok bool
+		if from, ok = wire.ParsePageToken(r.GetPageToken(), "d"); !ok {
+			return nil, wire.PageTokenError()
+		}
+	case r.GetAfter() != "":
+		if from = k.CreatedSeq(wire.DocumentID(r.GetAfter())); from == 0 {
+			return nil, wire.UnknownCursorError(r.GetAfter())
+		}
+	}
+	first := int64(0)
+	if r.GetBatch() != "" {
+		var counts map[kb.DocumentState]int
+		if counts, first = k.Batch(r.GetBatch()); len(counts) == 0 {
+			return func(func(*kb.Document) bool) {}, nil
+		}
+	}
+	if r.GetOrder() != granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST {
+		return func(yield func(*kb.Document) bool) { k.After(max(from, first-1), yield) }, nil
+	}
+	if from == 0 {
+		from = math.MaxInt64
+	}
+	return func(yield func(*kb.Document) bool) {
+		k.Before(from, func(d *kb.Document) bool { return d.CreatedSeq >= first && yield(d) })
+	}, nil
+}
+
+// substringMatcher returns a case-insensitive substring test. All calls share one buffer.
+func substringMatcher(part string) func(name string) bool {
 	wanted := []byte(strings.ToLower(part))
 	var buffer []byte
 	return func(name string) bool {

@@ -1,9 +1,12 @@
 package kbgrain
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
@@ -14,46 +17,94 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// suggestFrom is of how much feedback test questions are made: the newest.
-const suggestFrom = 1000
-
-// serveQuality carries out the calls of the quality service that add nothing to the journal.
-func (g *kbGrain) serveQuality(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	if err := g.kb.Exists(); err != nil {
-		g.answer(c, wire.ErrorReply(err))
-		return
+// decideGiveFeedback records a user's feedback on a search or an answer.
+func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r, h := m.GetGiveFeedback(), m.GetHeader()
+	in := r.GetFeedback()
+	f := kb.Feedback{ID: uuid.NewString(), Rating: int(in.GetRating()), Kind: kb.FeedbackKind(in.GetKind()), Comment: in.GetComment(), Query: in.GetQuery(),
+		Search: in.GetSearchId(), Document: wire.DocumentID(in.GetDocument())}
+	if owner, _, full := strings.Cut(in.GetDocument(), "/documents/"); full && owner != wire.KBName(g.ID().ID) {
+		return decision{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "the document belongs to another knowledge base")
 	}
-	if g.deferUntilCreated(func() { g.serveQuality(c, m) }, c) {
-		return
+	if in.Chunk != nil {
+		chunk := int(in.GetChunk())
+		f.Chunk = &chunk
 	}
-	switch op := m.GetOperation().(type) {
-	case *nodev1.KnowledgeBaseCall_GetAnalytics:
-		g.getAnalytics(c)
-	case *nodev1.KnowledgeBaseCall_ListUnanswered:
-		g.listUnanswered(c)
-	case *nodev1.KnowledgeBaseCall_DeleteUnanswered:
-		g.deleteUnanswered(c, op.DeleteUnanswered.GetQueries())
-	case *nodev1.KnowledgeBaseCall_ListTestQuestions:
-		reply := questionsReply(g.kb.TestQuestions(), g.documentThere)
-		list := reply.GetTestQuestions()
-		list.Revision, list.QuestionsHash = g.kb.ContentRevision(), quality.Hash(g.kb.TestQuestions())
-		g.answer(c, reply)
-	case *nodev1.KnowledgeBaseCall_SuggestTestQuestions:
-		g.suggestTestQuestions(c)
-	case *nodev1.KnowledgeBaseCall_ListTestRuns:
-		out := &granaryv1.ListTestRunsResponse{}
-		for _, run := range slices.Backward(g.kb.TestRuns()) {
-			out.Runs = append(out.Runs, testRunProto(run))
+	events, err := g.kb.GiveFeedback(f, r.GetArchived())
+	if err != nil {
+		return decision{}, err
+	}
+	given, at, by := events[0].(*kb.FeedbackGiven), g.cfg.Now(), h.GetPrincipal()
+	if r.GetArchived() {
+		given.ID, given.By, given.At = cmp.Or(in.GetId(), given.ID), in.GetPrincipal(), in.GetCreateTime().AsTime()
+		at, by = given.At, given.By
+	}
+	countUnanswered := func(send func()) {
+		if !r.GetArchived() && quality.Unanswered(given.Feedback) && g.kb.Exists() == nil {
+			g.ensureWork().searchLog.recorder().Reported(given.Query)
 		}
-		g.answer(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TestRuns{TestRuns: out}})
-	case *nodev1.KnowledgeBaseCall_GetTestRun:
-		g.getTestRun(c, int(op.GetTestRun.GetNumber()))
+		send()
 	}
+	return decision{events: events, after: countUnanswered, reply: func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Feedback{Feedback: feedbackProto(g.ID().ID, given, by, journal.Event{Time: at})}}
+	}}, nil
 }
 
-// documentThere gives a document; nil when it is deleted or about to be.
-func (g *kbGrain) documentThere(id string) *kb.Document {
-	d, err := g.find(id)
+// listFeedback reads a page of feedback from the journal, newest first.
+func (g *kbGrain) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	r := m.GetListFeedback()
+	before := g.Head() + 1
+	if t := r.GetPageToken(); t != "" {
+		var ok bool
+		if before, ok = wire.ParsePageToken(t, "f"); !ok {
+			c.Reply(wire.ErrorReply(wire.PageTokenError()), nil)
+			return
+		}
+	}
+	size := min(wire.PageSize(r.GetPageSize(), 200), 200)
+	var page []int64
+	next := ""
+	for _, mark := range slices.Backward(g.kb.Feedback()) {
+		if mark.Seq >= before || r.GetKind() != 0 && mark.Kind != kb.FeedbackKind(r.GetKind()) {
+			continue
+		}
+		if len(page) == size {
+			next = wire.FormatPageToken("f", page[size-1])
+			break
+		}
+		page = append(page, mark.Seq)
+	}
+	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		out := &granaryv1.ListFeedbackResponse{NextPageToken: next}
+		events, err := readEventsDescending(ctx, g.cfg.Store, g.ID(), page)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range events {
+			f, err := decodeAs[*kb.FeedbackGiven](e)
+			if err != nil {
+				return nil, err
+			}
+			by := e.Principal
+			if !f.At.IsZero() {
+				e.Time, by = f.At, f.By
+			}
+			out.Feedback = append(out.Feedback, feedbackProto(g.ID().ID, f, by, e))
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_FeedbackList{FeedbackList: out}}, nil
+	})
+}
+
+func (g *kbGrain) listTestQuestions(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	reply := questionsReply(g.kb.TestQuestions(), g.existingDocument)
+	list := reply.GetTestQuestions()
+	list.Revision, list.QuestionsHash = g.kb.ContentRevision(), quality.Hash(g.kb.TestQuestions())
+	return reply
+}
+
+// existingDocument returns a document, or nil if it is deleted or being deleted.
+func (g *kbGrain) existingDocument(id string) *kb.Document {
+	d, err := g.findDocument(id)
 	if err != nil || d.State == kb.StateDeleting {
 		return nil
 	}
@@ -76,18 +127,21 @@ func questionsReply(questions []kb.TestQuestion, document func(id string) *kb.Do
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TestQuestions{TestQuestions: out}}
 }
 
-// suggestTestQuestions reads the feedback on documents that are still there.
-func (g *kbGrain) suggestTestQuestions(c grain.Call) {
+// maxSuggestionFeedback is how many of the newest feedback entries test questions are suggested from.
+const maxSuggestionFeedback = 1000
+
+// suggestTestQuestions derives test questions from the feedback on documents that still exist.
+func (g *kbGrain) suggestTestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 	marks, set := g.kb.Feedback(), g.kb.TestQuestions()
 	var seqs []int64
 	documents := make(map[string]*kb.Document)
-	for _, m := range slices.Backward(marks[max(0, len(marks)-suggestFrom):]) {
-		if d := g.documentThere(m.Document); d != nil {
-			seqs, documents[d.ID] = append(seqs, m.Seq), d
+	for _, mark := range slices.Backward(marks[max(0, len(marks)-maxSuggestionFeedback):]) {
+		if d := g.existingDocument(mark.Document); d != nil {
+			seqs, documents[d.ID] = append(seqs, mark.Seq), d
 		}
 	}
-	g.readAside(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		events, err := g.eventsAt(ctx, seqs)
+	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		events, err := readEventsDescending(ctx, g.cfg.Store, g.ID(), seqs)
 		if err != nil {
 			return nil, err
 		}
@@ -103,17 +157,8 @@ func (g *kbGrain) suggestTestQuestions(c grain.Call) {
 	})
 }
 
-// decodeAs reads an event whose kind the state has told.
-func decodeAs[E kb.Event](e journal.Event) (E, error) {
-	decoded, err := kb.DecodeEvent(e.Type, e.Data)
-	out, ok := decoded.(E)
-	if err == nil && !ok {
-		err = fmt.Errorf("event %d is no %T", e.Seq, out)
-	}
-	return out, err
-}
-
-func (g *kbGrain) decideTestQuestions(r *nodev1.SetTestQuestions) (decision, error) {
+func (g *kbGrain) decideSetTestQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetSetTestQuestions()
 	questions := make([]kb.TestQuestion, len(r.GetQuestions()))
 	for i, q := range r.GetQuestions() {
 		questions[i] = kb.TestQuestion{ID: q.GetId(), Query: q.GetQuery(), Phrase: q.GetPhrase()}
@@ -125,10 +170,16 @@ func (g *kbGrain) decideTestQuestions(r *nodev1.SetTestQuestions) (decision, err
 	if err != nil {
 		return decision{}, err
 	}
-	return decision{events: []kb.Event{changed}, reply: func() *nodev1.KnowledgeBaseReply { return questionsReply(changed.Set, g.documentThere) }}, nil
+	return decision{events: []kb.Event{changed}, reply: func() *nodev1.KnowledgeBaseReply { return questionsReply(changed.Set, g.existingDocument) }}, nil
 }
 
-func (g *kbGrain) decideTestRun(r *nodev1.RecordTestRun) (decision, error) {
+func (g *kbGrain) decideDeleteTestQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	events, err := g.kb.DeleteTestQuestions(m.GetDeleteTestQuestions().GetIds())
+	return decision{events: events, reply: wire.DoneReply}, err
+}
+
+func (g *kbGrain) decideRecordTestRun(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetRecordTestRun()
 	run := r.GetRun()
 	results := make([]kb.TestResult, len(run.GetResults()))
 	for i, result := range run.GetResults() {
@@ -143,15 +194,24 @@ func (g *kbGrain) decideTestRun(r *nodev1.RecordTestRun) (decision, error) {
 	}}, err
 }
 
-func (g *kbGrain) getTestRun(c grain.Call, number int) {
+func (g *kbGrain) listTestRuns(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	out := &granaryv1.ListTestRunsResponse{}
+	for _, run := range slices.Backward(g.kb.TestRuns()) {
+		out.Runs = append(out.Runs, testRunProto(run))
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TestRuns{TestRuns: out}}
+}
+
+func (g *kbGrain) getTestRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	number := int(m.GetGetTestRun().GetNumber())
 	runs := g.kb.TestRuns()
 	at := slices.IndexFunc(runs, func(r kb.TestRunMark) bool { return r.Number == number })
 	if at < 0 {
-		g.answer(c, wire.ErrorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTestRunNotFound, "Run %d is not among the last %d.", number, kb.MaxTestRuns)))
+		g.reply(c, wire.ErrorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTestRunNotFound, "test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))
 		return
 	}
-	g.readAside(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		events, err := g.eventsAt(ctx, []int64{runs[at].Seq})
+	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		events, err := readEventsDescending(ctx, g.cfg.Store, g.ID(), []int64{runs[at].Seq})
 		if err != nil {
 			return nil, err
 		}
@@ -176,4 +236,17 @@ func testRunProto(r kb.TestRunMark) *granaryv1.TestRun {
 		Retrieval: wire.ConfigProto(kb.Config{Retrieval: r.Retrieval}).GetRetrieval(), Model: r.Model, QuestionsHash: r.QuestionsHash,
 		QuestionCount: int32(r.Score.Questions), HitRate: r.Score.HitRate, FirstHitRate: r.Score.FirstHitRate, MeanRank: r.Score.MeanRank,
 		MeanReciprocalRank: r.Score.MeanReciprocalRank, FallbackCount: int32(r.Fallbacks), Unsettled: r.Unsettled}
+}
+
+func feedbackProto(kbID string, f *kb.FeedbackGiven, by string, e journal.Event) *granaryv1.Feedback {
+	out := &granaryv1.Feedback{Id: f.ID, Rating: int32(f.Rating), Kind: granaryv1.FeedbackKind(f.Kind), Comment: f.Comment, Query: f.Query, SearchId: f.Search,
+		Principal: by, CreateTime: wire.Timestamp(e.Time)}
+	if f.Document != "" {
+		out.Document = wire.DocumentName(kbID, f.Document)
+	}
+	if f.Chunk != nil {
+		chunk := int32(*f.Chunk)
+		out.Chunk = &chunk
+	}
+	return out
 }

@@ -2,6 +2,7 @@ package kbgrain
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -13,98 +14,375 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// search answers a query on the index as committed; stale says that it may not be
-// the newest. Everything after the mailbox's look at the state runs on a
-// goroutine of its own.
-func (g *kbGrain) search(c grain.Call, r *granaryv1.SearchRequest, stale bool) {
-	if err := g.kb.Exists(); err != nil {
-		g.answer(c, wire.ErrorReply(err))
-		return
-	}
-	if g.deferUntilCreated(func() { g.search(c, r, stale) }, c) || !stale && g.deferUntilExpired(func() { g.search(c, r, stale) }, c) {
-		return
-	}
-	request, err := retrieval.Parse(r)
-	if err != nil {
-		c.Reply(wire.ErrorReply(err), nil)
-		return
-	}
-	if r.GetMinRevision() > g.Committed() {
-		g.awaitRevision(c, r)
-		return
-	}
-	t := retrieval.Target{KB: g.ID().ID, Scope: g.scope(), Stale: stale, Retention: g.kb.Retention(), Config: g.effective(request.Override),
-		ConfigVersion: g.kb.ConfigVersion(), TenantVersion: g.work.settings.version, Began: time.Now(), Log: g.searchLogFor(c)}
-	g.ensureIndex(grain.OrReply(c, func() {
-		ix := g.work.index // not the model of the state: another generation may be on its way to the journal
-		t.Index, t.Engine, t.Pending = &ix.Index, ix.idx, g.onTheWay()
-		if t.Config.Mode != kb.ModeKeyword {
-			t.Notice = g.otherModel()
-		}
-		t.Results, t.StateHash, t.Revision = ix.asked(g.cfg.Cache, g.ID()), g.StateHash(), g.Committed()
-		if r.GetAsOfRevision() != 0 || r.GetGeneration() != 0 {
-			v, err := g.sideViewFor(r)
-			switch {
-			case grain.IsUnapplied(err):
-				c.Reply(nil, err)
-				return
-			case err != nil:
-				g.answer(c, wire.ErrorReply(err))
-				return
-			case v != nil:
-				t.Overlay = &v.Overlay
-			}
-		}
-		q := g.cfg.Searcher.NewQuery(request, t)
-		ix.searches.Add(1)
-		go func() {
-			defer ix.searches.Add(-1)
-			grain.GrowStack(0)
-			reply, err := q.Run(c.Context())
-			if err != nil {
-				c.Reply(nil, err)
-				return
-			}
-			c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), Result: &nodev1.KnowledgeBaseReply_Search{Search: reply}}, nil)
-		}()
-	}))
+const (
+	// staleAfter is how long a search that allows stale results waits for the store to confirm ownership.
+	staleAfter = 300 * time.Millisecond
+	// revisionMargin is how long before its deadline a search stops waiting for min_revision, so that the
+	// caller receives the reason.
+	revisionMargin = 100 * time.Millisecond
+)
+
+// searchCall is a search on its way through the mailbox.
+type searchCall struct {
+	g     *kbGrain
+	call  grain.Call
+	msg   *nodev1.KnowledgeBaseCall
+	next  searchStep
+	stale bool // ownership is unconfirmed, and the request allows that
+
+	request retrieval.Request // set by parse
+	target  retrieval.Target  // filled in from resolveConfig on
 }
 
-// minRevision is a search that waits for a revision still to come.
-type minRevision struct {
-	revision int64
-	call     grain.Call
-	request  *granaryv1.SearchRequest
-	stop     func() bool
+type searchStep int
+
+const (
+	stepConfirmOwnership searchStep = iota
+	stepAuthorize
+	stepRecordUse
+	stepAwaitSettings
+	stepAwaitUseStored
+	stepCheckExists // a search that waited for a commit restarts here, because the state may have changed
+	stepAwaitCreation
+	stepAwaitExpiry
+	stepParse
+	stepAwaitMinRevision
+	stepResolveConfig
+	stepAwaitIndex
+	stepSelectIndex
+	stepSelectOverlay
+	stepRun
+)
+
+func (g *kbGrain) search(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	(&searchCall{g: g, call: c, msg: m}).advance()
 }
 
-// awaitRevision keeps a search until its revision is committed or its caller gives up.
-func (g *kbGrain) awaitRevision(c grain.Call, r *granaryv1.SearchRequest) {
-	m := &minRevision{revision: r.GetMinRevision(), call: c, request: r}
-	m.stop = context.AfterFunc(c.Context(), func() { g.Tell(m) })
-	// Leave the caller time to hear why: answer a moment before its deadline.
-	if at, ok := c.Context().Deadline(); ok {
-		t := time.AfterFunc(max(0, time.Until(at)-revisionMargin), func() { g.Tell(m) })
-		stop := m.stop
-		m.stop = func() bool { t.Stop(); return stop() }
+// advance runs the remaining steps in order. A step returns true to go on. It returns false if it has
+// replied, or if it has arranged for resume to be called.
+func (s *searchCall) advance() {
+	steps := [...]func(*searchCall) bool{
+		stepConfirmOwnership: (*searchCall).confirmOwnership,
+		stepAuthorize:        (*searchCall).authorize,
+		stepRecordUse:        (*searchCall).recordUse,
+		stepAwaitSettings:    (*searchCall).awaitSettings,
+		stepAwaitUseStored:   (*searchCall).awaitUseStored,
+		stepCheckExists:      (*searchCall).checkExists,
+		stepAwaitCreation:    (*searchCall).awaitCreation,
+		stepAwaitExpiry:      (*searchCall).awaitExpiry,
+		stepParse:            (*searchCall).parse,
+		stepAwaitMinRevision: (*searchCall).awaitMinRevision,
+		stepResolveConfig:    (*searchCall).resolveConfig,
+		stepAwaitIndex:       (*searchCall).awaitIndex,
+		stepSelectIndex:      (*searchCall).selectIndex,
+		stepSelectOverlay:    (*searchCall).selectOverlay,
+		stepRun:              (*searchCall).run,
 	}
-	w := g.ensureWork()
-	w.revisionWaiters = append(w.revisionWaiters, m)
-}
-
-const revisionMargin = 100 * time.Millisecond
-
-// dropWaiting answers a search whose revision did not come in time.
-func (g *kbGrain) dropWaiting(m *minRevision) {
-	w := g.ensureWork()
-	for i, o := range w.revisionWaiters {
-		if o == m {
-			w.revisionWaiters = append(w.revisionWaiters[:i:i], w.revisionWaiters[i+1:]...)
-			m.stop()
-			m.call.Reply(wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonRevisionNotReached,
-				"revision %d is not reached, the knowledge base is at %d", m.revision, g.Committed()).
-				With("revision", strconv.FormatInt(g.Committed(), 10))), nil)
+	for _, step := range steps[s.next:] {
+		s.next++
+		if !step(s) {
 			return
 		}
+	}
+}
+
+// resume continues after a wait, or fails the search if the wait did.
+func (s *searchCall) resume(err error) {
+	if err != nil {
+		s.call.Reply(nil, err)
+		return
+	}
+	s.advance()
+}
+
+// restartAfterCommit waits until everything decided is committed, and then checks the state again.
+func (s *searchCall) restartAfterCommit() bool {
+	s.next = stepCheckExists
+	s.g.AfterCommitted(s.resume)
+	return false
+}
+
+// confirmOwnership makes sure that this activation's memory is current: by the read lease, or else by asking
+// the store. A caller that the gateway could not verify is served only stale results.
+func (s *searchCall) confirmOwnership() bool {
+	allowStale, leased := s.msg.GetSearch().GetAllowStale(), s.g.HasReadLease()
+	switch {
+	case s.msg.GetHeader().GetUnproven() && (leased || !allowStale):
+		s.call.Reply(nil, unverifiedCallerError())
+	case leased:
+		return true
+	case allowStale:
+		(&staleFallback{search: s}).start()
+	default:
+		s.g.WithReadLease(s.resume)
+	}
+	return false
+}
+
+// authorize checks the caller's role. A stale search is refused without waiting for commits, which may not finish.
+func (s *searchCall) authorize() bool {
+	if !s.stale {
+		return s.g.admit(s.call, s.msg)
+	}
+	err := s.g.authorize(s.msg)
+	if err != nil {
+		s.call.Reply(wire.ErrorReply(err), nil)
+	}
+	return err == nil
+}
+
+// recordUse records the search as a use, expires what is due, and starts loading the index in parallel with
+// the next steps. A stale search skips this, because the store is unavailable.
+func (s *searchCall) recordUse() bool {
+	if s.stale {
+		return true
+	}
+	s.g.recordUse(s.msg)
+	s.g.expire()
+	if s.g.kb.Exists() == nil {
+		s.g.ensureWork().index.Load()
+	}
+	return true
+}
+
+func (s *searchCall) awaitSettings() bool {
+	s.g.ensureWork().settings.whenLoaded(s.resume)
+	return false
+}
+
+// awaitUseStored waits until the last use is committed, so that a crash cannot lose the use of a search that
+// was answered. This happens about once an hour; otherwise searches wait for no commit.
+func (s *searchCall) awaitUseStored() bool {
+	if s.stale || !s.g.storingUse {
+		return true
+	}
+	s.g.AfterCommitted(s.resume)
+	return false
+}
+
+func (s *searchCall) checkExists() bool { return s.g.requireExists(s.call) }
+
+func (s *searchCall) awaitCreation() bool {
+	if s.g.isCreationPending() {
+		return s.restartAfterCommit()
+	}
+	return true
+}
+
+// awaitExpiry waits until expired documents have left the index, so that they do not displace other results.
+func (s *searchCall) awaitExpiry() bool {
+	if w := s.g.work; !s.stale && w != nil && w.expiring > 0 && !s.g.AllCommitted() {
+		return s.restartAfterCommit()
+	}
+	return true
+}
+
+// parse validates the request.
+func (s *searchCall) parse() bool {
+	var err error
+	if s.request, err = retrieval.Parse(s.msg.GetSearch()); err != nil {
+		s.call.Reply(wire.ErrorReply(err), nil)
+	}
+	return err == nil
+}
+
+func (s *searchCall) awaitMinRevision() bool {
+	revision := s.msg.GetSearch().GetMinRevision()
+	if revision <= s.g.Committed() {
+		return true
+	}
+	s.next, s.stale = stepCheckExists, false // the commit that ends the wait proves ownership
+	s.g.ensureWork().revisions.add(&revisionWaiter{revision: revision, call: s.call, resume: s.resume}, s.g.Tell)
+	return false
+}
+
+// resolveConfig fixes the settings that the search runs with.
+func (s *searchCall) resolveConfig() bool {
+	g, w, r := s.g, s.g.work, s.msg.GetSearch()
+	s.target = retrieval.Target{KB: g.ID().ID, Scope: g.scope(), Stale: s.stale, Retention: g.kb.Retention(), Config: w.settings.effective(s.request.Override),
+		ConfigVersion: g.kb.ConfigVersion(), TenantVersion: w.settings.version(), Began: time.Now()}
+	if !s.msg.GetTrial() && !r.GetTrial() && !needsOverlay(r) { // analytics count real searches of the present only
+		s.target.Log = w.searchLog.recorder()
+	}
+	return true
+}
+
+func (s *searchCall) awaitIndex() bool {
+	s.g.work.index.WhenReady(s.resume)
+	return false
+}
+
+// selectIndex points the search at the committed index, and notes what that index lacks.
+func (s *searchCall) selectIndex() bool {
+	g, t := s.g, &s.target
+	g.work.index.Select(t)
+	t.Pending, t.StateHash, t.Revision = g.pendingDocuments(), g.StateHash(), g.Committed()
+	if t.Config.Mode != kb.ModeKeyword {
+		t.Notice = g.work.rebuilder.searchNotice()
+	}
+	return true
+}
+
+// selectOverlay adds the index of the requested revision or generation.
+func (s *searchCall) selectOverlay() bool {
+	r := s.msg.GetSearch()
+	if !needsOverlay(r) {
+		return true
+	}
+	var err error
+	switch s.target.Overlay, err = s.g.work.index.Overlay(r.GetAsOfRevision(), r.GetGeneration()); {
+	case grain.IsUnapplied(err):
+		s.call.Reply(nil, err)
+	case err != nil:
+		s.g.reply(s.call, wire.ErrorReply(err))
+	}
+	return err == nil
+}
+
+// run hands the search to package retrieval, on a goroutine of its own.
+func (s *searchCall) run() bool {
+	c, q, pin := s.call, s.g.cfg.Searcher.NewQuery(s.request, s.target), s.g.work.index.Pin()
+	go func() {
+		defer pin.Release()
+		grain.GrowStack(0)
+		reply, err := q.Run(c.Context())
+		if err != nil {
+			c.Reply(nil, err)
+			return
+		}
+		c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), Result: &nodev1.KnowledgeBaseReply_Search{Search: reply}}, nil)
+	}()
+	return false
+}
+
+func isSearch(c grain.Call) bool {
+	m, _ := c.Request().(*nodev1.KnowledgeBaseCall)
+	return m.GetSearch() != nil
+}
+
+func needsOverlay(r *granaryv1.SearchRequest) bool {
+	return r.GetAsOfRevision() != 0 || r.GetGeneration() != 0
+}
+
+// pendingDocuments counts the committed documents that are not fully indexed yet. It returns nil if there are none.
+func (b *base) pendingDocuments() *granaryv1.DocumentsOnTheWay {
+	var n [kb.NeedVectors + 1]int
+	for need := range n {
+		n[need] = b.kb.Needing(kb.Need(need))
+	}
+	for _, wr := range b.Uncommitted() {
+		for _, e := range wr.Effects {
+			n[e.After.Need()]--
+			n[e.Before.Need()]++
+		}
+	}
+	out := &granaryv1.DocumentsOnTheWay{NotFound: int32(n[kb.NeedWords] + n[kb.NeedWhole]), FoundByWords: int32(n[kb.NeedVectors])}
+	if out.GetNotFound()+out.GetFoundByWords() == 0 {
+		return nil
+	}
+	return out
+}
+
+// staleFallback races the store's confirmation of ownership against staleAfter. If the store is too slow or
+// unavailable, the search continues on what is in memory and is marked stale.
+type staleFallback struct {
+	search  *searchCall
+	settled bool
+}
+
+// staleMsg reports that staleAfter has passed.
+type staleMsg struct{ fallback *staleFallback }
+
+func (f *staleFallback) start() {
+	s := f.search
+	timer := time.AfterFunc(staleAfter, func() { s.g.Tell(&staleMsg{f}) })
+	s.g.WithReadLease(func(err error) {
+		switch {
+		case f.settled:
+			return
+		case err == nil && s.msg.GetHeader().GetUnproven():
+			s.call.Reply(nil, unverifiedCallerError())
+		case kb.Is(err, kb.ReasonUnavailable) && !grain.IsUnapplied(err):
+			f.continueStale()
+		default:
+			s.resume(err)
+		}
+		f.settled = true
+		timer.Stop()
+	})
+}
+
+func (f *staleFallback) continueStale() {
+	if f.settled {
+		return
+	}
+	f.settled = true
+	switch s := f.search; {
+	case !s.g.CanDecide():
+		s.call.Reply(nil, grain.MovedError())
+	case !s.g.Owned():
+		s.call.Reply(nil, grain.ReadError()) // there is no state in memory to fall back on
+	default:
+		s.stale = true
+		s.advance()
+	}
+}
+
+// revisionWaiters holds the searches that wait for their min_revision.
+type revisionWaiters struct{ waiting []*revisionWaiter }
+
+// revisionWaiter is one such search. It is also the message that its time is up.
+type revisionWaiter struct {
+	revision int64
+	call     grain.Call
+	resume   func(error)
+	stop     func() bool // stops the timers
+}
+
+func (r *revisionWaiters) idle() bool { return len(r.waiting) == 0 }
+
+// add keeps a search until its revision is committed or its time is up. tell sends a message to the grain.
+func (r *revisionWaiters) add(w *revisionWaiter, tell func(any)) {
+	w.stop = context.AfterFunc(w.call.Context(), func() { tell(w) })
+	if deadline, ok := w.call.Context().Deadline(); ok {
+		timer, stop := time.AfterFunc(max(0, time.Until(deadline)-revisionMargin), func() { tell(w) }), w.stop
+		w.stop = func() bool { timer.Stop(); return stop() }
+	}
+	r.waiting = append(r.waiting, w)
+}
+
+// resumeUpTo resumes the searches whose revision is committed.
+func (r *revisionWaiters) resumeUpTo(committed int64) {
+	var rest []*revisionWaiter
+	for _, w := range r.waiting {
+		if w.revision > committed {
+			rest = append(rest, w)
+			continue
+		}
+		w.stop()
+		w.resume(nil)
+	}
+	r.waiting = rest
+}
+
+// expire fails a search whose revision was not committed in time.
+func (r *revisionWaiters) expire(w *revisionWaiter, committed int64) {
+	i := slices.Index(r.waiting, w)
+	if i < 0 {
+		return
+	}
+	r.waiting = slices.Delete(r.waiting, i, i+1)
+	w.stop()
+	w.call.Reply(wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonRevisionNotReached,
+		"revision %d has not been reached; the knowledge base is at revision %d", w.revision, committed).
+		With("revision", strconv.FormatInt(committed, 10))), nil)
+}
+
+func (r *revisionWaiters) failAll(err error) {
+	waiting := r.waiting
+	r.waiting = nil
+	for _, w := range waiting {
+		w.stop()
+		w.resume(err)
 	}
 }

@@ -1,151 +1,268 @@
 package kbgrain
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 const (
-	// settingsFresh is how long the tenant's settings are used without asking
-	// again. The tenant tells its knowledge bases of a change at once; this
-	// bounds what a lost message costs.
-	settingsFresh = time.Minute
-	settingsAgain = time.Second
+	// settingsTTL is how long cached tenant settings are used without a refresh. The tenant pushes every
+	// change, so this only bounds the effect of a lost message.
+	settingsTTL = time.Minute
+	// inactiveTTL is how long writes are refused on the cached knowledge that the tenant is not active. The
+	// tenant may have been resumed or recreated.
+	inactiveTTL = time.Second
+	// settingsRetry is the delay after a failed fetch.
+	settingsRetry = time.Second
 )
 
+// tenantSettings caches the tenant's settings and resolves the configuration layers. Methods that read the
+// settings require them to be loaded, unless they say otherwise.
+type tenantSettings struct {
+	part
+	notifier *notifier
+
+	current  *settings // nil until loaded
+	fetching bool
+	waiting  []func(error)
+}
+
+// settings is one version of the tenant's settings.
+type settings struct {
+	version    int64
+	revision   int64 // of the tenant's journal
+	config     kb.Config
+	limits     kb.Limits
+	webhooks   []kb.WebhookWish
+	state      kb.TenantState
+	receivedAt time.Time
+}
+
+// settingsMsg is the result of a fetch.
 type settingsMsg struct {
 	settings *nodev1.TenantSettings
 	err      error
 }
 
-// withSettings runs f when the tenant's settings are known, with the error if
-// they cannot be had.
-func (g *kbGrain) withSettings(f func(error)) {
-	w := g.ensureWork()
-	if w.settings == nil {
-		w.settingsWaiters = append(w.settingsWaiters, f)
-		g.askSettings()
+func (s *tenantSettings) idle() bool                 { return !s.fetching && len(s.waiting) == 0 }
+func (s *tenantSettings) isLoaded() bool             { return s.current != nil }
+func (s *tenantSettings) version() int64             { return s.current.version }
+func (s *tenantSettings) limits() kb.Limits          { return s.current.limits }
+func (s *tenantSettings) webhooks() []kb.WebhookWish { return s.current.webhooks }
+func (s *tenantSettings) age() time.Duration         { return s.cfg.Now().Sub(s.current.receivedAt) }
+
+// maxRuns returns how many documents the knowledge base may process at a time.
+func (s *tenantSettings) maxRuns() int {
+	return min(s.cfg.ChildrenPerKB, max(1, int(s.current.limits.ConcurrentProcessing)))
+}
+
+// whenLoaded calls f once the settings are known, or with an error if they cannot be fetched. Expired settings
+// are used while they are refreshed.
+func (s *tenantSettings) whenLoaded(f func(error)) {
+	if s.current == nil {
+		s.waiting = append(s.waiting, f)
+		s.fetch()
 		return
 	}
-	if g.cfg.Now().Sub(w.settings.at) > settingsFresh {
-		g.askSettings()
+	if s.age() > settingsTTL {
+		s.fetch()
 	}
 	f(nil)
 }
 
-// prefetch asks for the settings that a search will need while the state is still
-// being loaded, so that its answer does not wait for one after the other.
-func (g *kbGrain) prefetch(c grain.Call) {
-	if m, ok := c.Request().(*nodev1.KnowledgeBaseCall); ok && g.Loading() && !g.Draining() && m.GetSearch() != nil {
-		g.askSettings()
+// pollActive reports whether the tenant is known to be active. Otherwise it fetches missing or expired
+// settings, in case the news of a resumption was lost. The grain is woken when they arrive.
+func (s *tenantSettings) pollActive() bool {
+	if s.current != nil && s.current.state <= kb.TenantActive {
+		return true
 	}
+	if s.current == nil || s.age() > settingsTTL {
+		s.fetch()
+	}
+	return false
 }
 
-func (g *kbGrain) askSettings() {
-	w := g.ensureWork()
-	if w.askingSettings {
+// checkState refuses a client's write while the tenant is not active. The gateway may not know that yet.
+func (s *tenantSettings) checkState(m *nodev1.KnowledgeBaseCall) error {
+	if m.GetHeader().GetInternal() {
+		return nil
+	}
+	return s.current.state.Admits()
+}
+
+// recheckState calls f, after a refresh if the cached state would refuse the call and is older than inactiveTTL.
+func (s *tenantSettings) recheckState(m *nodev1.KnowledgeBaseCall, f func(error)) {
+	if s.checkState(m) == nil || s.age() < inactiveTTL {
+		f(nil)
 		return
 	}
-	w.askingSettings = true
+	s.waiting = append(s.waiting, f)
+	s.fetch()
+}
+
+// fetch asks the tenant for its settings and subscribes to changes, unless a fetch is in progress.
+func (s *tenantSettings) fetch() {
+	if s.fetching {
+		return
+	}
+	s.fetching = true
 	go func() {
-		r, err := g.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetSettings{
-			GetSettings: &nodev1.GetSettings{Subscriber: g.ID().ID}}})
-		g.Tell(&settingsMsg{settings: r.GetSettings(), err: err})
+		r, err := s.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetSettings{
+			GetSettings: &nodev1.GetSettings{Subscriber: s.ID().ID}}})
+		s.Tell(&settingsMsg{settings: r.GetSettings(), err: err})
 	}()
 }
 
-// AskTenant asks the tenant's grain from a goroutine of its own.
-func (g *kbGrain) askTenant(m *nodev1.TenantCall) (*nodev1.TenantReply, error) {
-	reply, refusal, err := g.cfg.AskTenant(context.Background(), g.ID().Tenant, m)
-	return reply, cmp.Or(err, refusal)
-}
-
-func (g *kbGrain) receiveSettings(m *settingsMsg) {
-	w := g.ensureWork()
-	w.askingSettings = false
+func (s *tenantSettings) receive(m *settingsMsg) {
+	s.fetching = false
 	if m.err == nil {
 		var known []kb.WebhookWish
-		if w.settings != nil {
-			known = w.settings.webhooks
+		if s.current != nil {
+			known = s.current.webhooks
 		}
-		g.setSettings(m.settings)
-		g.hearLate(known)
+		s.set(m.settings)
+		s.notifier.reviewSkipped(known)
 	} else {
-		g.Log().Warn("tenant settings not read", "error", m.err)
+		s.Log().Warn("failed to read the tenant's settings", "error", m.err)
 	}
-	if w.settings == nil {
-		m.err = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the tenant's settings cannot be read; try again").After(time.Second)
-	} else {
-		m.err = nil
+	if s.current == nil {
+		s.notifyAll(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the tenant's settings cannot be read; try again").After(time.Second))
+		s.tasks.wakeAt(s.cfg.Now().Add(settingsRetry)) // an immediate wake-up would fetch in a busy loop
+		return
 	}
-	waiting := w.settingsWaiters
-	w.settingsWaiters = nil
+	s.notifyAll(nil)
+	s.Tell(&wakeMsg{})
+}
+
+// notifyAll resumes the waiters, or fails them with err.
+func (s *tenantSettings) notifyAll(err error) {
+	waiting := s.waiting
+	s.waiting = nil
 	for _, f := range waiting {
-		f(m.err)
+		f(err)
 	}
-	if m.err != nil {
-		g.wakeAt(g.cfg.Now().Add(settingsAgain)) // a tenant that cannot be read is not asked without end
+}
+
+// set stores settings, unless newer ones are cached.
+func (s *tenantSettings) set(in *nodev1.TenantSettings) {
+	if s.current != nil && s.current.revision > in.GetRevision() {
 		return
 	}
-	g.Tell(&wakeMsg{})
-}
-
-// setSettings takes settings unless newer ones are there.
-func (g *kbGrain) setSettings(s *nodev1.TenantSettings) {
-	w := g.ensureWork()
-	if w.settings != nil && w.settings.revision > s.GetRevision() {
-		return
-	}
-	w.settings = &settings{version: s.GetVersion(), revision: s.GetRevision(), state: kb.TenantState(s.GetState()), config: wire.ConfigOf(s.GetDefaultConfig()), limits: wire.LimitsOf(s.GetLimits()), at: g.cfg.Now()}
-	for _, wish := range s.GetWebhooks() {
-		w.settings.webhooks = append(w.settings.webhooks, kb.WebhookWish{EventTypes: wish.GetEventTypes(), KnowledgeBases: wish.GetKnowledgeBases()})
+	s.current = &settings{version: in.GetVersion(), revision: in.GetRevision(), state: kb.TenantState(in.GetState()),
+		config: wire.ConfigOf(in.GetDefaultConfig()), limits: wire.LimitsOf(in.GetLimits()), receivedAt: s.cfg.Now()}
+	for _, w := range in.GetWebhooks() {
+		s.current.webhooks = append(s.current.webhooks, kb.WebhookWish{EventTypes: w.GetEventTypes(), KnowledgeBases: w.GetKnowledgeBases()})
 	}
 }
 
-// unlist runs beside the mailbox.
-func (g *kbGrain) unlist(uid string) error {
-	_, err := g.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_Unregister{
-		Unregister: &nodev1.UnregisterKnowledgeBase{Id: g.ID().ID, Uid: uid}}})
-	return err
+// defaultModel returns the tenant's default embedding model. It is nil if there is none or the settings are not loaded.
+func (s *tenantSettings) defaultModel() *string {
+	if s.current == nil {
+		return nil
+	}
+	return s.current.config.Embedding.Model
 }
 
-// register lists the knowledge base with its tenant and then calls then. A
-// tenant that cannot be reached is told later, by the wake-up.
-func (g *kbGrain) register(then func()) {
-	g.ensureWork().listing = true
-	entry := &nodev1.RegisterKnowledgeBase{Id: g.ID().ID, Uid: g.kb.UID(), DisplayName: g.kb.DisplayName(),
-		Workspace: g.kb.Workspace(), CreateTime: timestamppb.New(g.kb.CreatedAt())}
-	g.inBackground(func(context.Context) error {
-		_, err := g.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_Register{Register: entry}})
+// resolve lays a knowledge base's and a call's configuration over the tenant's and the built-in one.
+func (s *tenantSettings) resolve(own, call kb.Config) kb.Effective {
+	return kb.Resolve(s.cfg.Models.BuiltInConfig(), s.current.config, own, call)
+}
+
+// initialModel returns the embedding model for a new knowledge base with this configuration.
+func (s *tenantSettings) initialModel(own kb.Config) string {
+	if m := s.resolve(own, kb.Config{}).Model; s.cfg.Models.Offers(m) {
+		return m
+	}
+	return s.cfg.Models.Default.Name()
+}
+
+// effective returns the settings for a call to this knowledge base.
+func (s *tenantSettings) effective(call kb.Config) kb.Effective { return s.resolver()(call) }
+
+// resolver captures the current configuration layers in a function that is safe on any goroutine. The result
+// always has the serving model: the tenant's default is for new knowledge bases only.
+func (s *tenantSettings) resolver() func(call kb.Config) kb.Effective {
+	model, tenant, own := s.servingModel(), s.current.config, s.kb.Config()
+	for _, layer := range []*kb.Config{&tenant, &own} {
+		if m := layer.Embedding.Model; m != nil && *m != model {
+			layer.Embedding.Model = nil // another model in the knowledge base's own layer is still being built
+		}
+	}
+	return func(call kb.Config) kb.Effective { return kb.Resolve(kb.BuiltIn(model), tenant, own, call) }
+}
+
+// checkConfig validates a configuration, by itself and combined with the other layers.
+func (s *tenantSettings) checkConfig(own, call kb.Config) error {
+	if err := own.Validate(s.cfg.Models.Offers); err != nil {
+		return err
+	}
+	return s.resolve(own, call).ValidateEffective()
+}
+
+// chunkingOverride validates a call's chunking settings. It returns nil if the call has none.
+func (s *tenantSettings) chunkingOverride(c *granaryv1.ChunkingConfig) (*kb.ChunkingConfig, error) {
+	if c == nil {
+		return nil, nil
+	}
+	o := wire.ChunkingOf(c)
+	o.MaxTokens, o.OverlapTokens = wire.ConvertInt[int32, int](c.MaxTokens), wire.ConvertInt[int32, int](c.OverlapTokens)
+	call := kb.Config{Chunking: o}
+	if err := call.Validate(nil); err != nil {
+		return nil, err
+	}
+	return &o, s.checkConfig(s.kb.Config(), call)
+}
+
+// registrar keeps the tenant's list of knowledge bases up to date.
+type registrar struct {
+	part
+	host recorder
+
+	registering bool
+}
+
+func (r *registrar) isRegistering() bool { return r.registering }
+
+// register adds or updates the knowledge base's entry, and then calls done. After a failure, the next wake-up retries.
+func (r *registrar) register(done func()) {
+	r.registering = true
+	entry := &nodev1.RegisterKnowledgeBase{Id: r.ID().ID, Uid: r.kb.UID(), DisplayName: r.kb.DisplayName(),
+		Workspace: r.kb.Workspace(), CreateTime: timestamppb.New(r.kb.CreatedAt())}
+	r.tasks.run(func(context.Context) error {
+		_, err := r.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_Register{Register: entry}})
 		return err
 	}, func(err error) {
-		g.work.listing = false
+		r.registering = false
 		if err != nil {
-			g.Log().Warn("not registered with the tenant yet", "error", err)
-		} else if g.kb.UID() == entry.GetUid() && !g.kb.Listed() && g.kb.Phase() == kb.PhaseActive &&
-			g.kb.DisplayName() == entry.GetDisplayName() && g.kb.Workspace() == entry.GetWorkspace() {
-			g.record([]kb.Event{&kb.Registered{}}, nil)
+			r.Log().Warn("failed to register with the tenant; will retry", "error", err)
+		} else if r.kb.UID() == entry.GetUid() && !r.kb.Listed() && r.kb.Phase() == kb.PhaseActive &&
+			r.kb.DisplayName() == entry.GetDisplayName() && r.kb.Workspace() == entry.GetWorkspace() {
+			r.host.record([]kb.Event{&kb.Registered{}}, nil)
 		}
-		then()
+		done()
 	})
 }
 
-// unregister takes the knowledge base off its tenant's list before the reply.
-func (g *kbGrain) unregister(uid string) func(func()) {
-	return func(then func()) {
-		g.inBackground(func(context.Context) error { return g.unlist(uid) }, func(err error) {
-			if err != nil {
-				g.Log().Warn("not taken off the tenant's list yet", "error", err)
-			}
-			then()
-		})
-	}
+// unregister removes the entry of an incarnation, and then calls done. After a failure, the erasure retries.
+func (r *registrar) unregister(uid string, done func()) {
+	r.tasks.run(func(context.Context) error { return r.removeEntry(uid) }, func(err error) {
+		if err != nil {
+			r.Log().Warn("failed to unregister from the tenant; will retry", "error", err)
+		}
+		done()
+	})
+}
+
+// removeEntry does the work of unregister. It runs off the mailbox.
+func (r *registrar) removeEntry(uid string) error {
+	_, err := r.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_Unregister{
+		Unregister: &nodev1.UnregisterKnowledgeBase{Id: r.ID().ID, Uid: uid}}})
+	return err
 }

@@ -15,189 +15,198 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// sitesAtOnce is how many sites a knowledge base compares at a time.
-const sitesAtOnce = 4
+// maxSiteSyncs is how many sites a knowledge base syncs at a time.
+const maxSiteSyncs = 4
 
-// runSites begins the runs that are due, and those that an earlier activation left.
-func (g *kbGrain) runSites() {
-	if !g.CanDecide() || g.kb.Phase() != kb.PhaseActive || len(g.kb.Sites()) == 0 {
+// siteSyncs runs the syncs of a knowledge base's websites.
+type siteSyncs struct {
+	part
+	host     recorder
+	settings *tenantSettings
+
+	running map[string]*sitesync.Run // by site id
+}
+
+// syncSites starts the syncs that are due, and those that an earlier activation left. It creates a kbWork only
+// if there are any.
+func (g *kbGrain) syncSites() {
+	if !g.isOpen() || len(g.kb.Sites()) == 0 {
 		return
 	}
-	due := g.kb.DueSiteRuns(g.cfg.Now())
-	if len(due) == 0 && !g.kb.SiteRunning() {
+	if due := g.kb.DueSiteRuns(g.cfg.Now()); len(due) > 0 || g.kb.SiteRunning() {
+		g.ensureWork().sites.startAll(due)
+	}
+}
+
+func (s *siteSyncs) idle() bool { return len(s.running) == 0 }
+
+// startAll records the events that begin the due syncs, and starts every sync that has begun, up to the limit.
+func (s *siteSyncs) startAll(due []kb.Event) {
+	if !s.settings.pollActive() {
+		s.stopAll()
 		return
 	}
-	w := g.ensureWork()
-	switch {
-	case w.settings == nil:
-		g.askSettings()
-		return
-	case w.settings.state > kb.TenantActive:
-		g.stopSites("")
-		if g.cfg.Now().Sub(w.settings.at) > settingsFresh { // nobody may have told that it goes on
-			g.askSettings()
-		}
-		return
-	}
-	g.record(due, nil)
-	for _, s := range g.kb.Sites() {
-		if run := s.Running(); run != nil && w.sites[s.ID] == nil && len(w.sites) < sitesAtOnce && g.Err() == nil {
-			g.startSite(s, run)
+	s.host.record(due, nil)
+	for _, site := range s.kb.Sites() {
+		if run := site.Running(); run != nil && s.running[site.ID] == nil && len(s.running) < maxSiteSyncs && s.Err() == nil {
+			s.start(site, run)
 		}
 	}
 }
 
-// startSite starts a run beside the mailbox once its beginning is committed.
-func (g *kbGrain) startSite(s *kb.Site, run *kb.SiteRun) {
-	w := g.ensureWork()
-	r := g.newSiteRun(s, run)
-	if w.sites == nil {
-		w.sites = make(map[string]*sitesync.Run)
+// start starts a sync once its beginning is committed.
+func (s *siteSyncs) start(site *kb.Site, run *kb.SiteRun) {
+	r := s.newRun(site, run)
+	if s.running == nil {
+		s.running = make(map[string]*sitesync.Run)
 	}
-	w.sites[s.ID] = r
-	g.AfterCommitted(func(err error) {
-		if err == nil && w.sites[s.ID] == r {
+	s.running[site.ID] = r
+	s.AfterCommitted(func(err error) {
+		if err == nil && s.running[site.ID] == r {
 			r.Start()
 		}
 	})
 }
 
-// stopSites ends the runs of a site, or of all with "", wherever they are. What was not
-// over begins anew when somebody may do so.
-func (g *kbGrain) stopSites(id string) {
-	if g.work == nil {
-		return
-	}
-	for site, r := range g.work.sites {
-		if id == "" || id == site {
-			r.Cancel()
-			delete(g.work.sites, site)
-		}
+func (s *siteSyncs) newRun(site *kb.Site, run *kb.SiteRun) *sitesync.Run {
+	return sitesync.NewRun(s.tasks.context(), s.cfg.Sites, s.ID(), s.kb, site, run, s.Tell)
+}
+
+// stop cancels a site's sync. If the site still exists, the sync later restarts from the beginning.
+func (s *siteSyncs) stop(id string) {
+	if r := s.running[id]; r != nil {
+		r.Cancel()
+		delete(s.running, id)
 	}
 }
 
-// siteEnded records what a run came to.
-func (g *kbGrain) siteEnded(m *sitesync.Result) {
-	if g.work == nil || g.work.sites[m.Run.Site.ID] != m.Run {
-		return
-	}
-	delete(g.work.sites, m.Run.Site.ID)
-	m.Run.Cancel()
-	if !g.CanDecide() {
-		return
-	}
-	events, err := g.kb.EndSiteRun(m.Run.Site.ID, m.Run.Number, m.Gone, m.SiteResult)
-	if err == nil {
-		g.recordAll(events)
+func (s *siteSyncs) stopAll() {
+	for id := range s.running {
+		s.stop(id)
 	}
 }
 
-// recordAll records events that may be more than one commit takes; the last is the one
-// that says that the others are done.
-func (g *kbGrain) recordAll(events []kb.Event) {
+// finish records the result of a sync.
+func (s *siteSyncs) finish(m *sitesync.Result) {
+	id := m.Run.Site.ID
+	if s.running[id] != m.Run {
+		return
+	}
+	s.stop(id)
+	if !s.CanDecide() {
+		return
+	}
+	if events, err := s.kb.EndSiteRun(id, m.Run.Number, m.Gone, m.SiteResult); err == nil {
+		s.recordInBatches(events)
+	}
+}
+
+// recordInBatches records more events than one commit may hold. An event that marks completion must come last.
+func (s *siteSyncs) recordInBatches(events []kb.Event) {
 	for _, e := range events {
 		if d, ok := e.(*kb.DocumentDeleteRequested); ok && d.By == "" {
 			d.By = grain.System.Principal
 		}
 	}
 	for batch := range slices.Chunk(events, grain.MaxBatchEvents) {
-		g.record(batch, nil)
+		s.host.record(batch, nil)
 	}
 }
 
-// decideSite runs the rules of a command about sites.
-func (g *kbGrain) decideSite(m *nodev1.KnowledgeBaseCall) (d decision, err error) {
-	id := ""
-	switch op := m.GetOperation().(type) {
-	case *nodev1.KnowledgeBaseCall_CreateSite:
-		to := siteOf(op.CreateSite.GetSite())
-		to.ID = op.CreateSite.GetSiteId()
-		if d.events, err = g.kb.CreateSite(to); err == nil {
-			id = d.events[0].(*kb.SiteSet).ID
-		}
-	case *nodev1.KnowledgeBaseCall_UpdateSite:
-		id = wire.SiteID(op.UpdateSite.GetSite().GetName())
-		d.events, err = g.kb.UpdateSite(id, siteOf(op.UpdateSite.GetSite()), op.UpdateSite.GetUpdateMask().GetPaths())
-	case *nodev1.KnowledgeBaseCall_DeleteSite:
-		return g.decideDeleteSite(op.DeleteSite, m.GetHeader().GetPrincipal())
-	case *nodev1.KnowledgeBaseCall_MoveDocument:
-		r := op.MoveDocument
-		d.events, err = g.kb.MoveSitePage(r.GetSite(), r.GetSiteRun(), r.GetDocumentId(), r.GetOrigin(), r.GetDisplayName())
-		d.reply = g.documentReply(r.GetDocumentId())
-		return d, err
-	case *nodev1.KnowledgeBaseCall_RunSite:
-		r := op.RunSite
-		id = wire.SiteID(r.GetName())
-		d.events, err = g.kb.BeginSiteRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
-		d.reply = func() *nodev1.KnowledgeBaseReply {
-			return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Site(id).Last())}}
-		}
-		return d, err
+// progress returns how many pages a site's running sync has listed and finished.
+func (s *siteSyncs) progress(id string) (listed, done int32) {
+	if r := s.running[id]; r != nil {
+		return r.Progress()
 	}
-	d.reply = func() *nodev1.KnowledgeBaseReply { return g.siteReply(id) }
-	return d, err
+	return 0, 0
 }
 
-// decideDeleteSite deletes the documents first, if it is to: who finds the site gone finds
-// them gone too.
-func (g *kbGrain) decideDeleteSite(r *granaryv1.DeleteSiteRequest, principal string) (decision, error) {
+func (g *kbGrain) decideCreateSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	site := siteOf(m.GetCreateSite().GetSite())
+	site.ID = m.GetCreateSite().GetSiteId()
+	events, err := g.kb.CreateSite(site)
+	if err != nil {
+		return decision{}, err
+	}
+	return decision{events: events, reply: g.siteReply(events[0].(*kb.SiteSet).ID)}, nil
+}
+
+func (g *kbGrain) decideUpdateSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetUpdateSite()
+	id := wire.SiteID(r.GetSite().GetName())
+	events, err := g.kb.UpdateSite(id, siteOf(r.GetSite()), r.GetUpdateMask().GetPaths())
+	return decision{events: events, reply: g.siteReply(id)}, err
+}
+
+// decideDeleteSite deletes the site's documents first, if requested, so that they never outlive the site.
+func (g *kbGrain) decideDeleteSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetDeleteSite()
 	id := wire.SiteID(r.GetName())
 	events, err := g.kb.DeleteSite(id, r.GetDeleteDocuments())
 	if err != nil {
 		return decision{}, err
 	}
-	askedBy(events, principal)
+	setRequester(events, m.GetHeader().GetPrincipal())
 	last := len(events) - 1
-	g.recordAll(events[:last])
-	g.stopSites(id)
+	g.work.sites.recordInBatches(events[:last])
+	g.work.sites.stop(id)
 	return decision{events: events[last:], reply: wire.DoneReply}, nil
 }
 
-// readSites answers what is asked about sites.
-func (g *kbGrain) readSites(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	if err := g.kb.Exists(); err != nil {
-		g.answer(c, wire.ErrorReply(err))
-		return
-	}
-	switch op := m.GetOperation().(type) {
-	case *nodev1.KnowledgeBaseCall_GetSite:
-		id := wire.SiteID(op.GetSite.GetName())
-		if _, err := g.kb.FindSite(id); err != nil {
-			g.answer(c, wire.ErrorReply(err))
-			return
-		}
-		g.answer(c, g.siteReply(id))
-	case *nodev1.KnowledgeBaseCall_ListSites:
-		out := &granaryv1.ListSitesResponse{}
-		for _, s := range g.kb.Sites() {
-			out.Sites = append(out.Sites, g.siteProto(s))
-		}
-		g.answer(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Sites{Sites: out}})
-	case *nodev1.KnowledgeBaseCall_ListSiteRuns:
-		s, err := g.kb.FindSite(wire.SiteID(op.ListSiteRuns.GetParent()))
-		if err != nil {
-			g.answer(c, wire.ErrorReply(err))
-			return
-		}
-		out := &granaryv1.ListSiteRunsResponse{}
-		for _, r := range slices.Backward(s.Runs) {
-			out.Runs = append(out.Runs, g.siteRunProto(s.ID, r))
-		}
-		g.answer(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRuns{SiteRuns: out}})
-	case *nodev1.KnowledgeBaseCall_PreviewSite:
-		g.previewSite(c, op.PreviewSite)
-	}
+func (g *kbGrain) decideRunSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetRunSite()
+	id := wire.SiteID(r.GetName())
+	events, err := g.kb.BeginSiteRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
+	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Site(id).Last())}}
+	}}, err
 }
 
-// previewSite reads a site's listing beside the mailbox and compares it with what is there.
-func (g *kbGrain) previewSite(c grain.Call, r *granaryv1.PreviewSiteRequest) {
+// decideMoveDocument gives a page the new address that a sync has found for it.
+func (g *kbGrain) decideMoveDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetMoveDocument()
+	events, err := g.kb.MoveSitePage(r.GetSite(), r.GetSiteRun(), r.GetDocumentId(), r.GetOrigin(), r.GetDisplayName())
+	return decision{events: events, reply: g.documentReply(r.GetDocumentId())}, err
+}
+
+func (g *kbGrain) getSite(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	id := wire.SiteID(m.GetGetSite().GetName())
+	if _, err := g.kb.FindSite(id); err != nil {
+		return wire.ErrorReply(err)
+	}
+	return g.siteReply(id)()
+}
+
+func (g *kbGrain) listSites(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	out := &granaryv1.ListSitesResponse{}
+	for _, s := range g.kb.Sites() {
+		out.Sites = append(out.Sites, g.siteProto(s))
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Sites{Sites: out}}
+}
+
+func (g *kbGrain) listSiteRuns(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	s, err := g.kb.FindSite(wire.SiteID(m.GetListSiteRuns().GetParent()))
+	if err != nil {
+		return wire.ErrorReply(err)
+	}
+	out := &granaryv1.ListSiteRunsResponse{}
+	for _, r := range slices.Backward(s.Runs) {
+		out.Runs = append(out.Runs, g.siteRunProto(s.ID, r))
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRuns{SiteRuns: out}}
+}
+
+// previewSite lists a site's pages in the background and compares them with the existing documents.
+func (g *kbGrain) previewSite(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	r := m.GetPreviewSite()
 	s, err := g.kb.SiteAt(r.GetAddress(), int(r.GetMaxPages()))
 	if err != nil {
-		g.answer(c, wire.ErrorReply(err))
+		g.reply(c, wire.ErrorReply(err))
 		return
 	}
-	run, revision := g.newSiteRun(&s, &kb.SiteRun{}), g.Committed()
-	g.inBackground(func(ctx context.Context) error {
+	run, revision := g.ensureWork().sites.newRun(&s, &kb.SiteRun{}), g.Committed()
+	g.ensureWork().tasks.run(func(ctx context.Context) error {
 		defer run.Cancel()
 		defer context.AfterFunc(c.Context(), run.Cancel)()
 		defer context.AfterFunc(ctx, run.Cancel)()
@@ -212,11 +221,13 @@ func siteOf(s *granaryv1.Site) kb.Site {
 	return kb.Site{Address: s.GetAddress(), Pages: int(s.GetMaxPages()), Every: s.GetInterval().AsDuration(), Paused: s.GetPaused()}
 }
 
-func (g *kbGrain) siteReply(id string) *nodev1.KnowledgeBaseReply {
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Site{Site: g.siteProto(g.kb.Site(id))}}
+func (g *kbGrain) siteReply(id string) func() *nodev1.KnowledgeBaseReply {
+	return func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Site{Site: g.siteProto(g.kb.Site(id))}}
+	}
 }
 
-// siteProto is a site as clients see it.
+// siteProto returns a site as clients see it.
 func (g *kbGrain) siteProto(s *kb.Site) *granaryv1.Site {
 	out := &granaryv1.Site{Name: wire.SiteName(g.ID().ID, s.ID), Address: s.Address, MaxPages: int32(s.Pages), Paused: s.Paused,
 		CreateTime: wire.Timestamp(s.Created), UpdateTime: wire.Timestamp(s.Updated), NextRunTime: wire.Timestamp(s.Next()),
@@ -230,7 +241,7 @@ func (g *kbGrain) siteProto(s *kb.Site) *granaryv1.Site {
 	return out
 }
 
-// siteRunProto is a run as clients see it; nil for none.
+// siteRunProto returns a sync as clients see it, or nil if r is nil.
 func (g *kbGrain) siteRunProto(site string, r *kb.SiteRun) *granaryv1.SiteRun {
 	if r == nil {
 		return nil
@@ -242,12 +253,8 @@ func (g *kbGrain) siteRunProto(site string, r *kb.SiteRun) *granaryv1.SiteRun {
 	for _, f := range r.Failures {
 		out.Failures = append(out.Failures, &granaryv1.SitePageFailure{Address: f.Address, Reason: f.Reason, Message: f.Message})
 	}
-	if g.work != nil && r.Ended.IsZero() && g.work.sites[site] != nil {
-		out.ListedCount, out.DoneCount = g.work.sites[site].Progress()
+	if g.work != nil && r.Ended.IsZero() {
+		out.ListedCount, out.DoneCount = g.work.sites.progress(site)
 	}
 	return out
-}
-
-func (g *kbGrain) newSiteRun(s *kb.Site, run *kb.SiteRun) *sitesync.Run {
-	return sitesync.NewRun(g.ensureWork().ctx, g.cfg.Sites, g.ID(), g.kb, s, run, g.Tell)
 }

@@ -1,26 +1,29 @@
 package kbgrain
 
 import (
+	"context"
+	"errors"
 	"time"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// tally notes what a decision adds to the sums by which people report and bill. They are in its
-// commit. was is the filling of the knowledge base before it.
-func (g *kbGrain) tally(w *grain.Write, was kb.Filling) {
+// addUsage adds a write's contribution to the daily totals for reporting and billing, which are stored in the
+// same commit. before and after describe the initial load of the knowledge base around the write.
+func addUsage(w *grain.Write, before, after kb.Filling) {
 	add := func(at time.Time, u journal.Usage) {
 		w.Usage = journal.AddUsage(w.Usage, journal.DayUsage{Day: journal.DayOf(at), Usage: u})
 	}
 	for _, e := range w.Effects {
-		at := w.Events[0].Time // all have the same
+		at := w.Events[0].Time // the same for all events of a write
 		switch ev := e.Event.(type) {
 		case *kb.Created:
 			add(at, journal.Usage{KnowledgeBases: 1})
 		case *kb.FeedbackGiven:
-			if ev.At.IsZero() { // else it was counted where it was given
+			if ev.At.IsZero() { // imported feedback was counted where it was given
 				add(at, journal.Usage{Ratings: 1, RatingSum: int64(ev.Rating)})
 			}
 		case *kb.DocumentIndexed:
@@ -29,12 +32,90 @@ func (g *kbGrain) tally(w *grain.Write, was kb.Filling) {
 			}
 		}
 	}
-	is := g.kb.Filling()
-	if was.Began.IsZero() && !is.Began.IsZero() {
-		add(is.Began, journal.Usage{Begun: 1})
+	if before.Began.IsZero() && !after.Began.IsZero() {
+		add(after.Began, journal.Usage{Begun: 1})
 	}
-	if !was.Over() && is.Over() { // of the day on which it began, so that the share of a day has an end
-		w.InitialLoad = is.Ended.Sub(is.Began)
-		add(is.Began, journal.Usage{Filled: 1, FillMillis: w.InitialLoad.Milliseconds()})
+	if !before.Over() && after.Over() { // counted on the day it began, like Begun, so that the two give a ratio
+		w.InitialLoad = after.Ended.Sub(after.Began)
+		add(after.Began, journal.Usage{Filled: 1, FillMillis: w.InitialLoad.Milliseconds()})
 	}
+}
+
+// quotaUse returns what the knowledge base uses of its tenant's quotas.
+func (g *kbGrain) quotaUse() *nodev1.Use {
+	u := &nodev1.Use{Uid: g.kb.UID(), Documents: int64(g.kb.Len()), SourceBytes: g.kb.StoredBytes(), Granted: g.grant.limit(g.kb),
+		Deleting: g.kb.Phase() == kb.PhaseDeleting || g.kb.Phase() == kb.PhaseDeleted}
+	if g.work != nil {
+		u.Running = int64(g.work.runner.running())
+	}
+	return u
+}
+
+func useReply(u *nodev1.Use) *nodev1.KnowledgeBaseReply {
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Use{Use: u}}
+}
+
+// getUse replies with the counters. For a recount it also replays the journal and asks the store for the size
+// of every source.
+func (g *kbGrain) getUse(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	if !m.GetGetUse().GetRecount() {
+		g.reply(c, useReply(g.quotaUse()))
+		return
+	}
+	if !g.AllCommitted() {
+		g.AfterCommitted(grain.OrReply(c, func() { g.getUse(c, m) }))
+		return
+	}
+	u, head := g.quotaUse(), g.Committed()
+	if !g.Owned() {
+		c.Reply(useReply(u), nil)
+		return
+	}
+	ctx := context.WithoutCancel(c.Context())
+	go func() {
+		ctx, cancel := context.WithTimeout(ctx, grain.RecountTimeout)
+		defer cancel()
+		if err := g.recount(ctx, head, u); err != nil {
+			g.Log().Warn("failed to recount usage", "error", err)
+			c.Reply(nil, grain.ReadError())
+			return
+		}
+		c.Reply(useReply(u), nil)
+	}()
+}
+
+// recount runs off the mailbox.
+func (b *base) recount(ctx context.Context, head int64, u *nodev1.Use) error {
+	s, err := b.StateAt(ctx, head)
+	if err != nil {
+		return err
+	}
+	for d := range s.(kbState).All {
+		u.DocumentsCounted++
+		if err := b.countSources(ctx, d, u); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *base) countSources(ctx context.Context, d *kb.Document, u *nodev1.Use) error {
+	for _, s := range append(d.FormerSources(), d.Source) {
+		if s.Blob == "" || s.File != "" {
+			continue // a URL that is not fetched yet, or a file that the tenant counts
+		}
+		r, info, err := b.cfg.Blobs.OpenBlob(ctx, b.ID().Tenant, s.Blob)
+		switch {
+		case errors.Is(err, journal.ErrNotFound) && d.State == kb.StateDeleting:
+			u.SourceBytesCounted += s.Size // counts until its erasure is committed
+		case errors.Is(err, journal.ErrNotFound):
+			u.BlobsMissing++
+		case err != nil:
+			return err
+		default:
+			_ = r.Close()
+			u.SourceBytesCounted += info.Size
+		}
+	}
+	return nil
 }

@@ -1,11 +1,10 @@
 package kbgrain
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"slices"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/grain"
@@ -16,71 +15,87 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// decision is what a command comes to.
+// decision is the outcome of applying the rules to a write.
 type decision struct {
 	events []kb.Event
-	reply  func() *nodev1.KnowledgeBaseReply // built after the events are applied
-	after  func(send func())                 // delays the reply past the commit; nil: at once
-	record bool                              // the reply is kept under the call's key also if nothing changes
+	reply  func() *nodev1.KnowledgeBaseReply // called after the events are applied
+	after  func(send func())                 // follow-up step between the commit and the reply; may be nil
+	record bool                              // store the reply under the idempotency key even if there are no events
 }
 
-// decideAndReply does so once the settings are there. A decision that comes to
-// nothing is a read: it is made again on what is known to be current, proven.
-func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, err error, proven bool) {
-	if err == nil {
-		err = c.Context().Err() // whoever gave up may have asked again elsewhere
+// decider applies the rules to a write. The tenant's settings are loaded when it runs. It may run more than
+// once for a call.
+type decider func(*kbGrain, *nodev1.KnowledgeBaseCall) (decision, error)
+
+// decided makes the handler of a write. The write is applied once per idempotency key. If it changes nothing,
+// it is a read, and needs the read lease like one.
+func decided(decide decider) handler {
+	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+		g.ServeOnce(c, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) { g.write(c, m, decide) })
 	}
-	if err != nil {
-		c.Reply(nil, err)
+}
+
+// write waits for what a decision depends on, in this order: the tenant's files, its settings, its state, the
+// target workspace, and the index of a generation that is to serve. It then decides.
+func (g *kbGrain) write(c grain.Call, m *nodev1.KnowledgeBaseCall, decide decider) {
+	if ids := unresolvedFiles(m); len(ids) > 0 {
+		g.resolveFiles(c, m, ids, func(m *nodev1.KnowledgeBaseCall) { g.write(c, m, decide) })
+		return
+	}
+	w := g.ensureWork()
+	w.settings.whenLoaded(grain.OrReply(c, func() {
+		w.settings.recheckState(m, grain.OrReply(c, func() {
+			g.checkWorkspace(c, targetWorkspace(m), func() {
+				w.rebuilder.prepareSwitch(m, grain.OrReply(c, func() { g.decideAndReply(c, m, decide, false) }))
+			})
+		}))
+	}))
+}
+
+// decideAndReply decides a write and commits it. A refusal, or a decision without events, is only valid on a
+// current state: without the read lease it is decided again, with verified set, after the store confirmed ownership.
+func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, decide decider, verified bool) {
+	if grain.ReplyIfExpired(c) { // the caller may have retried on another node
 		return
 	}
 	var d decision
-	if err = g.admits(m); err == nil {
-		d, err = g.decide(m)
+	err := g.work.settings.checkState(m)
+	if err == nil {
+		d, err = decide(g, m)
 	}
-	if short, ok := errors.AsType[*kb.StorageShort](err); ok && (proven || !g.AllCommitted() || g.HasReadLease()) {
-		g.needStorage(short.More, func(err error) {
-			if err != nil {
-				g.storageRefused(c, err)
-				return
+	short, isShort := errors.AsType[*kb.StorageShort](err)
+	switch {
+	case isShort && (verified || !g.AllCommitted() || g.HasReadLease()):
+		g.work.quota.request(short.More, func(err error) {
+			switch {
+			case err == nil:
+				g.decideAndReply(c, m, decide, false)
+			case kb.Is(err, kb.ReasonStorageLimit):
+				g.WithReadLease(grain.OrReply(c, func() { g.reply(c, wire.ErrorReply(err)) }))
+			default:
+				c.Reply(nil, err)
 			}
-			g.decideAndReply(c, m, nil, false)
 		})
-		return
-	}
-	if err == nil && (len(d.events) > 0 || d.record) && !validateOnly(m) {
+	case err == nil && (len(d.events) > 0 || d.record) && !isValidateOnly(m):
 		g.commitDecision(c, m, d)
-		return
-	}
-	if !proven && g.AllCommitted() && !g.HasReadLease() {
-		g.WithReadLease(func(err error) { g.decideAndReply(c, m, err, true) })
-		return
-	}
-	if err != nil {
-		g.answer(c, wire.ErrorReply(err))
-	} else {
-		g.answer(c, d.reply())
+	case !verified && g.AllCommitted() && !g.HasReadLease():
+		g.WithReadLease(grain.OrReply(c, func() { g.decideAndReply(c, m, decide, true) }))
+	case err != nil:
+		g.reply(c, wire.ErrorReply(err))
+	default:
+		g.reply(c, d.reply())
 	}
 }
 
-// admits refuses what clients write while their tenant is not active: a gateway may
-// not have heard of it yet.
-func (g *kbGrain) admits(m *nodev1.KnowledgeBaseCall) error {
-	if m.GetHeader().GetInternal() {
-		return nil
-	}
-	return g.work.settings.state.Admits()
-}
-
-func validateOnly(m *nodev1.KnowledgeBaseCall) bool {
+func isValidateOnly(m *nodev1.KnowledgeBaseCall) bool {
 	return m.GetCreate().GetValidateOnly() || m.GetUpdate().GetValidateOnly() || m.GetAddDocument().GetValidateOnly() ||
 		m.GetBeginImport().GetCreate().GetValidateOnly() || m.GetRestore().GetValidateOnly()
 }
 
 func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d decision) {
 	h := m.GetHeader()
-	follow(c, h.GetPrincipal(), d.events)
-	w, err := g.append(grain.OriginOf(h), d.events)
+	linkTraces(c, h.GetPrincipal(), d.events)
+	w, err := g.appendEvents(grain.OriginOf(h), d.events)
 	if err != nil {
 		c.Reply(nil, err)
 		return
@@ -98,7 +113,7 @@ func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d de
 	}
 	w.Done = func(err error) {
 		if err == nil && d.after != nil {
-			g.owe(func() { w.Answer(nil) }, d.after)
+			g.deferReply(func() { w.Answer(nil) }, d.after)
 		} else {
 			w.Answer(err)
 		}
@@ -106,43 +121,41 @@ func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d de
 	g.Flush()
 }
 
-// owe answers a committed write after something more, or when the activation
-// ends before.
-func (g *kbGrain) owe(send func(), after func(func())) {
-	w := g.ensureWork()
-	o := &owed{send: send}
-	if w.owed == nil {
-		w.owed = make(map[*owed]struct{})
+// deferredReply is the reply to a committed write whose follow-up step is still running.
+type deferredReply struct{ send func() }
+
+// deferReply sends a reply after a follow-up step, or when the activation ends, whichever comes first.
+func (g *kbGrain) deferReply(send func(), after func(func())) {
+	w, r := g.ensureWork(), &deferredReply{send: send}
+	if w.deferred == nil {
+		w.deferred = make(map[*deferredReply]struct{})
 	}
-	w.owed[o] = struct{}{}
+	w.deferred[r] = struct{}{}
 	after(func() {
-		delete(w.owed, o)
+		delete(w.deferred, r)
 		send()
 	})
 }
 
-// append queues events of this knowledge base and keeps what they did for the
-// time after the commit. An error means a defect: the activation ends.
-func (g *kbGrain) append(from grain.Origin, events []kb.Event) (*grain.Write, error) {
-	w, filling := g.ensureWork(), g.kb.Filling()
+// appendEvents applies events to the state and queues them for the next commit, together with their effects.
+// An error indicates a bug, and ends the activation.
+func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Write, error) {
+	w, before := g.ensureWork(), g.kb.Filling()
 	w.captured = nil
 	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, events)
 	if err != nil {
 		return nil, err
 	}
 	wr.Effects, w.captured = w.captured, nil
-	g.tally(wr, filling)
-	g.noteEvents(wr)
-	for _, e := range wr.Effects {
-		if leavesGarbage(e) {
-			w.uncollected++ // until its effect counts for itself
-		}
-	}
-	g.freeing(wr)
+	addUsage(wr, before, g.kb.Filling())
+	w.notifier.track(wr)
+	w.collector.expect(wr)
+	w.quota.holdFreed(wr)
 	return wr, nil
 }
 
-// record queues events the knowledge base decides by itself.
+// record commits events that the knowledge base decides by itself. done may be nil, and is not called if
+// nothing is queued.
 func (g *kbGrain) record(events []kb.Event, done func(error)) {
 	if len(events) == 0 || g.Err() != nil {
 		return
@@ -150,12 +163,12 @@ func (g *kbGrain) record(events []kb.Event, done func(error)) {
 	g.recordWith(events, nil, done)
 }
 
-// recordWith does so with what goes into the same commit.
+// recordWith is like record, and lets with add more to the same commit.
 func (g *kbGrain) recordWith(events []kb.Event, with func(*grain.Write), done func(error)) {
-	w, err := g.append(grain.System, events)
+	w, err := g.appendEvents(grain.System, events)
 	if err != nil {
-		if g.Err() == nil { // whoever decides by itself should have looked at the format
-			g.Log().Warn("not recorded", "event", events[0].Type(), "error", err)
+		if g.Err() == nil { // the caller should have checked the storage format
+			g.Log().Warn("failed to record an event", "event", events[0].Type(), "error", err)
 		}
 		return
 	}
@@ -166,255 +179,8 @@ func (g *kbGrain) recordWith(events []kb.Event, with func(*grain.Write), done fu
 	g.Flush()
 }
 
-// decide runs the rules of a command.
-func (g *kbGrain) decide(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	switch op := m.GetOperation().(type) {
-	case *nodev1.KnowledgeBaseCall_Create:
-		return g.decideCreate(op.Create)
-	case *nodev1.KnowledgeBaseCall_Update:
-		return g.decideUpdate(op.Update)
-	case *nodev1.KnowledgeBaseCall_Delete:
-		events, err := g.kb.Delete(op.Delete.GetEtag())
-		askedBy(events, m.GetHeader().GetPrincipal())
-		return decision{events: events, reply: wire.DoneReply, after: g.unregister(g.kb.UID())}, err
-	case *nodev1.KnowledgeBaseCall_AddDocument:
-		return g.decideAdd(op.AddDocument)
-	case *nodev1.KnowledgeBaseCall_AddDocuments:
-		return g.decideAddAll(op.AddDocuments)
-	case *nodev1.KnowledgeBaseCall_BatchCancel:
-		return g.decideBatchCancel(op.BatchCancel)
-	case *nodev1.KnowledgeBaseCall_DropFile:
-		return g.decideDropFile(op.DropFile), nil
-	case *nodev1.KnowledgeBaseCall_DeleteDocument:
-		events, err := g.kb.DeleteDocument(wire.DocumentID(op.DeleteDocument.GetName()))
-		askedBy(events, m.GetHeader().GetPrincipal())
-		return decision{events: events, reply: wire.DoneReply}, err
-	case *nodev1.KnowledgeBaseCall_UpdateDocument:
-		return g.decideUpdateDocument(op.UpdateDocument)
-	case *nodev1.KnowledgeBaseCall_BatchChange:
-		return g.decideBatchChange(op.BatchChange, m.GetHeader().GetPrincipal())
-	case *nodev1.KnowledgeBaseCall_BatchDelete:
-		return g.decideBatchDelete(op.BatchDelete, m.GetHeader().GetPrincipal())
-	case *nodev1.KnowledgeBaseCall_CreateSite, *nodev1.KnowledgeBaseCall_UpdateSite, *nodev1.KnowledgeBaseCall_DeleteSite, *nodev1.KnowledgeBaseCall_RunSite,
-		*nodev1.KnowledgeBaseCall_MoveDocument:
-		return g.decideSite(m)
-	case *nodev1.KnowledgeBaseCall_BeginImport:
-		return g.decideImport(op.BeginImport)
-	case *nodev1.KnowledgeBaseCall_EndImport:
-		events, err := g.kb.EndImport(op.EndImport.GetUid())
-		return decision{events: events, reply: g.kbReply}, err
-	case *nodev1.KnowledgeBaseCall_CancelDocument:
-		id := wire.DocumentID(op.CancelDocument.GetName())
-		events, err := g.kb.Cancel(id)
-		return decision{events: events, reply: g.documentReply(id)}, err
-	case *nodev1.KnowledgeBaseCall_ReprocessDocument:
-		return g.decideReprocess(op.ReprocessDocument)
-	case *nodev1.KnowledgeBaseCall_Restore:
-		return g.decideRestore(op.Restore, m.GetHeader().GetPrincipal())
-	case *nodev1.KnowledgeBaseCall_GiveFeedback:
-		return g.decideFeedback(m)
-	case *nodev1.KnowledgeBaseCall_SetTestQuestions:
-		return g.decideTestQuestions(op.SetTestQuestions)
-	case *nodev1.KnowledgeBaseCall_DeleteTestQuestions:
-		events, err := g.kb.DeleteTestQuestions(op.DeleteTestQuestions.GetIds())
-		return decision{events: events, reply: wire.DoneReply}, err
-	case *nodev1.KnowledgeBaseCall_RecordTestRun:
-		return g.decideTestRun(op.RecordTestRun)
-	case *nodev1.KnowledgeBaseCall_CommitDraft:
-		return g.decideCommitDraft(op.CommitDraft)
-	case *nodev1.KnowledgeBaseCall_Rebuild, *nodev1.KnowledgeBaseCall_ControlRebuild, *nodev1.KnowledgeBaseCall_PromoteRebuild, *nodev1.KnowledgeBaseCall_RollBack:
-		return g.decideGeneration(m)
-	}
-	return decision{}, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "this node does not know the operation")
-}
-
-func (g *kbGrain) documentReply(id string) func() *nodev1.KnowledgeBaseReply {
-	return func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: g.document(g.kb.Document(id))}}
-	}
-}
-
-func (g *kbGrain) kbReply() *nodev1.KnowledgeBaseReply {
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{KnowledgeBase: g.describe()}}
-}
-
-// checkConfig validates a configuration by itself and on top of the layers below.
-func (g *kbGrain) checkConfig(own, call kb.Config) error {
-	if err := own.Validate(g.cfg.Models.Offers); err != nil {
-		return err
-	}
-	return kb.Resolve(g.cfg.Models.BuiltInConfig(), g.work.settings.config, own, call).ValidateEffective()
-}
-
-func (g *kbGrain) decideCreate(r *granaryv1.CreateKnowledgeBaseRequest) (decision, error) {
-	config := wire.ConfigOf(r.GetConfig())
-	if err := g.checkConfig(config, kb.Config{}); err != nil {
-		return decision{}, err
-	}
-	events, err := g.kb.Create(uuid.NewString(), kb.Patch{DisplayName: r.GetDisplayName(), Description: r.GetDescription(),
-		Config: config, Retention: wire.RetentionOf(r.GetRetention()), Labels: r.GetLabels(), Idle: r.GetExpireAfterIdle().AsDuration(),
-		KeepVersions: r.GetKeepVersions().AsDuration()})
-	for _, e := range events {
-		if c, ok := e.(*kb.Created); ok {
-			c.Model, c.Vectors = g.newModel(config), g.cfg.NewVectors
-		}
-	}
-	if w := kb.WorkspaceOr(r.GetWorkspace()); err == nil && w != kb.DefaultWorkspace {
-		events = append(events, &kb.Placed{Workspace: w})
-	}
-	d := decision{events: events, reply: g.kbReply, after: g.register}
-	if r.GetValidateOnly() {
-		d.reply = func() *nodev1.KnowledgeBaseReply {
-			return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{
-				KnowledgeBase: &granaryv1.KnowledgeBase{Name: wire.KBName(g.ID().ID), DisplayName: r.GetDisplayName(),
-					Description: r.GetDescription(), Config: r.GetConfig(), Workspace: kb.WorkspaceOr(r.GetWorkspace()),
-					Retention: r.GetRetention(), Labels: r.GetLabels(), ExpireAfterIdle: r.GetExpireAfterIdle(), KeepVersions: r.GetKeepVersions()}}}
-		}
-	}
-	return d, err
-}
-
-func (g *kbGrain) decideUpdate(r *granaryv1.UpdateKnowledgeBaseRequest) (decision, error) {
-	k := r.GetKnowledgeBase()
-	events, err := g.update(k, r.GetUpdateMask().GetPaths())
-	if err != nil {
-		return decision{}, err
-	}
-	for _, e := range events {
-		if u, ok := e.(*kb.Updated); ok {
-			more, err := g.otherConfig(u.Config)
-			if err != nil {
-				return decision{}, err
-			}
-			events = append(events, more...)
-		}
-	}
-	d := decision{events: events, reply: g.kbReply}
-	if relisted(g.kb, events) {
-		d.after = g.register
-	}
-	return d, nil
-}
-
-// update decides what changes along the paths of a mask; the workspace is one
-// that has an event of its own.
-func (g *kbGrain) update(k *granaryv1.KnowledgeBase, mask []string) (events []kb.Event, err error) {
-	rest := slices.DeleteFunc(slices.Clone(mask), func(path string) bool { return path == pathWorkspace })
-	if len(rest) > 0 || len(mask) == 0 {
-		if events, err = g.kb.Update(k.GetEtag(), patchOf(k), rest); err != nil {
-			return nil, err
-		}
-	}
-	if len(rest) == len(mask) {
-		return events, nil
-	}
-	moved, err := g.kb.Move(k.GetEtag(), k.GetWorkspace())
-	return append(events, moved...), err
-}
-
-// patchOf is what a request says of a knowledge base.
-func patchOf(k *granaryv1.KnowledgeBase) kb.Patch {
-	return kb.Patch{DisplayName: k.GetDisplayName(), Description: k.GetDescription(), Config: wire.ConfigOf(k.GetConfig()),
-		Retention: wire.RetentionOf(k.GetRetention()), Labels: k.GetLabels(), Idle: k.GetExpireAfterIdle().AsDuration(),
-		KeepVersions: k.GetKeepVersions().AsDuration()}
-}
-
-// relisted reports whether the tenant's list says something else after these events.
-func relisted(k *kb.KB, events []kb.Event) bool {
-	return slices.ContainsFunc(events, func(e kb.Event) bool {
-		switch e := e.(type) {
-		case *kb.Updated:
-			return e.DisplayName != k.DisplayName()
-		case *kb.Placed:
-			return true
-		}
-		return false
-	})
-}
-
-func (g *kbGrain) decideAdd(r *nodev1.AddDocument) (decision, error) {
-	if r.GetDistinct() {
-		g.ensureWork().imported = g.cfg.Now()
-	}
-	spec, src := r.GetSpec(), r.GetSource()
-	if err := g.stillThere(src); err != nil {
-		return decision{}, err
-	}
-	q, err := g.addRequest(spec, src)
-	if err != nil {
-		return decision{}, err
-	}
-	q.Distinct, q.Site, q.SiteRun = r.GetDistinct(), r.GetSite(), r.GetSiteRun()
-	added, err := g.kb.Add(q)
-	if err != nil {
-		return decision{}, err
-	}
-	return decision{events: added.Events, reply: func() *nodev1.KnowledgeBaseReply {
-		res := &nodev1.AddDocumentResult{Duplicate: added.There, Updated: added.Updated}
-		if d := g.kb.Document(added.ID); d != nil {
-			res.Document = g.document(d)
-		} else { // validate_only
-			res.Document = &granaryv1.Document{DisplayName: spec.GetDisplayName(), MediaType: spec.GetMediaType(), Metadata: q.Metadata,
-				TypedMetadata: wire.TypedMetadataProto(q.Metadata, q.Types), SizeBytes: src.GetSizeBytes(), Sha256: src.GetSha256(), SourceUrl: src.GetUrl(),
-				Origin: cmp.Or(spec.GetOrigin(), src.GetUrl())}
-		}
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AddDocument{AddDocument: res}}
-	}}, nil
-}
-
-// addRequest is what the rules are told of a document that is added.
-func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef) (kb.AddRequest, error) {
-	override, err := g.chunkingOverride(spec.GetChunking())
-	if err != nil {
-		return kb.AddRequest{}, err
-	}
-	metadata, types := wire.MetadataOf(spec.GetMetadata(), spec.GetTypedMetadata())
-	return g.onTop(kb.AddRequest{ID: spec.GetDocumentId(), Origin: spec.GetOrigin(), Name: spec.GetDisplayName(),
-		MediaType: spec.GetMediaType(), Metadata: metadata, Types: types, OnDuplicate: onDuplicate(spec.GetOnDuplicate()),
-		Chunking: override, ExpireAt: wire.TimeOf(spec.GetExpireTime()), TTL: spec.GetTtl().AsDuration(), Batch: spec.GetBatch(),
-		Source: kb.Source{Blob: src.GetBlob(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), URL: src.GetUrl(),
-			MediaType: src.GetMediaType(), ETag: src.GetEtag(), LastModified: src.GetLastModified(), File: src.GetFile()}}), nil
-}
-
-// onTop completes a request with what holds now.
-func (g *kbGrain) onTop(q kb.AddRequest) kb.AddRequest {
-	q.NewID, q.Limits, q.Now, q.Granted, q.Format = uuid.Must(uuid.NewV7()).String(), g.work.settings.limits, g.cfg.Now(), g.granted(), g.cfg.Format()
-	return q
-}
-
-func onDuplicate(v granaryv1.OnDuplicate) kb.OnDuplicate {
-	if v == granaryv1.OnDuplicate_ON_DUPLICATE_UNSPECIFIED {
-		return kb.DuplicateReturn
-	}
-	return kb.OnDuplicate(v)
-}
-
-// chunkingOverride checks a call's chunking settings; nil when it has none.
-func (g *kbGrain) chunkingOverride(c *granaryv1.ChunkingConfig) (*kb.ChunkingConfig, error) {
-	if c == nil {
-		return nil, nil
-	}
-	o := wire.ChunkingOf(c)
-	o.MaxTokens, o.OverlapTokens = wire.ConvertInt[int32, int](c.MaxTokens), wire.ConvertInt[int32, int](c.OverlapTokens)
-	call := kb.Config{Chunking: o}
-	if err := call.Validate(nil); err != nil {
-		return nil, err
-	}
-	return &o, g.checkConfig(g.kb.Config(), call)
-}
-
-func (g *kbGrain) decideReprocess(r *granaryv1.ReprocessDocumentRequest) (decision, error) {
-	override, err := g.chunkingOverride(r.GetChunking())
-	if err != nil {
-		return decision{}, err
-	}
-	id := wire.DocumentID(r.GetName())
-	events, err := g.kb.Reprocess(id, override)
-	return decision{events: events, reply: g.documentReply(id)}, err
-}
-
-// requestHash identifies what was asked. The blob differs between two tries of
-// the same upload; its hash does not.
+// requestHash identifies a request for idempotency. It leaves out the blob name, which differs between retries
+// of an upload, while the content hash does not.
 func requestHash(m *nodev1.KnowledgeBaseCall) string {
 	m = proto.CloneOf(m)
 	m.Header = nil
@@ -422,27 +188,109 @@ func requestHash(m *nodev1.KnowledgeBaseCall) string {
 		s.Blob = ""
 	}
 	if r := m.GetRecordTestRun(); r != nil {
-		r.Run = nil // a second try may find something else
+		r.Run = nil // a retry may get different results
 	}
 	return grain.MessageHash(m)
 }
 
-// followed is how many documents of one call have their processing in its trace. A draft may
-// bring a thousand, which nobody could look through.
-const followed = 10
+// maxTracedDocuments limits how many documents of one call have their processing in the call's trace. A draft
+// can add a thousand, which would make the trace unreadable.
+const maxTracedDocuments = 10
 
-// follow has the processing of what a call adds belong to its trace. The journal keeps that, so
-// that it holds after a restart, too, and on another node.
-func follow(c grain.Call, by string, events []kb.Event) {
+// linkTraces makes the processing of added documents part of the call's trace. The link is in the journal, so
+// it survives a restart or a hand-off.
+func linkTraces(c grain.Call, by string, events []kb.Event) {
 	parent := tracing.Parent(c.Context())
 	if parent == "" {
 		return
 	}
-	left := followed
+	left := maxTracedDocuments
 	for _, e := range events {
 		if added, ok := e.(*kb.DocumentAdded); ok && left > 0 {
 			added.Trace = &kb.Trace{Parent: parent, By: by}
 			left--
 		}
+	}
+}
+
+// setRequester records in deletion events who requested them.
+func setRequester(events []kb.Event, principal string) {
+	for _, e := range events {
+		switch e := e.(type) {
+		case *kb.DeleteRequested:
+			e.By = principal
+		case *kb.DocumentDeleteRequested:
+			e.By = principal
+		}
+	}
+}
+
+// targetWorkspace returns the workspace that a call puts the knowledge base into. It is empty if there is none,
+// and for the default workspace, which always exists.
+func targetWorkspace(m *nodev1.KnowledgeBaseCall) string {
+	id := m.GetCreate().GetWorkspace()
+	if create := m.GetBeginImport().GetCreate(); create != nil {
+		id = create.GetWorkspace()
+	}
+	if u := m.GetUpdate(); slices.Contains(u.GetUpdateMask().GetPaths(), pathWorkspace) {
+		id = u.GetKnowledgeBase().GetWorkspace()
+	}
+	if id == kb.DefaultWorkspace {
+		return ""
+	}
+	return id
+}
+
+// checkWorkspace calls next if the tenant has the workspace. Otherwise it replies. If the workspace is deleted
+// concurrently, the knowledge base ends up in a missing workspace, from which a tenant admin can move it.
+func (g *kbGrain) checkWorkspace(c grain.Call, workspace string, next func()) {
+	if workspace == "" || workspace == g.kb.Workspace() && g.kb.Phase() == kb.PhaseActive {
+		next()
+		return
+	}
+	g.ensureWork().lookups.run(c, func(context.Context) error {
+		_, err := g.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetWorkspace{
+			GetWorkspace: &granaryv1.GetWorkspaceRequest{Name: workspace}}})
+		return err
+	}, func(err error) {
+		switch {
+		case kb.Is(err, kb.ReasonWorkspaceNotFound):
+			g.reply(c, wire.ErrorReply(err))
+		case err != nil:
+			c.Reply(nil, err)
+		default:
+			next()
+		}
+	})
+}
+
+// lookups tracks the writes that wait for a background lookup, so that a drain can fail them immediately.
+type lookups struct {
+	tasks   *tasks
+	waiting map[*lookup]struct{}
+}
+
+type lookup struct{ call grain.Call }
+
+// run calls work off the mailbox, and then done, unless failAll has replied to the call meanwhile.
+func (l *lookups) run(c grain.Call, work func(context.Context) error, done func(error)) {
+	entry := &lookup{call: c}
+	if l.waiting == nil {
+		l.waiting = make(map[*lookup]struct{})
+	}
+	l.waiting[entry] = struct{}{}
+	l.tasks.run(work, func(err error) {
+		if _, ok := l.waiting[entry]; ok {
+			delete(l.waiting, entry)
+			done(err)
+		}
+	})
+}
+
+func (l *lookups) failAll(err error) {
+	waiting := l.waiting
+	l.waiting = nil
+	for entry := range waiting {
+		entry.call.Reply(nil, err)
 	}
 }

@@ -1,0 +1,187 @@
+package kbgrain
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Limits for one batch change, so that it does not block the mailbox for long. Each event repeats all metadata
+// of its document, which can be large.
+const (
+	maxChangedDocuments = 500
+	maxChangedBytes     = 2 << 20
+)
+
+// decideAddDocuments adds all documents of a batch, or none.
+func (g *kbGrain) decideAddDocuments(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetAddDocuments()
+	batch := cmp.Or(r.GetBatch(), strings.ReplaceAll(uuid.Must(uuid.NewV7()).String(), "-", ""))
+	list := make([]kb.AddRequest, len(r.GetDocuments()))
+	for i, a := range r.GetDocuments() {
+		err := g.checkFileExists(a.GetSource())
+		if err == nil {
+			list[i], err = g.addRequest(a.GetSpec(), a.GetSource())
+		}
+		if err != nil {
+			return decision{}, withFileName(a, err)
+		}
+		list[i].Batch = batch
+	}
+	added, err := g.kb.AddAll(list)
+	if refused, ok := errors.AsType[*kb.NotAdded](err); ok {
+		return decision{}, withFileName(r.GetDocuments()[refused.Index], refused.Err)
+	}
+	if err != nil {
+		return decision{}, err
+	}
+	d := decision{reply: func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Added{
+			Added: &granaryv1.BatchCreateDocumentsResponse{Batch: batch, StateCounts: batchCounts(g.kb, batch)}}}
+	}}
+	for _, a := range added {
+		d.events = append(d.events, a.Events...)
+	}
+	return d, nil
+}
+
+// withFileName adds to an error which file caused a batch to be refused.
+func withFileName(a *nodev1.AddDocument, err error) error {
+	refusal, ok := errors.AsType[*kb.Error](err)
+	if !ok {
+		return err
+	}
+	e := *refusal
+	e.Metadata = maps.Clone(refusal.Metadata)
+	return e.With("file", "files/"+a.GetSource().GetFile())
+}
+
+func (g *kbGrain) decideBatchCancel(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetBatchCancel()
+	events, err := g.kb.CancelBatch(r.GetBatch())
+	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Cancelled{
+			Cancelled: &granaryv1.BatchCancelDocumentsResponse{StateCounts: batchCounts(g.kb, r.GetBatch())}}}
+	}}, err
+}
+
+// batchCounts counts the documents of a batch by state.
+func batchCounts(k *kb.KB, id string) map[string]int64 {
+	counts, _ := k.Batch(id)
+	out := make(map[string]int64, len(counts))
+	for s, n := range counts {
+		out[s.String()] = int64(n)
+	}
+	return out
+}
+
+// decideBatchDelete deletes the listed documents and reports those that do not exist.
+func (g *kbGrain) decideBatchDelete(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetBatchDelete()
+	ids := make([]string, len(r.GetNames()))
+	for i, name := range r.GetNames() {
+		ids[i] = wire.DocumentID(name)
+	}
+	events, missing, err := g.kb.DeleteDocuments(ids)
+	setRequester(events, m.GetHeader().GetPrincipal())
+	out := &granaryv1.BatchDeleteDocumentsResponse{}
+	for _, id := range missing {
+		out.Missing = append(out.Missing, wire.DocumentName(g.ID().ID, id))
+	}
+	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Deleted{Deleted: out}}
+	}}, err
+}
+
+// decideBatchChange applies one action to the next page of selected documents, in order of creation.
+func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetBatchChange()
+	if err := g.kb.Exists(); err != nil {
+		return decision{}, err
+	}
+	visit, err := listIterator(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()})
+	if err != nil {
+		return decision{}, err
+	}
+	edit := kb.MetadataEdit{Remove: r.GetRemoveMetadata()}
+	edit.Set, edit.Types = wire.MetadataOf(nil, r.GetSetMetadata())
+	selected, out := g.batchFilter(r), &granaryv1.BatchChangeDocumentsResponse{}
+	var events []kb.Event
+	var bytes int
+	for d := range visit {
+		if !selected(d) {
+			continue
+		}
+		if out.GetChangedCount() == maxChangedDocuments || bytes > maxChangedBytes {
+			out.NextPageToken = wire.FormatPageToken("d", d.CreatedSeq-1)
+			break
+		}
+		more, err := actionEvents(g.kb, d, r.GetAction(), edit)
+		if err != nil {
+			return decision{}, err
+		}
+		if len(more) == 0 {
+			out.SkippedCount++
+			continue
+		}
+		out.ChangedCount++
+		events, bytes = append(events, more...), bytes+metadataBytes(d.Metadata)+metadataBytes(edit.Set)
+	}
+	setRequester(events, m.GetHeader().GetPrincipal())
+	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Changed{Changed: out}}
+	}}, nil
+}
+
+// batchFilter returns a predicate for the documents that a request selects.
+func (g *kbGrain) batchFilter(r *granaryv1.BatchChangeDocumentsRequest) func(*kb.Document) bool {
+	f := r.GetFilter()
+	listed := g.listFilter(&granaryv1.ListDocumentsRequest{NameContains: f.GetNameContains()})
+	if f == nil {
+		named := documentIDSet(r.GetNames())
+		return func(d *kb.Document) bool { return named[d.ID] && listed(d) }
+	}
+	inState, excluded := g.stateFilter(f.GetStates()), documentIDSet(f.GetExceptNames())
+	return func(d *kb.Document) bool {
+		return (f.GetRevision() == 0 || d.CreatedSeq <= f.GetRevision()) && inState(d) && listed(d) && !excluded[d.ID]
+	}
+}
+
+// actionEvents decides an action for one document. It returns no events if the action does not apply.
+func actionEvents(k *kb.KB, d *kb.Document, action granaryv1.DocumentAction, edit kb.MetadataEdit) ([]kb.Event, error) {
+	switch {
+	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_RETRY && (d.State == kb.StateFailed || d.State == kb.StateCancelled),
+		action == granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS && d.State.Terminal():
+		return k.Reprocess(d.ID, nil)
+	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_CANCEL && d.State.Pending():
+		return k.Cancel(d.ID)
+	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_DELETE:
+		return k.DeleteDocument(d.ID)
+	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA:
+		return k.EditMetadata(d.ID, edit)
+	}
+	return nil, nil
+}
+
+func documentIDSet(names []string) map[string]bool {
+	out := make(map[string]bool, len(names))
+	for _, name := range names {
+		out[wire.DocumentID(name)] = true
+	}
+	return out
+}
+
+func metadataBytes(metadata map[string]string) (n int) {
+	for key, text := range metadata {
+		n += len(key) + len(text)
+	}
+	return n
+}

@@ -1,0 +1,176 @@
+package kbgrain
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// Handle implements [grain.Behavior]. It checks what the operation's kind requires and runs its handler.
+func (g *kbGrain) Handle(c grain.Call) {
+	m, ok := c.Request().(*nodev1.KnowledgeBaseCall)
+	if !ok {
+		c.Reply(nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "unknown message"))
+		return
+	}
+	switch op := operationOf(m); {
+	case g.Draining():
+		c.Reply(nil, grain.MovedError())
+	case op.kind == kindSearch:
+		op.handle(g, c, m)
+	case m.GetHeader().GetUnproven():
+		c.Reply(nil, unverifiedCallerError())
+	case op.kind == kindRead && !g.HasReadLease():
+		g.WithReadLease(grain.OrReply(c, func() { g.execute(op, c, m) }))
+	default:
+		g.execute(op, c, m)
+	}
+}
+
+func (g *kbGrain) execute(op *operation, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	if !g.admit(c, m) {
+		return
+	}
+	if op.use {
+		g.recordUse(m)
+	}
+	g.expire()
+	op.handle(g, c, m)
+}
+
+// admit reports whether the activation is alive and the caller is authorized. Otherwise it replies.
+func (g *kbGrain) admit(c grain.Call, m *nodev1.KnowledgeBaseCall) bool {
+	if g.Err() != nil {
+		c.Reply(nil, g.Err())
+		return false
+	}
+	if err := g.authorize(m); err != nil {
+		g.reply(c, wire.ErrorReply(err))
+		return false
+	}
+	return true
+}
+
+// unverifiedCallerError refuses a caller whose credentials the gateway could not verify. While the store is
+// reachable the tenant must be asked, because it may have been suspended.
+func unverifiedCallerError() error {
+	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the caller's permissions cannot be verified now; try again").After(time.Second)
+}
+
+// pathWorkspace is the update mask path that moves a knowledge base to another workspace.
+const pathWorkspace = "workspace"
+
+// authorize checks the caller's role. The knowledge base decides this, because only it knows its workspace. A
+// caller who may not view it gets "not found". Creating needs the role in the target workspace, and moving
+// needs the admin role in both workspaces.
+func (g *kbGrain) authorize(m *nodev1.KnowledgeBaseCall) error {
+	h := m.GetHeader()
+	if h.GetInternal() {
+		return nil
+	}
+	grants, need, id := wire.GrantsOf(h), kb.Role(h.GetRequiredRole()), g.ID().ID
+	create := m.GetCreate()
+	if create == nil {
+		create = m.GetBeginImport().GetCreate()
+	}
+	if create != nil {
+		if !kb.AllowsKB(grants, need, kb.WorkspaceOr(create.GetWorkspace()), id) {
+			return wire.PermissionError(need)
+		}
+		return nil
+	}
+	if !kb.AllowsKB(grants, kb.RoleViewer, g.kb.Workspace(), id) {
+		return g.kb.NoKnowledgeBase()
+	}
+	if !kb.AllowsKB(grants, need, g.kb.Workspace(), id) {
+		return wire.PermissionError(need)
+	}
+	if u := m.GetUpdate(); slices.Contains(u.GetUpdateMask().GetPaths(), pathWorkspace) {
+		for _, w := range []string{g.kb.Workspace(), kb.WorkspaceOr(u.GetKnowledgeBase().GetWorkspace())} {
+			if !kb.AllowsKB(grants, kb.RoleAdmin, w, id) {
+				return wire.PermissionError(kb.RoleAdmin)
+			}
+		}
+	}
+	return nil
+}
+
+// Refusal implements [grain.Behavior].
+func (g *kbGrain) Refusal(err error) proto.Message { return wire.ErrorReply(err) }
+
+// fromState makes a handler of a function that computes its reply from the state.
+func fromState(read func(*kbGrain, *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply) handler {
+	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) { g.reply(c, read(g, m)) }
+}
+
+// withSettings runs next once the tenant's settings are loaded.
+func withSettings(next handler) handler {
+	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+		g.ensureWork().settings.whenLoaded(grain.OrReply(c, func() { next(g, c, m) }))
+	}
+}
+
+// ifExists runs next if the knowledge base exists.
+func ifExists(next handler) handler {
+	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+		if g.requireExists(c) {
+			next(g, c, m)
+		}
+	}
+}
+
+// onceCreated runs next if the knowledge base exists, after its creation is committed.
+func onceCreated(next handler) handler {
+	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+		g.whenCreated(c, func() { next(g, c, m) })
+	}
+}
+
+// requireExists reports whether the knowledge base exists. Otherwise it replies.
+func (b *base) requireExists(c grain.Call) bool {
+	err := b.kb.Exists()
+	if err != nil {
+		b.reply(c, wire.ErrorReply(err))
+	}
+	return err == nil
+}
+
+// isCreationPending reports whether the creation may be uncommitted. Until it is committed, a read outside the
+// journal could describe a knowledge base that never comes to exist.
+func (b *base) isCreationPending() bool { return !b.kb.Listed() && !b.AllCommitted() }
+
+// whenCreated calls f if the knowledge base exists, after its creation is committed. Otherwise it replies.
+func (b *base) whenCreated(c grain.Call, f func()) {
+	switch {
+	case !b.requireExists(c):
+	case b.isCreationPending():
+		b.AfterCommitted(grain.OrReply(c, func() { b.whenCreated(c, f) }))
+	default:
+		f()
+	}
+}
+
+func (g *kbGrain) handleWake(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	keys := m.GetWake().GetKeys()
+	g.Tell(&wakeMsg{erasing: slices.Contains(keys, journal.WakeErasing), work: slices.Contains(keys, grain.WakeWork)})
+	c.Reply(doneAt(g.Committed()), nil)
+}
+
+func (g *kbGrain) handleTenantChanged(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	w := g.ensureWork()
+	w.settings.set(m.GetTenantChanged())
+	w.notifier.confirmSkipped()
+	g.Tell(&wakeMsg{})
+	c.Reply(doneAt(g.Committed()), nil)
+}
+
+func doneAt(revision int64) *nodev1.KnowledgeBaseReply {
+	return &nodev1.KnowledgeBaseReply{Revision: revision, Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}}
+}

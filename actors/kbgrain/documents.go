@@ -1,0 +1,189 @@
+package kbgrain
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func (g *kbGrain) getDocument(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	r := m.GetGetDocument()
+	d, err := g.findDocument(wire.DocumentID(r.GetName()))
+	if err != nil {
+		return wire.ErrorReply(err)
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: g.documentProto(d)}}
+}
+
+// documentProto returns a document as clients see it, with its progress and the reason why it waits.
+func (g *kbGrain) documentProto(d *kb.Document) *granaryv1.Document {
+	var p *progress
+	if g.work != nil {
+		p = g.work.progress.find(d)
+	}
+	out := wire.DocumentProto(g.ID().ID, d)
+	if p != nil {
+		out.State, out.Progress = granaryv1.DocumentState(p.state), p.fraction
+		out.WaitReason, out.WaitUntil = p.wait.Reason, wire.Timestamp(p.wait.Until)
+		if p.state == kb.StateEmbedding {
+			out.EmbeddedChunkCount = int32(p.fraction * float64(d.Chunked))
+		}
+	}
+	out.ExpireTime = wire.Timestamp(g.kb.Retention().ExpiryOf(d))
+	switch {
+	case d.State == kb.StateQueued && g.cfg.Full():
+		out.WaitReason = kb.ReasonStoreFull
+	case d.State == kb.StateQueued && g.work != nil && g.work.runner.isWaitingForPermit(d):
+		out.WaitReason = kb.ReasonConcurrencyLimit
+	default:
+		if reason, until := g.outageOf(d); reason != "" {
+			out.WaitReason, out.WaitUntil = reason, wire.Timestamp(until)
+			if out.Error != nil {
+				out.Error.RetryTime = out.WaitUntil
+			}
+		}
+	}
+	return out
+}
+
+func (g *kbGrain) documentReply(id string) func() *nodev1.KnowledgeBaseReply {
+	return func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: g.documentProto(g.kb.Document(id))}}
+	}
+}
+
+// findSource returns the blob that holds a version's source. The gateway streams it to the client.
+func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	r := m.GetFindSource()
+	d, err := g.findDocument(wire.DocumentID(r.GetName()))
+	if err != nil {
+		return wire.ErrorReply(err)
+	}
+	var found *nodev1.FoundSource
+	previous := d.FormerContent(r.GetVersion())
+	switch v := r.GetVersion(); {
+	case v == 0 || v == d.Version:
+		found = &nodev1.FoundSource{Blob: d.Source.Blob, Version: d.Version, MediaType: cmp.Or(d.Content.MediaType, d.MediaType)}
+	case d.Live != nil && v == d.Live.Version:
+		found = &nodev1.FoundSource{Blob: d.Live.Blob, Version: v, MediaType: d.Live.MediaType}
+	case previous.Input != nil:
+		found = &nodev1.FoundSource{Blob: previous.Input.Source.Blob, Version: v, MediaType: previous.Live.MediaType}
+	default:
+		return wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState,
+			"document %q is at version %d, and has no source of version %d", d.ID, d.Version, v))
+	}
+	if found.GetBlob() == "" {
+		return wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "document %q has not been fetched", d.ID))
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Source{Source: found}}
+}
+
+func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetAddDocument()
+	if r.GetDistinct() {
+		g.ensureWork().lastImport = g.cfg.Now()
+	}
+	spec, src := r.GetSpec(), r.GetSource()
+	if err := g.checkFileExists(src); err != nil {
+		return decision{}, err
+	}
+	q, err := g.addRequest(spec, src)
+	if err != nil {
+		return decision{}, err
+	}
+	q.Distinct, q.Site, q.SiteRun = r.GetDistinct(), r.GetSite(), r.GetSiteRun()
+	added, err := g.kb.Add(q)
+	if err != nil {
+		return decision{}, err
+	}
+	return decision{events: added.Events, reply: func() *nodev1.KnowledgeBaseReply {
+		res := &nodev1.AddDocumentResult{Duplicate: added.There, Updated: added.Updated}
+		if d := g.kb.Document(added.ID); d != nil {
+			res.Document = g.documentProto(d)
+		} else { // validate_only
+			res.Document = &granaryv1.Document{DisplayName: spec.GetDisplayName(), MediaType: spec.GetMediaType(), Metadata: q.Metadata,
+				TypedMetadata: wire.TypedMetadataProto(q.Metadata, q.Types), SizeBytes: src.GetSizeBytes(), Sha256: src.GetSha256(), SourceUrl: src.GetUrl(),
+				Origin: cmp.Or(spec.GetOrigin(), src.GetUrl())}
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AddDocument{AddDocument: res}}
+	}}, nil
+}
+
+// addRequest converts and validates the description of a new document.
+func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef) (kb.AddRequest, error) {
+	override, err := g.work.settings.chunkingOverride(spec.GetChunking())
+	if err != nil {
+		return kb.AddRequest{}, err
+	}
+	metadata, types := wire.MetadataOf(spec.GetMetadata(), spec.GetTypedMetadata())
+	return g.completeRequest(kb.AddRequest{ID: spec.GetDocumentId(), Origin: spec.GetOrigin(), Name: spec.GetDisplayName(),
+		MediaType: spec.GetMediaType(), Metadata: metadata, Types: types, OnDuplicate: onDuplicate(spec.GetOnDuplicate()),
+		Chunking: override, ExpireAt: wire.TimeOf(spec.GetExpireTime()), TTL: spec.GetTtl().AsDuration(), Batch: spec.GetBatch(),
+		Source: kb.Source{Blob: src.GetBlob(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), URL: src.GetUrl(),
+			MediaType: src.GetMediaType(), ETag: src.GetEtag(), LastModified: src.GetLastModified(), File: src.GetFile()}}), nil
+}
+
+// completeRequest fills in a new id and the current time, limits and storage format.
+func (g *kbGrain) completeRequest(q kb.AddRequest) kb.AddRequest {
+	q.NewID, q.Limits, q.Now, q.Granted, q.Format = uuid.Must(uuid.NewV7()).String(), g.work.settings.limits(), g.cfg.Now(), g.grant.available(g.kb), g.cfg.Format()
+	return q
+}
+
+func onDuplicate(v granaryv1.OnDuplicate) kb.OnDuplicate {
+	if v == granaryv1.OnDuplicate_ON_DUPLICATE_UNSPECIFIED {
+		return kb.DuplicateReturn
+	}
+	return kb.OnDuplicate(v)
+}
+
+// decideUpdateDocument changes a document's name, origin, metadata or expiry.
+func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetUpdateDocument()
+	d, paths := r.GetDocument(), r.GetUpdateMask().GetPaths()
+	id := wire.DocumentID(d.GetName())
+	if _, err := g.findDocument(id); err != nil {
+		return decision{}, err
+	}
+	q := kb.UpdateRequest{ID: id, Revision: r.GetRevision(), Paths: paths, Now: g.cfg.Now(), Description: kb.Description{
+		Name: d.GetDisplayName(), Origin: d.GetOrigin(), ExpireAt: wire.TimeOf(d.GetExpireTime())}}
+	var untyped map[string]string
+	if slices.Contains(paths, "metadata") {
+		untyped = d.GetMetadata()
+	}
+	var typed map[string]*granaryv1.MetadataValue
+	if slices.Contains(paths, "typed_metadata") {
+		typed = d.GetTypedMetadata()
+	}
+	q.Metadata, q.Types = wire.MetadataOf(untyped, typed)
+	events, err := g.kb.UpdateDocument(q)
+	return decision{events: events, reply: g.documentReply(id)}, err
+}
+
+func (g *kbGrain) decideReprocessDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetReprocessDocument()
+	override, err := g.work.settings.chunkingOverride(r.GetChunking())
+	if err != nil {
+		return decision{}, err
+	}
+	id := wire.DocumentID(r.GetName())
+	events, err := g.kb.Reprocess(id, override)
+	return decision{events: events, reply: g.documentReply(id)}, err
+}
+
+func (g *kbGrain) decideCancelDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	id := wire.DocumentID(m.GetCancelDocument().GetName())
+	events, err := g.kb.Cancel(id)
+	return decision{events: events, reply: g.documentReply(id)}, err
+}
+
+func (g *kbGrain) decideDeleteDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	events, err := g.kb.DeleteDocument(wire.DocumentID(m.GetDeleteDocument().GetName()))
+	setRequester(events, m.GetHeader().GetPrincipal())
+	return decision{events: events, reply: wire.DoneReply}, err
+}

@@ -1,0 +1,253 @@
+package kbgrain
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbindex"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+)
+
+const (
+	// eraseBatch is how many documents are erased at a time, so that a knowledge base whose documents expire by
+	// the thousand does not starve others.
+	eraseBatch = 64
+	// snapshotPoll is the interval between checks whether an index snapshot has been saved.
+	snapshotPoll = 100 * time.Millisecond
+)
+
+// eraser erases deleted documents and deleted knowledge bases, and signs the erasure receipts. Each erasure has
+// three steps: count the data and commit the counts, remove the data, and commit the end with the receipt. The
+// next activation repeats an interrupted step, so the receipt always has the counts of the first attempt.
+type eraser struct {
+	part
+	host      recorder
+	index     *kbindex.Manager
+	collector *collector
+	quota     *storageQuota
+	registrar *registrar
+	searchLog *searchLog
+	notifier  *notifier
+
+	queue         []deletion
+	erasing       bool  // a batch of documents is in progress
+	droppedChunks int64 // that were in the index when the knowledge base was deleted
+}
+
+// deletion is a document that waits to be erased.
+type deletion struct {
+	id     string
+	cached int64 // chunks that it had in this activation's index
+}
+
+func (e *eraser) isErasing() bool { return e.erasing }
+
+// eraseDeleted queues a document whose deletion was just committed. before is its state until then.
+func (e *eraser) eraseDeleted(id string, before *kb.Document) {
+	var cached int64
+	if e.index.Loaded() && retrieval.Searchable(before) {
+		cached = int64(before.Live.Chunks)
+	}
+	e.enqueue(id, cached)
+}
+
+// enqueue queues a document for erasure. If the activation ends first, the wake-up row brings it back.
+func (e *eraser) enqueue(id string, cached int64) {
+	e.queue = append(e.queue, deletion{id: id, cached: cached})
+	e.startBatch()
+}
+
+func (e *eraser) startBatch() {
+	if e.erasing || len(e.queue) == 0 {
+		return
+	}
+	n := min(len(e.queue), eraseBatch)
+	batch := e.queue[:n:n]
+	e.queue, e.erasing = e.queue[n:], true
+	e.countBatch(batch)
+}
+
+// stillDeleting returns the documents of a batch that are still being deleted, without duplicates.
+func (e *eraser) stillDeleting(batch []deletion) []*kb.Document {
+	var out []*kb.Document
+	seen := make(map[string]bool, len(batch))
+	for _, b := range batch {
+		if d := e.kb.Document(b.id); d != nil && d.State == kb.StateDeleting && !seen[b.id] {
+			seen[b.id] = true
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+func (e *eraser) countBatch(batch []deletion) {
+	scope, docs := e.scope(), e.stillDeleting(batch)
+	cached := make(map[string]int64, len(batch))
+	for _, b := range batch {
+		cached[b.id] = b.cached
+	}
+	var events []kb.Event
+	e.tasks.run(func(ctx context.Context) (err error) {
+		events, err = e.countDocuments(ctx, scope, docs, cached)
+		return err
+	}, func(err error) {
+		if err != nil {
+			e.tasks.retryCleanup("failed to count the documents to erase; will retry", err, func() { e.countBatch(batch) })
+			return
+		}
+		if len(events) == 0 {
+			e.removeBatch(batch)
+			return
+		}
+		e.host.record(events, func(err error) {
+			if err == nil {
+				e.removeBatch(batch)
+			}
+		})
+	})
+}
+
+// countDocuments runs off the mailbox. A vector that several of the documents share is counted with the last one.
+func (e *eraser) countDocuments(ctx context.Context, scope journal.Scope, docs []*kb.Document, cached map[string]int64) ([]kb.Event, error) {
+	var events []kb.Event
+	var attempts []string
+	chunks, vectors := 0, 0
+	for _, d := range docs {
+		del := d.Deletion()
+		if del.Counts != nil {
+			continue
+		}
+		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.OfAttempts(scope, del.Garbage.Attempts)); err != nil {
+			return nil, err
+		}
+		ev := &kb.DocumentErasing{ID: d.ID, Counts: kb.ErasureCounts{Documents: 1, Blobs: int64(len(del.Garbage.Blobs)), CachedChunks: cached[d.ID]}}
+		if len(del.Garbage.Attempts) > 0 {
+			attempts = append(attempts, del.Garbage.Attempts...)
+			c, v, err := e.cfg.Chunks.CountAttempts(ctx, scope, attempts)
+			if err != nil {
+				return nil, err
+			}
+			ev.Counts.Chunks, ev.Counts.Vectors = int64(c-chunks), int64(v-vectors)
+			chunks, vectors = c, v
+		}
+		events = append(events, ev)
+	}
+	return events, nil
+}
+
+func (e *eraser) removeBatch(batch []deletion) {
+	retry := func() { e.removeBatch(batch) }
+	if e.index.Saving() {
+		e.tasks.after(snapshotPoll, retry)
+		return
+	}
+	// A receipt states that nothing is left, which includes previous versions and leftovers of earlier activations.
+	if !e.collector.isClean() {
+		e.collector.whenClean(retry)
+		return
+	}
+	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.Outside(), e.activatedAt
+	var garbage kb.Garbage
+	var ids []string
+	for _, d := range e.stillDeleting(batch) {
+		ids = append(ids, d.ID)
+		del := d.Deletion()
+		garbage.Attempts = append(garbage.Attempts, del.Garbage.Attempts...)
+		garbage.Blobs = append(garbage.Blobs, del.Garbage.Blobs...)
+	}
+	e.tasks.run(func(ctx context.Context) error {
+		err := e.collector.remove(ctx, scope, garbage)
+		if err == nil && external && len(ids) > 0 {
+			err = e.erasePoints(ctx, scope, activatedAt, ids)
+		}
+		if err != nil || len(garbage.Attempts) == 0 {
+			return err
+		}
+		// The index snapshot contains the documents' terms. It is a cache, so it can be deleted.
+		return e.cfg.Store.SaveIndex(ctx, fence, nil)
+	}, func(err error) {
+		if err != nil {
+			e.tasks.retryCleanup("documents not erased yet; will retry", err, retry)
+			return
+		}
+		e.index.MarkErased()
+		e.finishBatch(batch)
+	})
+}
+
+// finishBatch commits the end of the erased documents together with their receipts.
+func (e *eraser) finishBatch(batch []deletion) {
+	var events []kb.Event
+	var receipts []journal.Receipt
+	for _, d := range e.stillDeleting(batch) {
+		ev := &kb.DocumentDeleted{ID: d.ID}
+		del := d.Deletion()
+		if p, err := e.signReceipt(wire.DocumentName(e.ID().ID, d.ID), d.ID, &del); err != nil {
+			e.Log().Error("failed to sign the erasure receipt", "document", d.ID, "error", err)
+		} else {
+			ev.Receipt = kb.ReceiptPrefix + p.Name
+			receipts = append(receipts, p)
+		}
+		events = append(events, ev)
+	}
+	if len(events) > 0 {
+		e.host.recordWith(events, func(w *grain.Write) { w.Receipts = receipts }, func(err error) {
+			if err == nil {
+				e.cfg.counts.erasedDocuments.Add(int64(len(events)))
+			}
+		})
+	}
+	e.erasing = false
+	e.startBatch()
+}
+
+// erasePoints removes the vectors of some documents from the external store, or all vectors if documents is nil.
+// It runs off the mailbox. It first waits until any write of an earlier owner has arrived or timed out.
+func (e *eraser) erasePoints(ctx context.Context, scope journal.Scope, activatedAt time.Time, documents []string) error {
+	store, err := storeio.RequireVectorStore(e.cfg.Vectors)
+	if err != nil {
+		return err
+	}
+	if !e.cfg.SingleNode {
+		if err := grain.Sleep(ctx, activatedAt.Add(journal.VectorWriteTime).Sub(e.cfg.Now())); err != nil {
+			return err
+		}
+	}
+	if documents == nil {
+		return store.DeleteScopePoints(ctx, scope, "")
+	}
+	return store.DeleteDocumentPoints(ctx, scope, documents)
+}
+
+// signReceipt returns the receipt of a finished erasure. document is empty for the whole knowledge base.
+func (e *eraser) signReceipt(target, document string, erasure *kb.Erasure) (journal.Receipt, error) {
+	r := kb.Receipt{Target: target, UID: e.kb.UID(), Tenant: e.ID().Tenant, RequestedBy: erasure.By, RequestTime: erasure.At.UTC(),
+		CompleteTime: e.cfg.Now(), Reason: kb.ErasedByRequest, Node: e.cfg.Node}
+	if erasure.Expired {
+		r.Reason, r.RequestedBy = kb.ErasedExpired, grain.System.Principal
+	}
+	if erasure.Counts != nil {
+		r.Counts = *erasure.Counts
+	}
+	if document == "" {
+		r.Counts.Events = e.kb.EventCount()
+	}
+	id := kb.ReceiptID(r.Tenant, r.UID, document, erasure.Seq)
+	if document != "" {
+		mark := kb.ReceiptMark(r.Tenant, target)
+		id = mark + id[len(mark):]
+	}
+	r.Name = kb.ReceiptPrefix + id
+	body, err := kb.SealReceipt(e.cfg.ReceiptKey, r)
+	if err != nil {
+		return journal.Receipt{}, fmt.Errorf("receipt of %s: %w", target, err)
+	}
+	return journal.Receipt{Name: id, KnowledgeBase: e.ID().ID, Time: r.CompleteTime, Body: body}, nil
+}

@@ -1,0 +1,95 @@
+package kbgrain
+
+import (
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/journal"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// expireBatch is how many documents expire in one write.
+const expireBatch = grain.MaxBatchEvents
+
+// expire deletes what has expired: the idle knowledge base, previous versions, or documents. Reads check the
+// clock too, so an expired document is hidden before its deletion is committed.
+func (g *kbGrain) expire() {
+	if !g.isOpen() {
+		return
+	}
+	now := g.cfg.Now()
+	if g.deleteIfIdle(now) {
+		return
+	}
+	g.record(g.kb.ExpireVersions(now), nil)
+	for {
+		events := g.kb.Expire(now, expireBatch)
+		if len(events) == 0 || g.Err() != nil {
+			return
+		}
+		w := g.ensureWork()
+		w.expiring++
+		g.record(events, func(error) { w.expiring-- })
+	}
+}
+
+// lastUseCounter stores the last use of a knowledge base that expires when idle. It is written at most once per
+// step of [kb.KB.UseNoted] and rounded up, so it is never earlier than a use that was answered.
+const lastUseCounter = "used"
+
+func lastUseOf(counters []journal.Counter) time.Time {
+	for _, c := range counters {
+		if c.Name == lastUseCounter {
+			return time.UnixMicro(c.Value).UTC()
+		}
+	}
+	return time.Time{}
+}
+
+// recordUse postpones the expiry for a client's call. Nothing is written while the disk is full.
+func (g *kbGrain) recordUse(m *nodev1.KnowledgeBaseCall) {
+	if g.kb.Idle() == 0 || m.GetHeader().GetInternal() || m.GetTrial() || !g.isOpen() {
+		return
+	}
+	now := g.cfg.Now()
+	if end := g.kb.IdleUntil(g.lastUse); !end.After(now) {
+		return // already expired
+	}
+	use := g.kb.UseNoted(now)
+	if !use.After(g.lastUse) {
+		return
+	}
+	g.lastUse = use
+	if g.cfg.Full() {
+		return
+	}
+	if w, err := g.EnqueueCounters([]journal.Counter{{Name: lastUseCounter, Value: use.UnixMicro()}}); err == nil {
+		g.storingUse = true
+		w.Done = func(error) { g.storingUse = false }
+		g.Flush()
+	}
+}
+
+// deleteIfIdle deletes the knowledge base if it was unused for its idle timeout, and reports whether it did.
+func (g *kbGrain) deleteIfIdle(now time.Time) bool {
+	events := g.kb.EndIdle(g.lastUse, now)
+	if len(events) == 0 {
+		return false
+	}
+	g.Log().Info("deleting the knowledge base because its idle timeout has passed")
+	uid := g.kb.UID()
+	g.record(events, func(err error) {
+		if err == nil {
+			g.ensureWork().registrar.unregister(uid, func() {})
+		}
+	})
+	return true
+}
+
+// lastUseTime returns the last use as clients see it. The recorded time may be in the future.
+func (g *kbGrain) lastUseTime() time.Time {
+	if now := g.cfg.Now(); g.lastUse.After(now) {
+		return now
+	}
+	return g.kb.LastUse(g.lastUse)
+}

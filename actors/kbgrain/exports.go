@@ -1,0 +1,203 @@
+package kbgrain
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+const (
+	exportTimeout = 2 * time.Minute // an export that is not read for this long ends
+	importTimeout = 2 * time.Minute // an import that makes no progress for this long has failed
+	maxExports    = 16              // per knowledge base at a time
+)
+
+// exports holds the exports in progress.
+type exports struct {
+	part
+	collector *collector
+
+	open map[string]*export // by id
+}
+
+// export is a view of the knowledge base at one revision. Sources that are replaced meanwhile are kept until it
+// ends. Sources of deleted documents are not, because erasure never waits for an export.
+type export struct {
+	docs   []*kb.Document
+	pinned map[string]string // document id by blob
+	held   []string          // pinned blobs that have become garbage
+	timer  *time.Timer
+}
+
+func (e *exports) idle() bool   { return len(e.open) == 0 }
+func (e *exports) isFull() bool { return len(e.open) >= maxExports }
+
+func (e *exports) has(id string) bool { return e.open[id] != nil }
+
+// begin starts an export and returns its id.
+func (e *exports) begin() string {
+	id, now := uuid.NewString(), e.cfg.Now()
+	x := &export{pinned: make(map[string]string)}
+	for d := range e.kb.All {
+		if d.State != kb.StateDeleting && !e.kb.Expired(d, now) {
+			x.docs = append(x.docs, d)
+			x.pinned[d.Source.Blob] = d.ID
+		}
+	}
+	x.timer = time.AfterFunc(exportTimeout, func() { e.tasks.post(func() { e.end(id) }) })
+	if e.open == nil {
+		e.open = make(map[string]*export)
+	}
+	e.open[id] = x
+	return id
+}
+
+// page returns the documents of an open export that were created after a revision, and whether they are the last.
+func (e *exports) page(id string, after int64, size int) (docs []*kb.Document, last bool) {
+	x := e.open[id]
+	x.timer.Reset(exportTimeout)
+	from, _ := slices.BinarySearchFunc(x.docs, after+1, func(d *kb.Document, seq int64) int { return cmp.Compare(d.CreatedSeq, seq) })
+	to := min(from+size, len(x.docs))
+	return x.docs[from:to], to == len(x.docs)
+}
+
+// end closes an export and collects the garbage that it held.
+func (e *exports) end(id string) {
+	x := e.open[id]
+	if x == nil {
+		return
+	}
+	x.timer.Stop()
+	delete(e.open, id)
+	e.collector.collect(kb.Garbage{Blobs: x.held})
+}
+
+func (e *exports) endAll() {
+	for id := range e.open {
+		e.end(id)
+	}
+}
+
+func (e *exports) holdsGarbage() bool {
+	for _, x := range e.open {
+		if len(x.held) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// withholdPinned takes the blobs that exports still need out of garbage, and returns the rest.
+func (e *exports) withholdPinned(garbage kb.Garbage) kb.Garbage {
+	for _, x := range e.open {
+		garbage.Blobs = slices.DeleteFunc(slices.Clone(garbage.Blobs), func(b string) bool {
+			_, pinned := x.pinned[b]
+			if pinned {
+				x.held = append(x.held, b)
+			}
+			return pinned
+		})
+	}
+	return garbage
+}
+
+// releaseDocument unpins the sources of a deleted document, and collects those that exports held.
+func (e *exports) releaseDocument(id string) {
+	for _, x := range e.open {
+		var released []string
+		x.held = slices.DeleteFunc(x.held, func(b string) bool {
+			match := x.pinned[b] == id
+			if match {
+				released = append(released, b)
+			}
+			return match
+		})
+		for b, doc := range x.pinned {
+			if doc == id {
+				delete(x.pinned, b)
+			}
+		}
+		e.collector.collect(kb.Garbage{Blobs: released})
+	}
+}
+
+// readExport returns a page of an export. A call without an id begins one.
+func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	r, exports := m.GetReadExport(), &g.ensureWork().exports
+	out := &nodev1.ExportPage{Revision: g.Head(), Export: r.GetExport()}
+	if out.GetExport() == "" {
+		if exports.isFull() {
+			return wire.ErrorReply(grain.BusyError())
+		}
+		out.Export = exports.begin()
+		out.KnowledgeBase = g.knowledgeBaseProto()
+	}
+	switch id := out.GetExport(); {
+	case !exports.has(id):
+		return wire.ErrorReply(kb.Errorf(kb.CodeAborted, kb.ReasonUnavailable, "the export was interrupted; start it again"))
+	case r.GetEnd():
+		exports.end(id)
+	default:
+		var docs []*kb.Document
+		docs, out.Last = exports.page(id, r.GetAfter(), wire.PageSize(r.GetLimit(), 500))
+		for _, d := range docs {
+			out.Documents = append(out.Documents, exportDocument(d, g.documentProto(d)))
+		}
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_ExportPage{ExportPage: out}}
+}
+
+func exportDocument(d *kb.Document, shown *granaryv1.Document) *nodev1.ExportDocument {
+	out := &nodev1.ExportDocument{CreatedRevision: d.CreatedSeq, Document: shown,
+		Spec: &granaryv1.DocumentSpec{DocumentId: d.ID, DisplayName: d.Name, MediaType: d.MediaType, Metadata: d.Metadata,
+			TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, OnDuplicate: granaryv1.OnDuplicate(d.OnDuplicate)},
+		Source: &nodev1.SourceRef{Blob: d.Source.Blob, SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, Url: d.Source.URL, File: d.Source.File}}
+	if d.Chunking != nil {
+		out.Spec.Chunking = wire.ConfigProto(kb.Config{Chunking: *d.Chunking}).GetChunking()
+	}
+	return out
+}
+
+// decideBeginImport creates a knowledge base that is erased again unless its import completes.
+func (g *kbGrain) decideBeginImport(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetBeginImport()
+	d, err := g.create(r.GetCreate())
+	for _, e := range d.events {
+		if c, ok := e.(*kb.Created); ok {
+			c.Importing = r.GetArchive()
+		}
+	}
+	g.ensureWork().lastImport = g.cfg.Now()
+	return d, err
+}
+
+func (g *kbGrain) decideEndImport(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	events, err := g.kb.EndImport(m.GetEndImport().GetUid())
+	return decision{events: events, reply: g.knowledgeBaseReply}, err
+}
+
+// abortStalledImport deletes the knowledge base if its import has made no progress for importTimeout.
+func (g *kbGrain) abortStalledImport() {
+	if !g.kb.Importing() || g.Draining() {
+		return
+	}
+	w, now := g.ensureWork(), g.cfg.Now()
+	switch {
+	case w.lastImport.IsZero():
+		w.lastImport = now
+	case now.Sub(w.lastImport) >= importTimeout:
+		g.Log().Warn("the import stalled; erasing the partly imported knowledge base")
+		events, err := g.kb.Delete("")
+		if err == nil {
+			g.record(events, nil)
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package kbgrain
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+const (
+	// ascendingSpan and descendingSpan are how far apart two events may be for one query to read both.
+	ascendingSpan  = 32
+	descendingSpan = 64
+	// maxRevisionReads limits the journal pages that are read for one page of revisions.
+	maxRevisionReads = 20
+)
+
+// listDocumentEvents returns the history of one document. Its cost does not depend on the journal's length.
+func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	r := m.GetListDocumentEvents()
+	d, err := g.findDocument(wire.DocumentID(r.GetName()))
+	if err != nil {
+		g.reply(c, wire.ErrorReply(err))
+		return
+	}
+	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		stored, err := readEventsAscending(ctx, g.cfg.Store, g.ID(), d.History())
+		if err != nil {
+			return nil, err
+		}
+		out := &granaryv1.ListDocumentEventsResponse{Truncated: stored[0].Seq != d.CreatedSeq}
+		for _, e := range stored {
+			event, err := kb.DecodeEvent(e.Type, e.Data)
+			if err != nil {
+				return nil, err
+			}
+			out.Events = append(out.Events, wire.EventProto(g.ID().ID, e.Seq, e.Time, e.Principal, e.RequestID, event))
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DocumentEvents{DocumentEvents: out}}, nil
+	})
+}
+
+// readEventsAscending reads the events at the given revisions, which are in ascending order.
+func readEventsAscending(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64) ([]journal.Event, error) {
+	var out []journal.Event
+	for len(revisions) > 0 {
+		first := revisions[0]
+		near, _ := slices.BinarySearch(revisions, first+ascendingSpan)
+		span := int(revisions[near-1]-first) + 1
+		page, err := store.Events(ctx, id, first-1, span)
+		if err != nil {
+			return nil, err
+		}
+		if len(page) != span || page[0].Seq != first {
+			return nil, grain.ErrChanged // the knowledge base is being erased
+		}
+		for _, revision := range revisions[:near] {
+			out = append(out, page[revision-first])
+		}
+		revisions = revisions[near:]
+	}
+	return out, nil
+}
+
+// readEventsDescending reads the events at the given revisions, which are in descending order.
+func readEventsDescending(ctx context.Context, store journal.Store, id journal.Identity, seqs []int64) ([]journal.Event, error) {
+	out := make([]journal.Event, 0, len(seqs))
+	for i := 0; i < len(seqs); {
+		last := i
+		for last+1 < len(seqs) && seqs[i]-seqs[last+1] < descendingSpan {
+			last++
+		}
+		page, err := store.Events(ctx, id, seqs[last]-1, int(seqs[i]-seqs[last])+1)
+		if err != nil {
+			return nil, err
+		}
+		for ; i <= last; i++ {
+			at, ok := slices.BinarySearchFunc(page, seqs[i], func(e journal.Event, seq int64) int { return int(e.Seq - seq) })
+			if !ok {
+				return nil, grain.ErrChanged // the knowledge base is being erased
+			}
+			out = append(out, page[at])
+		}
+	}
+	return out, nil
+}
+
+// decodeAs decodes an event whose type is known from the state.
+func decodeAs[E kb.Event](e journal.Event) (E, error) {
+	decoded, err := kb.DecodeEvent(e.Type, e.Data)
+	out, ok := decoded.(E)
+	if err == nil && !ok {
+		err = fmt.Errorf("event %d is not a %T", e.Seq, out)
+	}
+	return out, err
+}
+
+func historyProto(k *kb.KB) *granaryv1.History {
+	return &granaryv1.History{OldestRevision: k.OldestRevision(), FormerVersions: k.FormerVersions(), FormerBytes: k.FormerBytes()}
+}
+
+// listRevisions returns the revisions that changed search results, newest first.
+func (g *kbGrain) listRevisions(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	r := m.GetListRevisions()
+	l := &revisionList{store: g.cfg.Store, id: g.ID(), request: r, first: g.kb.FirstRevision(), next: g.Committed()}
+	if r.GetDocumentId() != "" {
+		d, err := g.findDocument(r.GetDocumentId())
+		if err != nil {
+			g.reply(c, wire.ErrorReply(err))
+			return
+		}
+		l.first, l.next = d.CreatedSeq, min(l.next, d.UpdatedSeq)
+	}
+	if r.GetPageToken() != "" {
+		at, ok := wire.ParsePageToken(r.GetPageToken(), "r")
+		if !ok {
+			c.Reply(wire.ErrorReply(wire.PageTokenError()), nil)
+			return
+		}
+		l.next = min(l.next, at)
+	}
+	g.ensureWork().tasks.run(l.read, func(err error) {
+		if err != nil {
+			c.Reply(nil, grain.ReadError())
+			return
+		}
+		g.reply(c, g.revisionsReply(l))
+	})
+}
+
+func (g *kbGrain) revisionsReply(l *revisionList) *nodev1.KnowledgeBaseReply {
+	out := &granaryv1.ListRevisionsResponse{Revisions: l.found, History: historyProto(g.kb)}
+	if l.next >= l.first {
+		out.NextPageToken = wire.FormatPageToken("r", l.next)
+	}
+	for _, r := range l.found {
+		if d, err := g.findDocument(wire.DocumentID(r.GetDocument())); err == nil && d.CreatedSeq <= r.GetRevision() {
+			r.DisplayName = d.Name
+		}
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Revisions{Revisions: out}}
+}
+
+// revisionList reads one page of revisions, off the mailbox.
+type revisionList struct {
+	store       journal.Store
+	id          journal.Identity
+	request     *granaryv1.ListRevisionsRequest
+	first, next int64 // the events from next down to first are still unread
+	found       []*granaryv1.Revision
+}
+
+func (l *revisionList) read(ctx context.Context) (err error) {
+	if until := l.request.GetUntilTime(); until != nil {
+		if l.next, err = storeio.RevisionBefore(ctx, l.store, l.id, until.AsTime().Add(time.Nanosecond), l.next); err != nil {
+			return err
+		}
+	}
+	size := wire.PageSize(l.request.GetPageSize(), 1000)
+	for n := 0; n < maxRevisionReads && l.next >= l.first; n++ {
+		span := min(maxEventPage, l.next-l.first+1)
+		page, err := l.store.Events(ctx, l.id, l.next-span, int(span))
+		if err != nil {
+			return err
+		}
+		if int64(len(page)) != span {
+			return grain.ErrChanged // the knowledge base is being erased
+		}
+		for _, e := range slices.Backward(page) {
+			if err := l.visit(e); err != nil || len(l.found) == size {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (l *revisionList) visit(e journal.Event) error {
+	l.next = e.Seq - 1
+	event, err := kb.DecodeEvent(e.Type, e.Data)
+	if only := l.request.GetDocumentId(); err != nil || only != "" && kb.Subject(event) != only {
+		return err
+	}
+	switch event.(type) {
+	case *kb.Created, *kb.DocumentIndexed, *kb.DocumentUpdated, *kb.DocumentDeleteRequested:
+		p := wire.EventProto(l.id.ID, e.Seq, e.Time, "", "", event)
+		l.found = append(l.found, &granaryv1.Revision{Revision: e.Seq, Time: p.GetTime(), Type: e.Type, Document: p.GetDocument(), Version: p.GetVersion()})
+	}
+	return nil
+}
+
+// decideRestoreRevision restores documents to their state at a revision, all in one commit.
+func (g *kbGrain) decideRestoreRevision(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetRestore()
+	events, restored, err := g.kb.RestoreTo(r.GetRevision(), r.GetDocumentIds(), r.GetDeleteNewer())
+	setRequester(events, m.GetHeader().GetPrincipal())
+	out := &granaryv1.RestoreKnowledgeBaseResponse{PreviousRevision: g.Head(), Counts: make(map[string]int64)}
+	slices.SortStableFunc(restored, func(a, b kb.Restored) int { return cmp.Compare(b.Outcome, a.Outcome) })
+	for i, d := range restored {
+		outcome := granaryv1.RestoreOutcome(d.Outcome)
+		out.Counts[strings.TrimPrefix(outcome.String(), "RESTORE_OUTCOME_")]++
+		if i < kb.MaxRestoredListed {
+			out.Documents = append(out.Documents, &granaryv1.RestoredDocument{Document: wire.DocumentName(g.ID().ID, d.ID), DisplayName: d.Name,
+				Outcome: outcome, FormerVersion: d.FormerVersion, Version: d.Version})
+		}
+	}
+	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Restored{Restored: out}}
+	}}, err
+}

@@ -1,0 +1,69 @@
+package kbgrain
+
+import (
+	"reflect"
+	"testing"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// callsByOperation returns an empty call for each case of the oneof, as the descriptor lists them.
+func callsByOperation() map[protoreflect.Name]*nodev1.KnowledgeBaseCall {
+	calls := make(map[protoreflect.Name]*nodev1.KnowledgeBaseCall)
+	fields := new(nodev1.KnowledgeBaseCall).ProtoReflect().Descriptor().Oneofs().ByName("operation").Fields()
+	for i := range fields.Len() {
+		field, m := fields.Get(i), new(nodev1.KnowledgeBaseCall)
+		m.ProtoReflect().Set(field, m.ProtoReflect().NewField(field))
+		calls[field.Name()] = m
+	}
+	return calls
+}
+
+func TestOperationsCoverTheOneofExactly(t *testing.T) {
+	inProto := make(map[reflect.Type]bool)
+	for name, m := range callsByOperation() {
+		inProto[reflect.TypeOf(m.GetOperation())] = true
+		if operationOf(m) == unknownOperation {
+			t.Errorf("operation %s has no entry in the table", name)
+		}
+	}
+	for wrapper := range operations {
+		if !inProto[wrapper] {
+			t.Errorf("the table has an entry for %v, which is not an operation", wrapper)
+		}
+	}
+}
+
+func TestEveryOperationHasAKindAndAHandler(t *testing.T) {
+	for wrapper, op := range operations {
+		switch op.kind {
+		case kindRead, kindWrite, kindSearch, kindSignal:
+		default:
+			t.Errorf("%v has no kind", wrapper)
+		}
+		if op.handle == nil {
+			t.Errorf("%v has no handler", wrapper)
+		}
+	}
+}
+
+func TestUnknownOperationIsRefusedLikeAWrite(t *testing.T) {
+	m := new(nodev1.KnowledgeBaseCall)
+	if op := operationOf(m); op != unknownOperation || op.kind != kindWrite || op.use {
+		t.Errorf("a call without an operation maps to %+v", op)
+	}
+	if _, err := refuseUnknown(nil, m); !kb.Is(err, kb.ReasonUnknownOperation) {
+		t.Errorf("got %v, want reason %s", err, kb.ReasonUnknownOperation)
+	}
+}
+
+func TestOperationLookupDoesNotAllocate(t *testing.T) {
+	m := callsByOperation()["search"]
+	var op *operation
+	if n := testing.AllocsPerRun(100, func() { op = operationOf(m) }); n != 0 || op.kind != kindSearch {
+		t.Errorf("got kind %d with %v allocations, want a search with none", op.kind, n)
+	}
+}

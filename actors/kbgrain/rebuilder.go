@@ -1,0 +1,368 @@
+package kbgrain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbindex"
+	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// rebuilder reindexes existing documents: for the next generation, and for the serving one if their vectors are
+// from another model. Builds have a lower priority than ingestion, for both permits and CPU slots.
+type rebuilder struct {
+	part
+	host      recorder
+	settings  *tenantSettings
+	index     *kbindex.Manager
+	collector *collector
+
+	plan       *buildPlan // nil until needed; see ensurePlan
+	collecting string     // model whose vectors are being deleted
+	published  bool       // the node's buildBoard has an entry for this knowledge base
+}
+
+// buildPlan lists the documents that generations lack.
+type buildPlan struct {
+	serving    buildQueue                   // documents that only keyword search finds
+	next       buildQueue                   // documents that the next generation lacks
+	runs       map[string]*ingest.Build     // by document id
+	rechunked  map[string]*ingest.Rechunked // by document id: chunked again, but not embedded yet
+	retryAt    time.Time                    // when building continues after a failure
+	failures   int                          // consecutive
+	waitReason string                       // of the last failure
+}
+
+// builtMsg carries the result of a build to the mailbox.
+type builtMsg struct {
+	*ingest.BuildResult
+	owner *rebuilder
+}
+
+// ensurePlan returns the plan. The first call scans all documents.
+func (r *rebuilder) ensurePlan() *buildPlan {
+	if r.plan == nil {
+		r.plan = &buildPlan{runs: make(map[string]*ingest.Build), rechunked: make(map[string]*ingest.Rechunked)}
+		for d := range r.kb.All {
+			r.enqueue(d.ID, d)
+		}
+	}
+	return r.plan
+}
+
+// enqueue puts a document into the queues that its state calls for. d is nil for a deleted document.
+func (r *rebuilder) enqueue(id string, d *kb.Document) {
+	b := r.plan
+	if b.runs[id] != nil {
+		return // finish queues it again if necessary
+	}
+	b.serving.remove(id)
+	b.next.remove(id)
+	if d.ByOther(r.servingModel(), r.kb.Serving().Vectors) {
+		b.serving.add(id)
+	}
+	if r.kb.Building() != nil && d.Unbuilt() {
+		b.next.add(id)
+	}
+}
+
+// replan rebuilds the queues after the set of generations has changed, and cancels obsolete builds.
+func (r *rebuilder) replan() {
+	b := r.plan
+	if b == nil {
+		return
+	}
+	next := r.kb.Building()
+	for _, run := range b.runs {
+		if run.Generation.ID != r.kb.Serving().ID && (next == nil || next.ID != run.Generation.ID) {
+			run.Cancel()
+		}
+	}
+	for id, chunks := range b.rechunked {
+		if next == nil || next.ID != chunks.Generation {
+			delete(b.rechunked, id)
+			r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
+		}
+	}
+	b.serving, b.next, b.retryAt, b.failures, b.waitReason = buildQueue{}, buildQueue{}, time.Time{}, 0, ""
+	for d := range r.kb.All {
+		r.enqueue(d.ID, d)
+	}
+}
+
+// trackDocument updates the plan for a committed change of a document.
+func (r *rebuilder) trackDocument(e grain.Effect) {
+	id := e.DocumentID()
+	if id == "" || r.plan == nil {
+		return
+	}
+	b := r.plan
+	if run := b.runs[id]; run != nil && !run.Matches(e.After) {
+		run.Cancel()
+	}
+	if chunks := b.rechunked[id]; chunks != nil && (!e.After.Shows(chunks.From) || r.kb.Building() == nil || r.kb.Building().ID != chunks.Generation) {
+		delete(b.rechunked, id)
+		r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
+	}
+	r.enqueue(id, e.After)
+}
+
+// hasGenerationWork reports whether the state alone shows pending work: unused vectors to delete, or a
+// generation that will be promoted automatically.
+func hasGenerationWork(k *kb.KB) bool {
+	next := k.Building()
+	return len(k.UnusedModels()) > 0 || next != nil && !next.Paused && !next.Hold
+}
+
+// hasPendingWork reports whether there is work that proceeds without a request.
+func (r *rebuilder) hasPendingWork() bool {
+	b, next := r.plan, r.kb.Building()
+	return hasGenerationWork(r.kb) || b != nil && (len(b.runs) > 0 || b.serving.len() > 0 || next != nil && !next.Paused && b.next.len() > 0)
+}
+
+// hasQueued reports whether advance may have something to do.
+func (r *rebuilder) hasQueued() bool {
+	b, next := r.ensurePlan(), r.kb.Building()
+	return b.serving.len() > 0 || next != nil && !next.Paused || r.targetModel(r.kb.Config()) != r.recordedModel()
+}
+
+// advance begins, builds and promotes generations as far as possible. It returns how many documents wait for a permit.
+func (r *rebuilder) advance() (waiting int) {
+	r.migrateModel()
+	waiting = r.startBuilds()
+	r.promoteIfComplete()
+	return waiting
+}
+
+// startBuilds starts builds while there are permits, and returns how many documents wait for one.
+func (r *rebuilder) startBuilds() (waiting int) {
+	b, now := r.ensurePlan(), r.cfg.Now()
+	switch {
+	case b.retryAt.After(now):
+		r.tasks.wakeAt(b.retryAt)
+		return 0
+	case !r.cfg.Upgraded():
+		if b.serving.len() > 0 {
+			r.tasks.wakeAt(now.Add(upgradePoll))
+		}
+		return 0
+	}
+	for {
+		gen, queue := r.kb.Serving(), &b.serving
+		id, ok := queue.peek()
+		if next := r.kb.Building(); !ok && next != nil && !next.Paused {
+			gen, queue = *next, &b.next
+			id, ok = queue.peek()
+		}
+		if !ok || !r.mayBuild(gen) {
+			return 0
+		}
+		ctx, cancel := context.WithCancel(r.tasks.context())
+		permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, kb.NeedOther, r.settings.maxRuns(), cancel)
+		if permit == nil {
+			cancel()
+			return queue.len()
+		}
+		queue.remove(id)
+		run := &ingest.Build{Job: r.newJob(r.kb.Document(id), gen, permit), Generation: gen, Serving: queue == &b.serving, Begun: b.rechunked[id], NewAttempt: uuid.NewString(), Cancel: cancel}
+		b.runs[id] = run
+		r.launch(ctx, run)
+	}
+}
+
+// mayBuild reports whether documents can be built for a generation now.
+func (r *rebuilder) mayBuild(gen kb.Generation) bool {
+	d := r.modelOf(gen)
+	switch {
+	case gen.Model != "" && gen.Model != d.Name() && gen.ID != r.kb.Serving().ID:
+		return false // this node lacks the model; see migrateModel
+	case r.collecting != "" && r.collecting == gen.Model:
+		return false // the model's old vectors are being deleted
+	case gen.Vectors != "" && r.collector.isSweepingOrphans():
+		return false // the scan would mistake the vectors of a new model for orphans
+	case gen.Chunking != nil && !r.collector.hasSwept():
+		r.collector.sweepOnce() // a later sweep would mistake the builds' attempts for leftovers
+		return false
+	case d.Outage != nil && d.Outage().Err != nil, gen.Vectors != "" && r.cfg.Vectors != nil && r.cfg.Vectors.Outage().Err != nil:
+		r.tasks.wakeAt(r.cfg.Now().Add(outagePoll))
+		return false
+	}
+	return true
+}
+
+func (r *rebuilder) launch(ctx context.Context, b *ingest.Build) {
+	ended := r.cfg.Pipeline.Runs.Begin(b.Scope, b.Doc.Live.Attempt)
+	go func() {
+		defer b.Cancel()
+		m := &builtMsg{owner: r, BuildResult: b.Run(ctx)}
+		if m.Err != nil && ctx.Err() != nil {
+			m.Err = ctx.Err()
+		}
+		b.Permit.Release()
+		ended()
+		r.Tell(m)
+	}()
+}
+
+// newJob describes the build of one document for a generation.
+func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Permit) ingest.Job {
+	var own, call kb.Config
+	if gen.Chunking != nil {
+		own.Chunking = *gen.Chunking
+	}
+	if d.Chunking != nil {
+		call.Chunking = *d.Chunking
+	}
+	j := newJob(r.base, r.settings.limits(), d, r.modelOf(gen), r.settings.resolve(own, call), permit)
+	j.Report, j.LowPriority, j.Vectors = func(any) {}, true, gen.Vectors
+	return j
+}
+
+// finish records the result of a build.
+func (r *rebuilder) finish(m *builtMsg) {
+	b, id := r.plan, m.Build.Doc.ID
+	delete(b.runs, id)
+	var events []kb.Event
+	if m.Err == nil {
+		if events, m.Err = r.kb.DocumentIsBuilt(m.Event); m.Err != nil {
+			r.enqueue(id, r.kb.Document(id))
+		}
+	}
+	current := m.Build.Matches(r.kb.Document(id)) && (m.Build.Serving || r.kb.Building() != nil && r.kb.Building().ID == m.Build.Generation.ID)
+	switch {
+	case m.Err == nil:
+		b.failures, b.waitReason = 0, ""
+		delete(b.rechunked, id)
+		if m.Segment != nil {
+			r.index.AddSegment(m.Event.Live.Attempt, true, m.Segment)
+		}
+		r.host.record(events, nil)
+	case m.Begun != nil && !current:
+		delete(b.rechunked, id)
+		r.collector.collect(kb.Garbage{Attempts: []string{m.Begun.Attempt}})
+	case m.Begun != nil:
+		b.rechunked[id] = m.Begun
+	}
+	if m.Err != nil {
+		r.scheduleRetry(m, current)
+	}
+}
+
+// scheduleRetry queues a document again after a failed build. A real failure also backs off all building.
+func (r *rebuilder) scheduleRetry(m *builtMsg, current bool) {
+	b, id := r.plan, m.Build.Doc.ID
+	r.enqueue(id, r.kb.Document(id))
+	switch {
+	case errors.Is(m.Err, journal.ErrFenced):
+		r.Tell(&grain.FenceLost{Fence: r.Fence()})
+	case !current, errors.Is(m.Err, ingest.ErrYielded), errors.Is(m.Err, kb.ErrStale), errors.Is(m.Err, context.Canceled):
+	default:
+		b.failures++
+		b.waitReason = ingest.DocumentError(m.Err).Reason
+		b.retryAt = r.cfg.Now().Add(max(r.cfg.Retry.Delay(b.failures, r.cfg.Jitter()), ingest.RetryAfter(m.Err)))
+		r.Log().Warn("failed to reindex a document; will retry", "document", id, "reason", b.waitReason, "error", m.Err)
+	}
+}
+
+// uncommittedAttempts returns the attempts that builds are writing, which the journal does not know yet.
+func (r *rebuilder) uncommittedAttempts() (ids []string) {
+	if r.plan == nil {
+		return nil
+	}
+	for _, run := range r.plan.runs {
+		ids = append(ids, run.NewAttempt)
+	}
+	for _, chunks := range r.plan.rechunked {
+		ids = append(ids, chunks.Attempt)
+	}
+	return ids
+}
+
+// cancelAll cancels the running builds. Their documents stay unbuilt, so they are built again later.
+func (r *rebuilder) cancelAll() {
+	if r.plan != nil {
+		for _, run := range r.plan.runs {
+			run.Cancel()
+		}
+	}
+}
+
+// publish updates this knowledge base's entry on the node's buildBoard.
+func (r *rebuilder) publish() { r.setPublished(r.currentBuild()) }
+
+func (r *rebuilder) close() { r.setPublished(nil) }
+
+func (r *rebuilder) setPublished(b *granaryv1.GenerationBuild) {
+	if b == nil && !r.published {
+		return // nearly every commit gets here, and must not contend for the board's lock
+	}
+	r.published = b != nil
+	r.cfg.counts.builds.set(r, b)
+}
+
+// currentBuild describes the build in progress, or returns nil. It runs after every commit, so it reads the
+// queues and does not scan the documents.
+func (r *rebuilder) currentBuild() *granaryv1.GenerationBuild {
+	b := r.plan
+	if b == nil || !r.CanDecide() || r.kb.Exists() != nil {
+		return nil
+	}
+	gen, state, remaining := r.kb.Serving(), granaryv1.GenerationState_GENERATION_STATE_SERVING, r.keywordOnlyCount()
+	if next := r.kb.Building(); next != nil {
+		remaining = b.next.len()
+		for id := range b.runs {
+			if r.kb.Document(id).Unbuilt() {
+				remaining++
+			}
+		}
+		gen, state = *next, buildState(next, remaining == 0)
+	} else if remaining == 0 {
+		return nil
+	}
+	return &granaryv1.GenerationBuild{Tenant: "tenants/" + r.ID().Tenant, KnowledgeBase: wire.KBName(r.ID().ID), Number: gen.ID, State: state,
+		Model: cmp.Or(gen.Model, r.servingModel()), DocumentCount: int64(r.kb.Len()), RemainingCount: int64(remaining),
+		BeginTime: wire.Timestamp(gen.Begun), WaitReason: b.waitReason}
+}
+
+// buildQueue is a FIFO queue of distinct document ids.
+type buildQueue struct {
+	order []string
+	in    map[string]struct{}
+}
+
+func (q *buildQueue) add(id string) {
+	if _, queued := q.in[id]; queued {
+		return
+	}
+	if q.in == nil {
+		q.in = make(map[string]struct{})
+	}
+	q.in[id] = struct{}{}
+	q.order = append(q.order, id)
+}
+
+func (q *buildQueue) remove(id string) { delete(q.in, id) }
+
+// peek returns the first document without removing it.
+func (q *buildQueue) peek() (id string, ok bool) {
+	for len(q.order) > 0 {
+		if _, queued := q.in[q.order[0]]; queued {
+			return q.order[0], true
+		}
+		q.order = q.order[1:]
+	}
+	q.order = nil
+	return "", false
+}
+
+func (q *buildQueue) len() int { return len(q.in) }

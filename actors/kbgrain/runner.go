@@ -1,0 +1,315 @@
+package kbgrain
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/kbindex"
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/actors/supervise"
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// runnerHost is what the runner needs of the grain.
+type runnerHost interface {
+	recorder
+	appendEvents(from grain.Origin, events []kb.Event) (*grain.Write, error)
+}
+
+// runner processes pending documents. It queues them, starts a child actor for each run that gets a permit, and
+// turns the runs' reports into events.
+type runner struct {
+	part
+	host      runnerHost
+	settings  *tenantSettings
+	index     *kbindex.Manager
+	quota     *storageQuota
+	collector *collector
+	progress  *progressTracker
+	watchers  *watchers
+
+	queue       runQueue
+	children    map[string]*child  // by document id
+	backoff     *supervise.Backoff // nil until a child crashes
+	counted     kb.Queue           // this knowledge base's share of the node's totals
+	wantsPermit bool               // a document waits for a permit
+	wantsExtra  bool               // a document could use an extra permit
+}
+
+// child is a run in progress.
+type child struct {
+	pid    *actor.PID // nil until the start of the run is committed
+	run    ingest.RunID
+	permit *sched.Permit
+}
+
+func (r *runner) running() int    { return len(r.children) }
+func (r *runner) hasQueued() bool { return !r.queue.isEmpty() }
+func (r *runner) idle() bool      { return len(r.children) == 0 && r.queue.isEmpty() }
+
+// countQueue updates this knowledge base's share of the node's queue totals.
+func (r *runner) countQueue() {
+	now := r.kb.Queue()
+	r.cfg.counts.queue.replace(r.counted, now)
+	r.counted = now
+}
+
+func (r *runner) close() {
+	if r.backoff != nil {
+		r.backoff.Close()
+	}
+	r.cfg.counts.queue.replace(r.counted, kb.Queue{})
+}
+
+// resume queues the documents that an earlier activation left pending.
+func (r *runner) resume() {
+	r.countQueue()
+	var paused []kb.Event
+	for d := range r.kb.All {
+		if !d.State.Pending() {
+			continue
+		}
+		r.enqueue(d.ID)
+		if d.Running && r.cfg.Pipeline.Runs.WasInterrupted(d.Attempt) {
+			// The run ended with its activation, not with the process, so it does not count as a crash.
+			paused = append(paused, &kb.DocumentPaused{ID: d.ID, Version: d.Version})
+		}
+	}
+	r.host.record(paused, nil)
+}
+
+func (r *runner) enqueue(id string) {
+	if n := r.kb.Document(id).Need(); n != kb.NeedNothing {
+		r.queue.add(id, n)
+	}
+}
+
+// applyEvent stops and queues runs as a committed event requires, and counts their outcomes.
+func (r *runner) applyEvent(ctx actor.Context, e kb.Event) {
+	switch e := e.(type) {
+	case *kb.DocumentAdded:
+		r.requeue(ctx, e.ID)
+	case *kb.DocumentPaused:
+		r.requeue(ctx, e.ID)
+	case *kb.DocumentRetried:
+		r.cfg.counts.retried.Add(1)
+		r.requeue(ctx, e.ID)
+	case *kb.DocumentIndexed:
+		r.cfg.counts.ready.Add(1)
+		r.stop(ctx, e.ID)
+	case *kb.DocumentFailed:
+		r.cfg.counts.failed.Add(1)
+		r.stop(ctx, e.ID)
+	case *kb.DocumentCancelled:
+		r.stop(ctx, e.ID)
+	case *kb.DocumentUnchanged:
+		r.stop(ctx, e.ID)
+	case *kb.DocumentDeleteRequested:
+		r.stop(ctx, e.ID)
+	}
+}
+
+func (r *runner) requeue(ctx actor.Context, id string) {
+	r.stop(ctx, id)
+	r.enqueue(id)
+}
+
+// startQueued starts runs while there are permits, and returns how many documents still wait for one.
+func (r *runner) startQueued(ctx actor.Context) (waiting sched.Demand) {
+	for n := kb.NeedWords; n <= kb.NeedVectors; n++ {
+		waiting[n] = r.startStage(ctx, n)
+	}
+	return waiting
+}
+
+// startStage does the work of startQueued for the documents that need one stage.
+func (r *runner) startStage(ctx actor.Context, n kb.Need) (waiting int) {
+	now, outages := r.cfg.Now(), r.outages()
+	var postponed []string
+	defer func() {
+		for _, id := range postponed {
+			r.queue.add(id, n)
+		}
+	}()
+	for {
+		id, ok := r.queue.peek(n)
+		if !ok {
+			return 0
+		}
+		d := r.kb.Document(id)
+		switch {
+		case d == nil || !d.State.Pending():
+		case r.children[id] != nil:
+			postponed = append(postponed, id) // the previous run is still stopping
+		case outages.blocking(d).Err != nil:
+			postponed = append(postponed, id)
+			r.tasks.wakeAt(now.Add(outagePoll))
+		case d.RetryAt.After(now) && !outages.hasRecoveredFor(d):
+			postponed = append(postponed, id)
+			r.tasks.wakeAt(d.RetryAt)
+		default:
+			c := &child{}
+			if c.permit = r.acquirePermit(id, c, n); c.permit == nil {
+				return len(r.queue.queues[n])
+			}
+			r.queue.pop(n)
+			r.start(ctx, d, c)
+			continue
+		}
+		r.queue.pop(n)
+	}
+}
+
+// start commits the start of a run before it spawns the child, so that a run which crashes the process is counted.
+func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
+	events, err := r.kb.Start(d.ID, uuid.NewString())
+	if err != nil {
+		c.permit.Release()
+		return
+	}
+	if r.children == nil {
+		r.children = make(map[string]*child)
+	}
+	r.children[d.ID] = c
+	wr, err := r.host.appendEvents(grain.System, events)
+	if err != nil {
+		c.permit.Release()
+		return
+	}
+	if d.Runs == 0 {
+		r.cfg.Pipeline.ObserveStep(context.Background(), ingest.StepWait, d.Updated)
+	}
+	started := r.kb.Document(d.ID)
+	c.run = ingest.RunID{Doc: started.ID, Version: started.Version, Attempt: started.Attempt, Epoch: r.Fence().Epoch}
+	wr.Done = func(err error) {
+		// The document may have been cancelled during the commit.
+		if err == nil && r.children[d.ID] == c && started.State.Processing() {
+			c.pid = ctx.Spawn(r.workerProps(r.kb.Document(d.ID), c.permit))
+			return
+		}
+		c.permit.Release()
+	}
+	r.Flush()
+}
+
+func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props {
+	var call kb.Config
+	if d.Chunking != nil {
+		call.Chunking = *d.Chunking
+	}
+	j := newJob(r.base, r.settings.limits(), d, r.cfg.Models.Of(r.kb), r.settings.effective(call), permit)
+	j.Batchable = r.isBacklogged()
+	if d.Error == nil { // after a failure the kept chunks may be wrong
+		j.Chunked = r.index.Chunks(d.Attempt)
+	}
+	return j.Props()
+}
+
+// newJob describes a run or a build of one document.
+func newJob(b *base, limits kb.Limits, d *kb.Document, model *models.Model, eff kb.Effective, permit *sched.Permit) ingest.Job {
+	return ingest.Job{Pipeline: b.cfg.Pipeline, Model: model, Scope: b.scope(), Fence: b.Fence(), KB: b.ID().ID, Doc: d, Options: ingest.ChunkOptions(eff),
+		Permit: permit, MaxSlots: int(limits.ConcurrentProcessing), Vectors: b.kb.Serving().Vectors, Report: b.Tell}
+}
+
+// stop ends a document's run, if it has one.
+func (r *runner) stop(ctx actor.Context, id string) {
+	if c := r.children[id]; c != nil {
+		delete(r.children, id)
+		if c.pid != nil {
+			ctx.Stop(c.pid) // the run releases its permit when it has ended
+		} else {
+			c.permit.Release()
+		}
+	}
+	r.progress.remove(id)
+}
+
+func (r *runner) stopAll(ctx actor.Context) {
+	for id := range r.children {
+		r.stop(ctx, id)
+	}
+}
+
+// clear stops all runs and empties the queue.
+func (r *runner) clear(ctx actor.Context) {
+	r.stopAll(ctx)
+	r.queue = runQueue{}
+}
+
+// interruptAll stops all runs and marks them, so that the next activation on this node does not count them as crashes.
+func (r *runner) interruptAll(ctx actor.Context) {
+	for id, c := range r.children {
+		r.cfg.Pipeline.Runs.MarkInterrupted(c.run.Attempt)
+		r.stop(ctx, id)
+	}
+}
+
+// supervisor returns the strategy for crashed runs: restart with exponential backoff, and finally fail the version.
+func (r *runner) supervisor() *supervise.Backoff {
+	if r.backoff == nil {
+		r.backoff = &supervise.Backoff{Initial: time.Second, Max: time.Minute, Factor: 2, Jitter: 0.5,
+			ResetAfter: 10 * time.Minute, MaxRetries: 3, OnRetry: r.logCrash, OnGiveUp: r.failCrashed}
+	}
+	return r.backoff
+}
+
+func (r *runner) logCrash(pid *actor.PID, failure int, delay time.Duration, reason any) {
+	r.Log().Error("processing crashed; will retry", "child", pid.GetId(), "crashes", failure, "delay", delay, "reason", reason)
+}
+
+func (r *runner) failCrashed(pid *actor.PID, reason any) {
+	for _, c := range r.children {
+		if c.pid != nil && c.pid.Equal(pid) {
+			r.fail(&ingest.FailedReport{RunID: c.run, Cause: fmt.Errorf("%v", reason), Err: kb.DocumentError{
+				Reason: kb.ReasonCrashed, Stage: kb.StageRun, Message: "processing this document failed unexpectedly, several times"}})
+			return
+		}
+	}
+}
+
+// runQueue holds the documents that wait for a run, in one FIFO queue per stage that they need.
+type runQueue struct {
+	queues [kb.NeedVectors + 1][]string
+	stage  map[string]kb.Need // the queue that a document is in; its entries in other queues are obsolete
+}
+
+// add appends a document to a queue, unless it is in that queue already.
+func (q *runQueue) add(id string, n kb.Need) {
+	if q.stage[id] == n {
+		return
+	}
+	if q.stage == nil {
+		q.stage = make(map[string]kb.Need)
+	}
+	q.stage[id] = n
+	q.queues[n] = append(q.queues[n], id)
+}
+
+// peek returns the first document of a queue.
+func (q *runQueue) peek(n kb.Need) (id string, ok bool) {
+	for len(q.queues[n]) > 0 {
+		if id = q.queues[n][0]; q.stage[id] == n {
+			return id, true
+		}
+		q.queues[n] = q.queues[n][1:]
+	}
+	q.queues[n] = nil
+	return "", false
+}
+
+// pop removes the document that peek returned.
+func (q *runQueue) pop(n kb.Need) {
+	delete(q.stage, q.queues[n][0])
+	q.queues[n] = q.queues[n][1:]
+}
+
+func (q *runQueue) len() int           { return len(q.stage) }
+func (q *runQueue) isEmpty() bool      { return len(q.stage) == 0 }
+func (q *runQueue) has(id string) bool { return q.stage[id] != kb.NeedNothing }

@@ -1,0 +1,175 @@
+package kbindex
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/search"
+)
+
+const (
+	backfillDelay     = 2 * time.Second        // between a change and the pass that follows it
+	backfillPoll      = 200 * time.Millisecond // between checks whether the CPUs are free
+	backfillKeepAlive = 30 * time.Second       // between messages that keep the grain active during a long document
+)
+
+// backfillState tracks the rescoring backfill of an index.
+type backfillState struct {
+	running bool
+	rerun   bool     // the index has changed since the running pass began
+	skipped sync.Map // attempts with no text that the rescoring model supports
+}
+
+// backfill is one pass that embeds documents with the rescoring model, using idle CPU time only. Its methods
+// run off the mailbox, except attach and finish.
+type backfill struct {
+	m        *Manager
+	ix       *index
+	model    *models.Model
+	scope    journal.Scope
+	attached int // documents that received their vectors
+}
+
+// startBackfill schedules a pass. If one is running, another follows it.
+func (m *Manager) startBackfill() {
+	ix := m.serving
+	if ix == nil || !ix.ready || ix.Vectors != "" || m.servingModel().Rescorer == nil {
+		return
+	}
+	if ix.backfill.running {
+		ix.backfill.rerun = true
+		return
+	}
+	ix.backfill.running, ix.backfill.rerun = true, false
+	b, engine := &backfill{m: m, ix: ix, model: m.servingModel(), scope: m.scope()}, ix.engine
+	go func() {
+		b.run(m.ctx, engine)
+		m.sendOptional(b.finish)
+	}()
+}
+
+func (b *backfill) finish() {
+	b.ix.backfill.running = false
+	switch {
+	case b.m.serving != b.ix:
+	case b.ix.backfill.rerun:
+		b.m.startBackfill()
+	case b.attached >= minChangesToSave:
+		b.m.Save(func() {})
+	}
+}
+
+func (b *backfill) run(ctx context.Context, engine *search.Index) {
+	if grain.Sleep(ctx, backfillDelay) != nil {
+		return
+	}
+	view := engine.View()
+	if view.Dated() {
+		return // the renewal starts a new pass
+	}
+	for _, doc := range b.ix.Docs.Range {
+		d := doc.(*kb.Document)
+		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || !HasVectors(d, b.ix.Model) || d.Live.Language != embed.English || view.HasSecond(d.ID) {
+			continue
+		}
+		if err := b.embedDocument(ctx, d); err != nil {
+			if ctx.Err() == nil && !b.ix.Dropped.Load() {
+				b.m.core.Log().Warn("failed to embed a document with the rescoring model", "document", d.ID, "error", err)
+			}
+			return
+		}
+	}
+}
+
+// embedDocument embeds a document's chunks, and gives up if the document changes. A node does this for one
+// document at a time, which bounds the memory that backfills use.
+func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
+	select {
+	case b.m.backfillTurn <- struct{}{}:
+		defer func() { <-b.m.backfillTurn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if err := b.awaitIdleCPU(ctx); err != nil {
+		return err
+	}
+	doc, err := (&loader{cfg: b.m.cfg, model: b.model, scope: b.scope}).readDocument(ctx, d)
+	if !b.isCurrent(d) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	vectors, embedded, lastAlive := make([][]float32, len(doc.Chunks)), false, time.Now()
+	for i, c := range doc.Chunks {
+		if !b.model.Rescorer.Reads(embed.Input{Text: c.Text, Language: c.Language}) {
+			continue
+		}
+		if err := b.awaitIdleCPU(ctx); err != nil {
+			return err
+		}
+		if !b.isCurrent(d) {
+			return nil
+		}
+		if vectors[i], err = b.model.Rescorer.Passage(ctx, c.Text); err != nil {
+			return err
+		}
+		embedded = true
+		if time.Since(lastAlive) >= backfillKeepAlive {
+			lastAlive = time.Now()
+			b.m.sendOptional(func() {})
+		}
+	}
+	if !embedded {
+		b.ix.backfill.skipped.Store(d.Live.Attempt, nil)
+		return nil
+	}
+	doc.Second = journal.Rounded(vectors)
+	s, err := search.BuildSegment([]search.SegmentDoc{doc})
+	if err != nil {
+		return err
+	}
+	b.m.sendOptional(func() { b.attach(d, s) })
+	return nil
+}
+
+// isCurrent reports whether searches still see the content that is being embedded.
+func (b *backfill) isCurrent(d *kb.Document) bool {
+	now, ok := b.ix.Docs.Load(d.ID)
+	return ok && keyOf(now.(*kb.Document), b.ix.Model) == keyOf(d, b.ix.Model)
+}
+
+// awaitIdleCPU waits until neither searches nor ingestion need the node's CPUs.
+func (b *backfill) awaitIdleCPU(ctx context.Context) error {
+	for !b.ix.Dropped.Load() && b.m.cfg.Busy() {
+		if err := grain.Sleep(ctx, backfillPoll); err != nil {
+			return err
+		}
+	}
+	if b.ix.Dropped.Load() {
+		return context.Canceled
+	}
+	return ctx.Err()
+}
+
+// attach adds a document's rescoring vectors to the index.
+func (b *backfill) attach(d *kb.Document, s *search.Segment) {
+	ix := b.ix
+	if b.m.serving != ix || !ix.ready || ix.renewal != nil || !b.isCurrent(d) {
+		return
+	}
+	if !b.m.applyBatch(ix, search.Batch{Revision: ix.engine.View().Revision(), Attach: []*search.Segment{s}}) {
+		return
+	}
+	current, _ := ix.Docs.Load(d.ID)
+	ix.engine.Describe(descriptionsOf([]*kb.Document{current.(*kb.Document)}))
+	ix.invalidateResults()
+	ix.changes++
+	b.attached++
+}

@@ -1,0 +1,19 @@
+// Package kbindex keeps the search index of one knowledge base in step with its journal.
+//
+// Authority: none. The index is a cache of the chunk store. It is loaded from its snapshot, completed from
+// the chunk rows, and then updated by committed events only. It may be dropped at any time.
+//
+// A [Manager] holds up to four kinds of index:
+//
+//	serving   answers searches of the present                                  serving.go
+//	shadow    of a generation that is about to serve                           shadow.go
+//	standby   served before, and is kept for a quick rollback                  shadow.go
+//	overlays  of past revisions and other generations, while they are searched overlay.go
+//
+// All methods run on the grain's mailbox. Loads, snapshots, renewals and the rescoring backfill run on
+// goroutines of their own and report back with a [Message] or through [Host.Post]. A result that arrives
+// after its index was dropped is discarded.
+//
+// Invariants (ids as in ARCHITECTURE.md): INV8 a search shows only committed attempts of live versions.
+// A snapshot is written under the activation's fence, and never contains terms of erased documents.
+package kbindex

@@ -1,0 +1,197 @@
+package kbindex
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+)
+
+// index is a search engine together with the record of which document attempts it contains.
+type index struct {
+	retrieval.Index
+	engine   *search.Index // nil during the first load
+	ready    bool
+	loaded   map[string]segmentKey // by document id
+	cancel   context.CancelFunc    // cancels the load in progress
+	waiting  []func(error)         // searches that arrived during a load
+	searches atomic.Int32          // in progress
+	results  *cache.Group          // cached search results for the current content; nil: none yet
+	changes  int                   // documents changed since the last snapshot
+
+	segments    map[segmentKey]*search.Segment // built by runs, not committed yet
+	chunked     map[string]*ingest.Chunked     // by attempt: documents that may have to wait for their vectors
+	chunkedRows int                            // total rows in chunked
+
+	renewal  *renewal // nil unless one is in progress
+	backfill backfillState
+}
+
+// segmentKey identifies the indexed content of a document.
+type segmentKey struct {
+	attempt  string
+	embedded bool // has vectors of the model that embeds queries
+}
+
+// keyOf returns the content of a document that searches with this model see.
+func keyOf(d *kb.Document, model string) segmentKey {
+	return segmentKey{d.Live.Attempt, d.Live.Embedded && (d.Live.Model == model || d.Live.Model == "")}
+}
+
+// HasVectors reports whether semantic search with this model can find a searchable document.
+func HasVectors(d *kb.Document, model string) bool { return keyOf(d, model).embedded }
+
+func newIndex(model, vectors string) *index {
+	return &index{Index: retrieval.Index{Model: model, Vectors: vectors, Docs: &sync.Map{}},
+		segments: make(map[segmentKey]*search.Segment), chunked: make(map[string]*ingest.Chunked), cancel: func() {}}
+}
+
+// resultCache returns the cache group for search results. It is valid until the index changes.
+func (ix *index) resultCache(c *cache.Cache, id journal.Identity) *cache.Group {
+	if ix.results.Dropped() {
+		ix.invalidateResults()
+	}
+	if ix.results == nil {
+		ix.results = c.Group(cache.Answers, id.Tenant, id.ID)
+	}
+	return ix.results
+}
+
+func (ix *index) invalidateResults() {
+	ix.results.End()
+	ix.results = nil
+}
+
+// catchUp adds to b the changes that were committed during a load. It reports whether chunk rows must be
+// read for some of them. Runs hand over their segments, so the index becomes ready even under steady ingestion.
+func (ix *index) catchUp(b *search.Batch, wanted []*kb.Document) (missing bool) {
+	for _, d := range wanted {
+		missing = ix.addLive(b, d) || missing
+	}
+	b.Remove = append(b.Remove, removeUnwanted(ix.loaded, wanted)...)
+	return missing
+}
+
+// collectChanges returns the final state of each document that the commits changed. It hides removed
+// documents immediately, also from searches that are running on an older view.
+func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
+	changed := make(map[string]*kb.Document)
+	for _, wr := range done {
+		for _, e := range wr.Effects {
+			id := e.DocumentID()
+			if id == "" {
+				continue
+			}
+			changed[id] = e.After
+			if !retrieval.Searchable(e.After) {
+				ix.Docs.Delete(id)
+			}
+			if e.Before != nil && (e.After == nil || e.After.Attempt != e.Before.Attempt) {
+				delete(ix.segments, segmentKey{e.Before.Attempt, false})
+				delete(ix.segments, segmentKey{e.Before.Attempt, true})
+				ix.dropChunked(e.Before.Attempt)
+			}
+		}
+	}
+	return changed
+}
+
+// addChange adds a document's new state to b. It reports whether the document's rows must be read.
+func (ix *index) addChange(b *search.Batch, id string, d *kb.Document) (missing bool) {
+	if !retrieval.Searchable(d) {
+		if _, ok := ix.loaded[id]; ok {
+			b.Remove = append(b.Remove, id)
+			delete(ix.loaded, id)
+		}
+		ix.Docs.Delete(id)
+		return false
+	}
+	return ix.addLive(b, d)
+}
+
+// addLive adds the segment of a document's live version to b, unless the index has it already. It reports
+// whether that segment is missing.
+func (ix *index) addLive(b *search.Batch, d *kb.Document) (missing bool) {
+	key := keyOf(d, ix.Model)
+	s := ix.segments[key]
+	delete(ix.segments, key)
+	switch {
+	case ix.loaded[d.ID] == key:
+		return false
+	case s == nil:
+		return true
+	}
+	b.Add = append(b.Add, s)
+	ix.loaded[d.ID] = key
+	if key.embedded {
+		delete(ix.segments, segmentKey{key.attempt, false})
+		ix.dropChunked(key.attempt)
+	}
+	return false
+}
+
+// maxChunkedRows limits the chunks that a knowledge base keeps for paused runs. Each takes about 2 KB.
+const maxChunkedRows = 8192
+
+func (ix *index) keepChunked(attempt string, c *ingest.Chunked) {
+	if ix.dropChunked(attempt); ix.chunkedRows+len(c.Rows) <= maxChunkedRows {
+		ix.chunked[attempt] = c
+		ix.chunkedRows += len(c.Rows)
+	}
+}
+
+func (ix *index) dropChunked(attempt string) {
+	if c := ix.chunked[attempt]; c != nil {
+		ix.chunkedRows -= len(c.Rows)
+		delete(ix.chunked, attempt)
+	}
+}
+
+// close cancels the load and frees the engine. Searches in progress keep their views.
+func (ix *index) close() {
+	ix.cancel()
+	if ix.engine != nil {
+		go ix.engine.Close() // Close waits for a running merge, and the mailbox must not
+	}
+}
+
+func storeDocuments(byID *sync.Map, docs []*kb.Document) *sync.Map {
+	for _, d := range docs {
+		byID.Store(d.ID, d)
+	}
+	return byID
+}
+
+// descriptionsOf returns the names and metadata that searches see, by document id.
+func descriptionsOf(docs []*kb.Document) map[string]search.Description {
+	out := make(map[string]search.Description, len(docs))
+	for _, d := range docs {
+		out[d.ID] = search.Description{Version: d.Live.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types}
+	}
+	return out
+}
+
+// changedSince returns the documents that differ from an earlier list. Both lists are in order of creation.
+func changedSince(docs, since []*kb.Document) (out []*kb.Document) {
+	for _, d := range docs {
+		for len(since) > 0 && since[0].CreatedSeq < d.CreatedSeq {
+			since = since[1:]
+		}
+		if len(since) == 0 || since[0] != d {
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+func corruptError(document string, key segmentKey) error {
+	return fmt.Errorf("%w: chunks of document %s, attempt %s", journal.ErrCorrupt, document, key.attempt)
+}

@@ -1,0 +1,227 @@
+package kbindex
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search"
+)
+
+// loader builds or completes an index from its snapshot and the chunk rows. It runs off the mailbox.
+type loader struct {
+	cfg             *Config
+	model           *models.Model
+	id              journal.Identity
+	scope           journal.Scope
+	fence           journal.Fence
+	wanted          []*kb.Document
+	revision        uint64
+	externalVectors bool                // the index holds no vectors
+	rescored        *search.View        // source of rescoring vectors, which are stored nowhere else; may be nil
+	useSnapshot     bool                // start from the stored snapshot
+	early           *earlyRead          // nil: the snapshot is not being read yet
+	onEvict         func(*search.Index) // see [search.Options]
+
+	// Inputs that the load updates. If engine is nil, the load creates both.
+	engine *search.Index
+	loaded map[string]segmentKey
+
+	// Results.
+	corrupt map[string]segmentKey // documents whose rows do not match the journal
+	batch   search.Batch          // what was applied; includes segments only if a renewal may need them
+	changes int                   // documents added to or removed from the snapshot's content
+}
+
+// newLoader returns a loader of the given documents at the committed revision.
+func (m *Manager) newLoader(model *models.Model, wanted []*kb.Document) *loader {
+	return &loader{cfg: m.cfg, model: model, id: m.core.ID(), scope: m.scope(), fence: m.core.Fence(),
+		wanted: wanted, revision: uint64(m.core.Committed())}
+}
+
+func (l *loader) run(ctx context.Context) error {
+	described := descriptionsOf(l.wanted) // overlaps with an early read of the snapshot
+	if l.engine == nil {
+		if err := l.restore(ctx); err != nil {
+			return err
+		}
+	}
+	l.batch = search.Batch{Revision: l.revision}
+	if err := l.addMissing(ctx); err != nil {
+		return err
+	}
+	if len(l.corrupt) > 0 || len(l.loaded) != len(l.wanted) { // otherwise it has exactly the wanted ones
+		l.batch.Remove = removeUnwanted(l.loaded, l.wanted)
+	}
+	l.changes += len(l.batch.Remove)
+	if err := l.engine.Apply(search.Batch{Revision: l.revision, Remove: l.batch.Remove}); err != nil {
+		return err
+	}
+	// Names and metadata may have changed since a snapshot or a segment was made.
+	l.engine.Describe(described)
+	return nil
+}
+
+// removeUnwanted deletes the documents that are not wanted from loaded, and returns their ids.
+func removeUnwanted(loaded map[string]segmentKey, wanted []*kb.Document) (ids []string) {
+	others := len(loaded)
+	for _, d := range wanted {
+		if _, ok := loaded[d.ID]; ok {
+			others--
+		}
+	}
+	if others == 0 {
+		return nil
+	}
+	want := make(map[string]bool, len(wanted))
+	for _, d := range wanted {
+		want[d.ID] = true
+	}
+	for id := range loaded {
+		if !want[id] {
+			ids = append(ids, id)
+			delete(loaded, id)
+		}
+	}
+	return ids
+}
+
+// segmentChunks is how many chunk rows go into one segment.
+const segmentChunks = 8192
+
+// addMissing reads the documents that the index lacks. It adds each segment immediately, so that the segment
+// counts against the node's memory cap and can spill to disk.
+func (l *loader) addMissing(ctx context.Context) error {
+	l.corrupt = make(map[string]segmentKey)
+	model := l.model.Name()
+	var docs []search.SegmentDoc
+	chunks := 0
+	for _, d := range l.wanted {
+		if l.loaded[d.ID] == keyOf(d, model) {
+			continue
+		}
+		doc, err := l.readDocument(ctx, d)
+		if errors.Is(err, journal.ErrCorrupt) {
+			l.corrupt[d.ID] = keyOf(d, model)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		docs = append(docs, doc)
+		l.loaded[d.ID] = keyOf(d, model)
+		l.changes++
+		if chunks += len(doc.Chunks); chunks >= segmentChunks {
+			if err := l.addSegment(docs); err != nil {
+				return err
+			}
+			docs, chunks = nil, 0
+		}
+	}
+	return l.addSegment(docs)
+}
+
+func (l *loader) addSegment(docs []search.SegmentDoc) error {
+	if len(docs) == 0 {
+		return nil
+	}
+	s, err := search.BuildSegment(docs)
+	if err != nil {
+		return err
+	}
+	view := l.engine.View()
+	if view.Dated() {
+		l.batch.Add = append(l.batch.Add, s)
+	}
+	l.engine.Use()
+	return l.engine.Apply(search.Batch{Revision: view.Revision(), Add: []*search.Segment{s}})
+}
+
+// readDocument reads a document's chunks and vectors from the store.
+func (l *loader) readDocument(ctx context.Context, d *kb.Document) (search.SegmentDoc, error) {
+	rows, err := storeio.ReadChunks(ctx, l.cfg.Chunks, l.scope, d.Live.Attempt)
+	if err != nil {
+		return search.SegmentDoc{}, err
+	}
+	if len(rows) != d.Live.Chunks {
+		return search.SegmentDoc{}, fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d",
+			journal.ErrCorrupt, d.Live.Attempt, len(rows), d.Live.Chunks)
+	}
+	var embeddings []pipeline.Embedding
+	if keyOf(d, l.model.Name()).embedded && !l.externalVectors {
+		if embeddings, err = storeio.ReadEmbeddings(ctx, l.cfg.Chunks, l.scope, d.Live.Model, rows); err != nil {
+			return search.SegmentDoc{}, err
+		}
+	}
+	doc := storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, storeio.PipelineChunks(rows), embeddings)
+	if l.rescored != nil {
+		doc.Second = l.rescored.SecondOf(d.ID, d.Live.Attempt)
+	}
+	return doc, nil
+}
+
+// earlyRead is a snapshot that is read while the grain still loads its state. For a large knowledge base the
+// state takes half as long to read as the index, so a cold search reads both in parallel. Whether the snapshot
+// is usable is decided as usual, once the state is known.
+type earlyRead struct {
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	// Valid once done is closed.
+	engine *search.Index
+	header snapshotHeader
+}
+
+// ReadEarly starts reading the snapshot before the state is loaded. Call [Manager.Resume] after that load.
+func (m *Manager) ReadEarly() {
+	ctx, cancel := context.WithCancel(m.ctx)
+	e := &earlyRead{cancel: cancel, done: make(chan struct{})}
+	m.early = e
+	l := &loader{cfg: m.cfg, model: m.cfg.Models.Default, id: m.core.ID(), onEvict: m.requestEviction}
+	go func() {
+		defer close(e.done)
+		defer cancel()
+		if l.cfg.Growing != nil {
+			l.cfg.Growing()
+		}
+		// On an error the regular load reads the snapshot again and reports it.
+		e.engine, e.header, _ = l.loadSnapshot(ctx, func(snapshotHeader) bool { return true })
+	}()
+}
+
+// Resume continues an early read as a regular load, or discards it if the knowledge base does not exist.
+func (m *Manager) Resume() {
+	switch {
+	case m.early == nil:
+	case m.host.State().Exists() == nil:
+		m.Load()
+	default:
+		go m.takeEarly().discard()
+	}
+}
+
+// takeEarly hands over the early read, or nil if there is none.
+func (m *Manager) takeEarly() *earlyRead {
+	e := m.early
+	m.early = nil
+	return e
+}
+
+// await waits for the read. The index is nil if it failed.
+func (e *earlyRead) await(ctx context.Context) (*search.Index, snapshotHeader) {
+	defer context.AfterFunc(ctx, e.cancel)()
+	<-e.done
+	return e.engine, e.header
+}
+
+func (e *earlyRead) discard() {
+	e.cancel()
+	if <-e.done; e.engine != nil {
+		e.engine.Close()
+	}
+}

@@ -1,0 +1,224 @@
+package kbindex
+
+import (
+	"context"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Config is what the indexes of a node share.
+type Config struct {
+	*grain.Config
+	Chunks journal.ChunkStore
+	Models *models.Set
+	Cache  *cache.Cache   // for search results; nil: nothing is cached
+	Memory *search.Memory // caps the memory of all indexes; nil: no cap
+
+	LargeIndex int         // chunks from which an index is checkpointed while in use; 0: 16,384
+	Growing    func()      // called before a large index is loaded; may be nil
+	Busy       func() bool // reports that searches or ingestion need the node's CPUs
+}
+
+// Factory makes the index managers of a node.
+type Factory struct {
+	cfg          Config
+	backfillTurn chan struct{} // admits one document at a time to the rescoring model
+}
+
+// NewFactory returns a factory for the given node configuration.
+func NewFactory(c Config) *Factory { return &Factory{cfg: c, backfillTurn: make(chan struct{}, 1)} }
+
+// Host is what a [Manager] needs of its knowledge base, in addition to the grain's lifecycle.
+type Host interface {
+	// State returns the decided state, which includes uncommitted events.
+	State() *kb.KB
+	// Post runs f on the mailbox, unless the activation has ended. It is safe on any goroutine.
+	Post(f func())
+	// WakeAt makes the knowledge base look for due work no later than t.
+	WakeAt(t time.Time)
+	// Ingesting reports whether documents are being processed.
+	Ingesting() bool
+	// Erasing reports whether documents are being erased.
+	Erasing() bool
+}
+
+// Manager owns the indexes of one knowledge base while it is in use.
+type Manager struct {
+	cfg          *Config
+	backfillTurn chan struct{}
+	core         *grain.Core
+	host         Host
+	ctx          context.Context // ends with the grain's working state
+	closed       bool
+
+	early     *earlyRead       // non-nil only while the grain loads
+	serving   *index           // nil until the first search or ingestion
+	shadow    *generationIndex // nil: no generation is being prepared
+	standby   *generationIndex // nil: a rollback reads the chunk rows
+	overlays  []*overlayIndex  // oldest first
+	snapshots snapshotState
+}
+
+// New returns a manager with no index loaded. Cancel ctx after calling [Manager.Close].
+func (f *Factory) New(ctx context.Context, core *grain.Core, host Host) *Manager {
+	return &Manager{cfg: &f.cfg, backfillTurn: f.backfillTurn, core: core, host: host, ctx: ctx}
+}
+
+// Message carries a result of background work to the mailbox. The grain must deliver it even if the
+// manager is closed, because the result may hold memory that has to be freed.
+type Message struct{ handle func(actor.Context) }
+
+// Deliver handles the message on the mailbox.
+func (m *Message) Deliver(ctx actor.Context) { m.handle(ctx) }
+
+// send runs f on the mailbox. It is safe on any goroutine.
+func (m *Manager) send(f func(actor.Context)) { m.core.Tell(&Message{handle: f}) }
+
+// sendOptional runs f on the mailbox, unless the grain is ending. Unlike [Host.Post] it does not advance a
+// drain, which would then finish before the index is saved.
+func (m *Manager) sendOptional(f func()) {
+	m.send(func(actor.Context) {
+		if !m.closed && m.core.Err() == nil && !m.core.Draining() {
+			f()
+		}
+	})
+}
+
+// Loaded reports whether the serving index is in memory or being loaded.
+func (m *Manager) Loaded() bool { return m.serving != nil }
+
+// Idle reports whether no load, renewal or snapshot is in progress.
+func (m *Manager) Idle() bool {
+	return !m.Preparing() && !m.Saving() && (m.serving == nil || m.serving.ready && m.serving.renewal == nil)
+}
+
+// ReportHealth fills in the size of the serving index if it is ready. It loads nothing.
+func (m *Manager) ReportHealth(h *granaryv1.IndexHealth) {
+	if ix := m.serving; ix != nil && ix.ready {
+		stats := ix.engine.View().Stats()
+		h.Loaded, h.MemoryBytes, h.Segments, h.DeadChunks = true, stats.Bytes, int32(stats.Segments), int64(stats.DeadChunks)
+	}
+}
+
+// Documents returns the committed documents that searches should see, in order of creation.
+func (m *Manager) Documents() []*kb.Document { return m.committedDocuments(retrieval.Searchable) }
+
+// committedDocuments returns the matching documents as last committed. match receives nil for a document
+// whose creation is not committed yet.
+func (m *Manager) committedDocuments(match func(*kb.Document) bool) []*kb.Document {
+	changing := make(map[string]*kb.Document)
+	for _, wr := range m.core.Uncommitted() {
+		for _, e := range wr.Effects {
+			if id := e.DocumentID(); id != "" {
+				if _, seen := changing[id]; !seen {
+					changing[id] = e.Before
+				}
+			}
+		}
+	}
+	var out []*kb.Document
+	for d := range m.host.State().All {
+		if committed, ok := changing[d.ID]; ok {
+			d = committed
+		}
+		if match(d) {
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+// Drop frees all indexes. The next search loads the serving index again.
+func (m *Manager) Drop() {
+	m.CancelPrepare(grain.MovedError())
+	m.dropStandby()
+	m.dropAllOverlays()
+	ix := m.serving
+	if ix == nil {
+		return
+	}
+	m.serving = nil
+	ix.Dropped.Store(true)
+	ix.invalidateResults()
+	ix.cancelRenewal()
+	ix.close()
+	notifyAll(&ix.waiting, grain.TryAgain(retrieval.IndexRetry, "the index is being reloaded"))
+}
+
+// Close drops all indexes and stops the checkpoint timer. The manager must not be used afterwards.
+func (m *Manager) Close() {
+	m.Drop()
+	if m.snapshots.timer != nil {
+		m.snapshots.timer.Stop()
+	}
+	m.closed = true
+}
+
+// requestEviction asks the manager to free an index because the node needs its memory. It is safe on any
+// goroutine.
+func (m *Manager) requestEviction(engine *search.Index) {
+	m.send(func(actor.Context) { m.evict(engine) })
+}
+
+// evict saves and drops an index, unless it would be loaded again immediately.
+func (m *Manager) evict(engine *search.Index) {
+	if m.standby != nil && m.standby.ix.engine == engine {
+		m.dropStandby()
+	}
+	if !m.canEvict(engine) {
+		return
+	}
+	m.Save(func() {
+		if m.canEvict(engine) { // even if the save failed: the chunk rows have the rest
+			m.Drop()
+		}
+	})
+}
+
+func (m *Manager) canEvict(engine *search.Index) bool {
+	ix := m.serving
+	if ix == nil || ix.engine != engine || m.core.Draining() || !m.core.Active() {
+		return false
+	}
+	return ix.ready && ix.renewal == nil && ix.searches.Load() == 0 && !m.Saving() && !m.host.Ingesting() && m.shadow == nil
+}
+
+// dropIfUnreadable drops the serving index if reading its vectors from disk has failed.
+func (m *Manager) dropIfUnreadable() {
+	if ix := m.serving; ix != nil && ix.ready {
+		if err := ix.engine.View().Err(); err != nil {
+			m.core.Log().Error("index is unreadable and will be reloaded", "error", err)
+			m.Drop()
+		}
+	}
+}
+
+func (m *Manager) scope() journal.Scope {
+	return journal.Scope{Tenant: m.core.ID().Tenant, UID: m.host.State().UID()}
+}
+
+func (m *Manager) servingModel() *models.Model { return m.cfg.Models.Of(m.host.State()) }
+
+// notifyAll empties a list of callbacks and then calls each. A callback may add to the list.
+func notifyAll(list *[]func(error), err error) {
+	waiting := *list
+	*list = nil
+	for _, f := range waiting {
+		f(err)
+	}
+}
+
+// unavailableError tells the caller to retry because an index failed to load.
+func unavailableError(what string) error {
+	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s cannot be loaded; try again", what).After(retrieval.IndexRetry)
+}

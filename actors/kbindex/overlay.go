@@ -1,0 +1,192 @@
+package kbindex
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+)
+
+const (
+	maxOverlays = 4           // per knowledge base
+	overlayIdle = time.Minute // interval of the check whether an overlay is still in use
+)
+
+// overlayKey selects what is searched instead of the present: a revision or a generation.
+type overlayKey struct{ revision, generation int64 }
+
+// overlayIndex holds the documents that differ from the serving index. For a revision these are previous
+// versions. For a generation they are all documents.
+type overlayIndex struct {
+	key      overlayKey
+	ix       *index          // written off the mailbox, by one load at a time
+	ctx      context.Context // cancels loads
+	last     *overlayView
+	searches atomic.Int32 // in progress
+	used     bool         // since the last idle check
+	timer    *time.Timer
+}
+
+// overlayView is an overlay index combined with one view of the serving index.
+type overlayView struct {
+	retrieval.Overlay
+	of   *overlayIndex
+	base *search.View
+}
+
+// Overlay returns the overlay for a past revision or another generation. It may still be loading. It is nil
+// if the generation is the serving one. The serving index must be ready.
+func (m *Manager) Overlay(revision, generation int64) (*retrieval.Overlay, error) {
+	k := m.host.State()
+	gen, err := k.Serving(), k.Exists()
+	switch {
+	case err != nil:
+	case revision != 0 && generation != 0:
+		err = kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "as_of_revision and generation are mutually exclusive")
+	case revision != 0:
+		err = k.CheckRevision(revision, m.core.Committed())
+	case switchedGeneration(m.core.Uncommitted()) != 0:
+		err = grain.TryAgain(retrieval.IndexRetry, "another generation is about to serve")
+	case generation == gen.ID:
+		return nil, nil
+	default:
+		gen, err = k.SearchableGeneration(generation)
+	}
+	if err != nil {
+		return nil, err
+	}
+	o, err := m.ensureOverlay(overlayKey{revision, generation}, gen)
+	if err != nil {
+		return nil, err
+	}
+	if o.used = true; o.last == nil || o.last.base != m.serving.engine.View() {
+		m.loadOverlay(o, gen)
+	}
+	return &o.last.Overlay, nil
+}
+
+// ensureOverlay finds or creates an overlay index. At the limit it evicts the oldest one with no running search.
+func (m *Manager) ensureOverlay(key overlayKey, gen kb.Generation) (*overlayIndex, error) {
+	m.dropOverlays(func(o *overlayIndex) bool { return o.ix.Dropped.Load() || o.last.Present != &m.serving.Index })
+	if i := slices.IndexFunc(m.overlays, func(o *overlayIndex) bool { return o.key == key }); i >= 0 {
+		return m.overlays[i], nil
+	}
+	if len(m.overlays) >= maxOverlays {
+		i := slices.IndexFunc(m.overlays, func(o *overlayIndex) bool { return o.searches.Load() == 0 })
+		if i < 0 {
+			return nil, grain.TryAgain(retrieval.IndexRetry, fmt.Sprintf("%d other revisions or generations are being searched", maxOverlays))
+		}
+		unused := m.overlays[i]
+		m.dropOverlays(func(o *overlayIndex) bool { return o == unused })
+	}
+	o := &overlayIndex{key: key, ix: newIndex(m.serving.Model, m.serving.Vectors)}
+	if key.generation != 0 {
+		o.ix.Model, o.ix.Vectors = m.cfg.Models.Named(gen.Model).Name(), gen.Vectors
+	}
+	o.ctx, o.ix.cancel = context.WithCancel(m.ctx)
+	o.timer = time.AfterFunc(overlayIdle, func() { m.sendOptional(func() { m.dropIfIdle(o) }) })
+	m.overlays = append(m.overlays, o)
+	return o, nil
+}
+
+// loadOverlay starts loading the next view of an overlay index. It reads only what the last view lacks.
+func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
+	v := &overlayView{of: o, base: m.serving.engine.View(), Overlay: retrieval.Overlay{Index: &o.ix.Index, Present: &m.serving.Index,
+		Revision: o.key.revision, Searches: &o.searches, Docs: make(map[string]*kb.Document), Done: make(chan struct{})}}
+	l := m.newLoader(m.cfg.Models.Named(o.ix.Model), nil)
+	if o.key.generation != 0 {
+		l.wanted, l.externalVectors = m.documentsIn(gen), o.ix.Vectors != ""
+	} else {
+		l.revision = uint64(o.key.revision)
+		for _, d := range m.committedDocuments(func(d *kb.Document) bool { return d != nil && d.Shown > o.key.revision }) {
+			v.Hidden = append(v.Hidden, d.ID)
+			if past := d.AsOf(o.key.revision); retrieval.Searchable(past) {
+				l.wanted = append(l.wanted, past)
+			}
+		}
+	}
+	if l.model.Rescorer != nil && o.ix.Vectors == "" {
+		l.rescored = v.base
+	}
+	for _, d := range l.wanted {
+		if v.Docs[d.ID] = d; d.Live.Embedded && !HasVectors(d, o.ix.Model) {
+			v.KeywordOnly++
+		}
+	}
+	go v.load(l, o.last)
+	o.last = v
+}
+
+// load runs off the mailbox. It continues if the caller gives up, so that a retry finds the view ready.
+func (v *overlayView) load(l *loader, previous *overlayView) {
+	defer close(v.Done)
+	o := v.of
+	if previous != nil {
+		if <-previous.Done; previous.Err != nil {
+			v.Err = previous.Err
+			return
+		}
+	}
+	l.engine, l.loaded = o.ix.engine, o.ix.loaded
+	err := l.run(o.ctx)
+	o.ix.engine, o.ix.loaded = l.engine, l.loaded
+	if err != nil || len(l.corrupt) > 0 {
+		if !o.ix.Dropped.Swap(true) {
+			l.cfg.Logger.Warn("failed to load the index of another revision or generation", "grain", l.id.String(), "incomplete", len(l.corrupt), "error", err)
+		}
+		v.Err = unavailableError("the index of that revision or generation")
+		return
+	}
+	v.Own = l.engine.View()
+	if v.Merged = v.Own; o.key.revision != 0 {
+		v.Merged = v.base.Overlay(v.Hidden, v.Own)
+	}
+}
+
+func (m *Manager) dropIfIdle(o *overlayIndex) {
+	if !o.ix.Dropped.Load() && (o.used || o.searches.Load() > 0) {
+		o.used = false
+		o.timer.Reset(overlayIdle)
+		return
+	}
+	m.dropOverlays(func(other *overlayIndex) bool { return other == o })
+}
+
+// DropStaleOverlays drops the overlay indexes that contain something which a committed event removes.
+func (m *Manager) DropStaleOverlays(e kb.Event) {
+	switch e := e.(type) {
+	case *kb.DocumentDeleteRequested:
+		m.dropOverlays(func(o *overlayIndex) bool { return o.last.Docs[e.ID] != nil })
+	case *kb.VersionsExpired:
+		m.dropOverlays(func(o *overlayIndex) bool {
+			return o.key.revision != 0 && o.key.revision < m.host.State().OldestRevision()
+		})
+	case *kb.GenerationPromoted, *kb.GenerationRolledBack, *kb.GenerationEnded:
+		m.dropAllOverlays()
+	}
+}
+
+func (m *Manager) dropAllOverlays() { m.dropOverlays(func(*overlayIndex) bool { return true }) }
+
+// dropOverlays frees the matching overlay indexes. Searches that are running on them fail with a retryable error.
+func (m *Manager) dropOverlays(match func(*overlayIndex) bool) {
+	m.overlays = slices.DeleteFunc(m.overlays, func(o *overlayIndex) bool {
+		if !match(o) {
+			return false
+		}
+		o.timer.Stop()
+		o.ix.Dropped.Store(true)
+		o.ix.cancel()
+		go func() {
+			<-o.last.Done
+			o.ix.close()
+		}()
+		return true
+	})
+}

@@ -1,0 +1,195 @@
+package kbindex
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/journal"
+)
+
+const (
+	// saveTimeout stays within the time that a key rotation waits for writes.
+	saveTimeout = 4 * time.Minute
+	// singleNodeSaveTimeout applies when a single node stops. It can be long because no next owner waits.
+	singleNodeSaveTimeout = grain.DrainTimeout - grain.HandOffSave
+	// minChangesToSave is how many changed documents justify a snapshot at a hand-off or after a backfill.
+	minChangesToSave = 64
+
+	// A drain has no time to save a large index, and a crash has none at all. So the index is checkpointed
+	// while in use, once a load would have to read checkpointChunks from the rows.
+	checkpointChunks   = 16_384
+	checkpointDelay    = 2 * time.Second
+	checkpointInterval = 5 * time.Minute
+)
+
+// snapshotState tracks the saving of the serving index.
+type snapshotState struct {
+	saving     *saveJob      // nil unless a save is in progress
+	needsPurge bool          // the index may hold terms of erased documents, which no snapshot may contain
+	timer      *time.Timer   // next checkpoint check; nil: none is scheduled
+	lastEnd    time.Time     // when the last save ended
+	lastFailed bool          // the last save failed
+	lastTook   time.Duration // write time of the last successful save
+}
+
+// saveJob is one snapshot being saved.
+type saveJob struct {
+	ix       *index
+	ctx      context.Context
+	cancel   context.CancelFunc
+	changes  int  // how many of ix.changes the snapshot includes
+	purge    bool // remove terms of erased documents first
+	draining bool // the drain's time limit applies
+	waiting  []func()
+}
+
+// Dirty reports whether the serving index has changes that its snapshot lacks.
+func (m *Manager) Dirty() bool { return m.serving != nil && m.serving.changes > 0 }
+
+// Saving reports whether a snapshot is being saved.
+func (m *Manager) Saving() bool { return m.snapshots.saving != nil }
+
+// MarkErased records that an erasure deleted the stored snapshot. The next one is purged before it is saved.
+func (m *Manager) MarkErased() {
+	m.snapshots.needsPurge = true
+	if m.serving != nil {
+		m.serving.changes++
+	}
+}
+
+// Save stores the serving index if it is dirty and not being saved already. It then calls done on the
+// mailbox, whether or not the save succeeded.
+func (m *Manager) Save(done func()) { m.saveWithin(saveTimeout, done) }
+
+func (m *Manager) saveWithin(timeout time.Duration, done func()) {
+	ix := m.serving
+	if ix == nil || !ix.ready || ix.changes == 0 || m.Saving() || !m.core.Owned() {
+		done()
+		return
+	}
+	s := &saveJob{ix: ix, purge: m.snapshots.needsPurge || m.host.Erasing(), draining: m.core.Draining(), waiting: []func(){done}}
+	s.ctx, s.cancel = context.WithTimeout(m.ctx, timeout)
+	m.snapshots.saving, m.snapshots.needsPurge = s, false
+	engine := ix.engine
+	// Compaction is skipped during ingestion and during a drain.
+	compact := !m.core.Draining() && !m.host.Ingesting() && engine.Untidy()
+	if !s.purge && !compact {
+		m.write(s)
+		return
+	}
+	go func() {
+		var err error
+		if compact {
+			err = engine.Tidy(s.ctx)
+		}
+		if err == nil && s.purge {
+			err = engine.Purge(s.ctx)
+		}
+		m.host.Post(func() {
+			if err == nil && (m.serving != ix || !ix.ready) {
+				err = errors.New("the index is being reloaded")
+			}
+			if err != nil {
+				m.finishSave(s, err)
+				return
+			}
+			m.write(s)
+		})
+	}()
+}
+
+func (m *Manager) write(s *saveJob) {
+	fence, view, header := m.core.Fence(), s.ix.engine.View(), s.ix.header(m.host.State().UID())
+	s.changes = s.ix.changes
+	go func() {
+		began := time.Now()
+		err := m.cfg.writeSnapshot(s.ctx, fence, header, view)
+		if errors.Is(err, journal.ErrFenced) {
+			m.core.Tell(&grain.FenceLost{Fence: fence})
+		}
+		m.host.Post(func() {
+			if err == nil {
+				m.snapshots.lastTook = time.Since(began)
+			}
+			m.finishSave(s, err)
+		})
+	}()
+}
+
+func (m *Manager) finishSave(s *saveJob, err error) {
+	s.cancel()
+	state := &m.snapshots
+	state.saving, state.lastEnd, state.lastFailed = nil, time.Now(), err != nil
+	if err == nil {
+		s.ix.changes -= s.changes
+	} else {
+		state.needsPurge = state.needsPurge || s.purge
+		m.core.Log().Warn("failed to save the index snapshot", "error", err)
+		m.dropIfUnreadable()
+	}
+	for _, done := range s.waiting {
+		done()
+	}
+}
+
+// SaveForDrain stores the serving index if that is worthwhile and fits in the drain's time limit, and then
+// calls leave. If an earlier call is still waiting for its save, only that call's leave runs.
+func (m *Manager) SaveForDrain(leave func()) {
+	timeout := grain.HandOffSave
+	if m.cfg.SingleNode {
+		timeout = singleNodeSaveTimeout
+	}
+	switch s := m.snapshots.saving; {
+	case !m.cfg.SingleNode && (m.serving == nil || m.serving.changes < minChangesToSave):
+		leave() // the next owner reads a few documents faster than this one writes a snapshot
+	case s == nil && m.snapshots.lastTook > 2*timeout:
+		leave()
+	case s == nil:
+		m.saveWithin(timeout, leave)
+	case !s.draining:
+		limit := time.AfterFunc(timeout, s.cancel)
+		s.draining = true
+		s.waiting = append(s.waiting, func() {
+			limit.Stop()
+			leave()
+		})
+	}
+}
+
+// scheduleCheckpoint arranges for a large index to be saved: when changes pause, when it has about doubled,
+// and otherwise every checkpointInterval.
+func (m *Manager) scheduleCheckpoint() {
+	state, ix := &m.snapshots, m.serving
+	if state.timer != nil || ix == nil || !ix.ready || m.core.Draining() {
+		return
+	}
+	large := cmp.Or(m.cfg.LargeIndex, checkpointChunks)
+	if ix.unsavedChunks() < large && (!state.needsPurge || ix.engine.View().Chunks() < large) {
+		return
+	}
+	changes := ix.changes
+	state.timer = time.AfterFunc(checkpointDelay, func() {
+		m.host.Post(func() {
+			state.timer = nil
+			if m.serving != ix || !ix.ready || m.core.Draining() || !m.core.Active() {
+				return
+			}
+			paused := ix.changes == changes && !m.host.Ingesting()
+			worthwhile := ix.unsavedChunks() >= large && !state.lastFailed && (paused || ix.changes >= len(ix.loaded))
+			if m.Saving() || m.host.Erasing() || !worthwhile && time.Since(state.lastEnd) < checkpointInterval {
+				m.scheduleCheckpoint()
+				return
+			}
+			m.Save(func() {})
+		})
+	})
+}
+
+// unsavedChunks estimates how many chunks of a ready index its snapshot lacks.
+func (ix *index) unsavedChunks() int {
+	docs := int64(max(1, len(ix.loaded)))
+	return int(min(int64(ix.changes), docs) * int64(ix.engine.View().Chunks()) / docs)
+}

@@ -1,0 +1,206 @@
+package kbindex
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+)
+
+// Load starts loading the serving index if necessary, and marks it as recently used.
+func (m *Manager) Load() {
+	m.dropIfUnreadable()
+	if m.serving == nil {
+		m.serving = newIndex(m.servingModel().Name(), m.host.State().Serving().Vectors)
+		m.startLoad(true)
+	}
+	if m.serving.engine != nil {
+		m.serving.engine.Use()
+	}
+}
+
+// WhenReady loads the serving index and calls f when it can be searched, or with an error.
+func (m *Manager) WhenReady(f func(error)) {
+	m.Load()
+	if m.serving.ready {
+		f(nil)
+		return
+	}
+	m.serving.waiting = append(m.serving.waiting, f)
+}
+
+// Select points a search at the serving index, which must be ready. The index names its own model: the
+// state may already show a generation whose promotion is not committed.
+func (m *Manager) Select(t *retrieval.Target) {
+	ix := m.serving
+	t.Index, t.Engine, t.Results = &ix.Index, ix.engine, ix.resultCache(m.cfg.Cache, m.core.ID())
+}
+
+// Pin protects an index from eviction during a search.
+type Pin struct{ ix *index }
+
+// Pin pins the serving index, which must be ready.
+func (m *Manager) Pin() Pin {
+	m.serving.searches.Add(1)
+	return Pin{m.serving}
+}
+
+// Release ends the protection. It is safe on any goroutine.
+func (p Pin) Release() { p.ix.searches.Add(-1) }
+
+// AddSegment keeps the segment that a run has built until its event is committed.
+func (m *Manager) AddSegment(attempt string, embedded bool, s *search.Segment) {
+	m.Load()
+	m.serving.segments[segmentKey{attempt, embedded}] = s
+}
+
+// KeepChunks keeps an attempt's chunks, space permitting, so that a resumed run need not read them back.
+func (m *Manager) KeepChunks(attempt string, c *ingest.Chunked) {
+	if m.serving != nil {
+		m.serving.keepChunked(attempt, c)
+	}
+}
+
+// Chunks returns what [Manager.KeepChunks] kept for an attempt, or nil.
+func (m *Manager) Chunks(attempt string) *ingest.Chunked {
+	if m.serving == nil {
+		return nil
+	}
+	return m.serving.chunked[attempt]
+}
+
+// startLoad brings the serving index up to the committed state, on a goroutine of its own.
+func (m *Manager) startLoad(first bool) {
+	ix := m.serving
+	ctx, cancel := context.WithCancel(context.Background())
+	ix.cancel = cancel
+	l := m.newLoader(m.servingModel(), m.Documents())
+	l.engine, l.loaded, l.externalVectors, l.onEvict = ix.engine, ix.loaded, ix.Vectors != "", m.requestEviction
+	l.useSnapshot, l.early = first && m.host.State().UID() != "", m.takeEarly()
+	go func() {
+		var docs *sync.Map
+		if first { // on later loads, running searches read the existing map
+			docs = storeDocuments(new(sync.Map), l.wanted)
+		}
+		err := l.run(ctx)
+		m.send(func(ctx actor.Context) { m.finishLoad(ctx, ix, l, docs, err) })
+	}()
+}
+
+// finishLoad takes the result of a load. docs has the loaded documents by id, for a first load only.
+func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, docs *sync.Map, err error) {
+	if m.serving != ix {
+		if l.engine != nil {
+			go l.engine.Close()
+		}
+		return
+	}
+	if errors.Is(err, journal.ErrFenced) {
+		m.core.LoseOwnership(ctx)
+		return
+	}
+	ix.engine, ix.loaded = l.engine, l.loaded
+	for id, key := range l.corrupt {
+		// Missing rows are expected for a document that has changed since the load began.
+		if d := m.host.State().Document(id); err == nil && retrieval.Searchable(d) && keyOf(d, ix.Model) == key {
+			err = corruptError(id, key)
+		}
+	}
+	if err != nil {
+		m.core.Log().Error("failed to load the index", "error", err)
+		m.Drop() // fails the waiting searches with a retryable error
+		return
+	}
+	m.activate(ix, l, docs)
+}
+
+// activate applies what was committed during a load. It then makes the index ready, or loads what is missing.
+func (m *Manager) activate(ix *index, l *loader, docs *sync.Map) {
+	wanted, missing := l.wanted, false
+	b := search.Batch{Revision: uint64(m.core.Committed())}
+	changed := b.Revision != l.batch.Revision || len(l.corrupt)+len(ix.segments) > 0
+	if changed {
+		wanted = m.Documents()
+		missing = ix.catchUp(&b, wanted)
+	}
+	ix.renewal.record(l.batch, b)
+	m.applyBatch(ix, b)
+	ix.engine.Describe(descriptionsOf(changedSince(wanted, l.wanted)))
+	// Documents read from rows count as changes. Otherwise every activation would read them again.
+	ix.changes += l.changes + len(b.Add) + len(b.Remove)
+	if missing {
+		m.startLoad(false)
+		return
+	}
+	if docs != nil && !changed {
+		ix.Docs = docs
+	} else {
+		storeDocuments(ix.Docs, wanted)
+	}
+	ix.invalidateResults()
+	ix.engine.Use()
+	ix.ready = true
+	notifyAll(&ix.waiting, nil)
+	m.startRenewal(ix)
+	m.scheduleCheckpoint()
+	m.startBackfill()
+}
+
+// ApplyCommits makes committed writes visible to searches, atomically.
+func (m *Manager) ApplyCommits(done []*grain.Write) {
+	switch {
+	case m.promoteShadow(done), m.serving == nil:
+	case m.serving.Model != m.servingModel().Name() && switchedGeneration(done) != 0:
+		m.Drop() // no shadow index was prepared for the new generation
+	default:
+		m.updateServing(done)
+	}
+	m.scheduleCheckpoint()
+}
+
+func (m *Manager) updateServing(done []*grain.Write) {
+	ix := m.serving
+	defer ix.invalidateResults()
+	changed := ix.collectChanges(done)
+	if !ix.ready {
+		return
+	}
+	b := search.Batch{Revision: uint64(m.core.Committed())}
+	missing := false
+	for id, d := range changed {
+		missing = ix.addChange(&b, id, d) || missing
+	}
+	ix.renewal.record(b)
+	m.applyBatch(ix, b)
+	var searchable []*kb.Document
+	for id, d := range changed {
+		if retrieval.Searchable(d) {
+			ix.Docs.Store(id, d)
+			searchable = append(searchable, d)
+		}
+	}
+	ix.engine.Describe(descriptionsOf(searchable))
+	ix.changes += len(b.Add) + len(b.Remove)
+	if missing { // a segment was built before this index existed, so its rows must be read
+		ix.ready = false
+		m.startLoad(false)
+	}
+	m.startBackfill()
+}
+
+// applyBatch applies a batch to an index and reports success. It logs a failure.
+func (m *Manager) applyBatch(ix *index, b search.Batch) bool {
+	err := ix.engine.Apply(b)
+	if err != nil {
+		m.core.Log().Error("failed to update the index", "error", err)
+	}
+	return err == nil
+}

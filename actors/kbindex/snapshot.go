@@ -1,0 +1,189 @@
+package kbindex
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/search"
+)
+
+// snapshotHeader precedes the index in a stored snapshot.
+type snapshotHeader struct {
+	UID         string            `json:"uid"`                // incarnation of the knowledge base
+	Model       string            `json:"model,omitempty"`    // see vectorsLabel; empty in snapshots of the first releases
+	Docs        map[string]string `json:"docs,omitempty"`     // attempts by document id, for the first release to read
+	KeywordOnly []string          `json:"bare,omitempty"` // documents without vectors
+}
+
+// vectorsLabel names the vectors that an index holds. The label is stored.
+func vectorsLabel(model string, external bool) string {
+	if external {
+		return model + " elsewhere"
+	}
+	return model
+}
+
+func (ix *index) header(uid string) snapshotHeader {
+	h := snapshotHeader{UID: uid, Model: vectorsLabel(ix.Model, ix.Vectors != "")}
+	for id, k := range ix.loaded {
+		if !k.embedded {
+			h.KeywordOnly = append(h.KeywordOnly, id)
+		}
+	}
+	return h
+}
+
+func readSnapshotHeader(r io.Reader) (h snapshotHeader, err error) {
+	var length uint32
+	if err = binary.Read(r, binary.LittleEndian, &length); errors.Is(err, io.EOF) {
+		return h, journal.ErrNotFound // an erasure emptied the snapshot
+	}
+	if err != nil {
+		return h, err
+	}
+	data, err := io.ReadAll(io.LimitReader(r, int64(length)))
+	if err != nil {
+		return h, err
+	}
+	if err := json.Unmarshal(data, &h); err != nil {
+		return h, fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
+	}
+	return h, nil
+}
+
+// writeSnapshot streams a snapshot to the store, because it may be larger than the node's memory.
+func (c *Config) writeSnapshot(ctx context.Context, fence journal.Fence, h snapshotHeader, v *search.View) error {
+	if v.Dated() {
+		h.Docs = maps.Collect(v.Attempts)
+	}
+	head, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	head = append(binary.LittleEndian.AppendUint32(nil, uint32(len(head))), head...)
+	snapshot, written := v.Snapshot(), make(chan struct{})
+	r, w := io.Pipe()
+	go func() {
+		defer close(written)
+		_, err := w.Write(head)
+		if err == nil {
+			_, err = snapshot.WriteTo(w)
+		}
+		_ = w.CloseWithError(err) // never fails
+	}()
+	err = c.Store.SaveIndexFrom(ctx, fence, r, int64(len(head))+snapshot.Size())
+	_ = r.Close() // never fails
+	<-written
+	c.Memory.Passed(snapshot.Size())
+	return err
+}
+
+// restore starts from the snapshot if there is a usable one, and otherwise from an empty index.
+func (l *loader) restore(ctx context.Context) error {
+	if l.useSnapshot {
+		switch err := l.readSnapshot(ctx); {
+		case err == nil || errors.Is(err, journal.ErrFenced):
+			return err
+		case !errors.Is(err, journal.ErrNotFound):
+			l.cfg.Logger.Warn("index snapshot is unusable; rebuilding from chunks", "grain", l.id.String(), "error", err)
+		}
+	}
+	l.engine, l.loaded = search.New(l.options()), make(map[string]segmentKey)
+	return nil
+}
+
+// options marks snapshots as authentic, because they are sealed (INV15).
+func (l *loader) options() search.Options {
+	return search.Options{Memory: l.cfg.Memory, Authentic: true, GiveWay: l.onEvict}
+}
+
+// matches reports whether a snapshot belongs to this incarnation and this generation.
+func (l *loader) matches(h snapshotHeader) bool {
+	return h.UID == l.scope.UID && (h.Model == "" || h.Model == vectorsLabel(l.model.Name(), l.externalVectors))
+}
+
+func (l *loader) readSnapshot(ctx context.Context) (err error) {
+	var idx *search.Index
+	var h snapshotHeader
+	if l.early != nil {
+		idx, h = l.early.await(ctx)
+	}
+	if idx == nil {
+		if idx, h, err = l.loadSnapshot(ctx, l.matches); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !l.matches(h):
+		err = journal.ErrNotFound
+	case idx.View().Revision() > l.revision:
+		err = l.explainAhead(ctx)
+	}
+	if err != nil {
+		idx.Close()
+		return err
+	}
+	l.adopt(idx, h)
+	return nil
+}
+
+// loadSnapshot reads the stored index. It also returns journal.ErrNotFound if wanted rejects the header.
+func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) bool) (*search.Index, snapshotHeader, error) {
+	r, err := l.cfg.Store.OpenIndex(ctx, l.id)
+	if err != nil {
+		return nil, snapshotHeader{}, err
+	}
+	defer func() { _ = r.Close() }() // read-only
+	h, err := readSnapshotHeader(r)
+	if err != nil {
+		return nil, h, err
+	}
+	if !wanted(h) {
+		return nil, h, journal.ErrNotFound
+	}
+	idx, err := search.Load(r, l.options())
+	if err != nil {
+		return nil, h, err
+	}
+	// The store finishes its integrity checks only at the end of the stream.
+	if _, err := io.Copy(io.Discard, r); err != nil {
+		idx.Close()
+		return nil, h, err
+	}
+	return idx, h, nil
+}
+
+// adopt takes the index of a snapshot and records which documents it contains.
+func (l *loader) adopt(idx *search.Index, h snapshotHeader) {
+	l.engine, l.loaded = idx, make(map[string]segmentKey, len(l.wanted))
+	for id, attempt := range idx.View().Attempts {
+		l.loaded[id] = segmentKey{attempt, true}
+	}
+	for _, id := range h.KeywordOnly {
+		if key, ok := l.loaded[id]; ok {
+			l.loaded[id] = segmentKey{key.attempt, false}
+		}
+	}
+	for _, d := range l.wanted {
+		if h.Model == "" && d.Live.Generation != 0 {
+			delete(l.loaded, d.ID) // its vectors are newer than the snapshot, and may be of another model
+		}
+	}
+}
+
+// explainAhead returns the error for a snapshot that is ahead of this activation's journal. Either a later
+// owner wrote it, or it is corrupt.
+func (l *loader) explainAhead(ctx context.Context) error {
+	if !l.cfg.SingleNode {
+		if err := l.cfg.Store.Verify(ctx, l.fence); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: the index is ahead of the journal", journal.ErrCorrupt)
+}
