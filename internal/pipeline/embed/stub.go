@@ -11,7 +11,7 @@ type stub struct{}
 
 func (stub) id() string { return BuiltinModel }
 
-func (stub) reads(in Input) bool { return readsMultilingual(in) }
+func (stub) reads(in Input) bool { return multilingualSupports(in) }
 
 func (stub) passages(_ context.Context, texts []string, vectors [][][]float32) error {
 	for i, text := range texts {
