@@ -15,10 +15,10 @@ import (
 
 // snapshotHeader precedes the index in a stored snapshot.
 type snapshotHeader struct {
-	UID         string            `json:"uid"`                // incarnation of the knowledge base
-	Model       string            `json:"model,omitempty"`    // see vectorsLabel; empty in snapshots of the first releases
-	Docs        map[string]string `json:"docs,omitempty"`     // attempts by document id, for the first release to read
-	KeywordOnly []string          `json:"bare,omitempty"` // documents without vectors
+	UID         string            `json:"uid"`             // incarnation of the knowledge base
+	Model       string            `json:"model,omitempty"` // see vectorsLabel; empty in snapshots of the first releases
+	Docs        map[string]string `json:"docs,omitempty"`  // attempts by document id, for the first release to read
+	KeywordOnly []string          `json:"bare,omitempty"`  // documents without vectors
 }
 
 // vectorsLabel names the vectors that an index holds. The label is stored.
