@@ -97,7 +97,7 @@ func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 					t.Errorf("%d rankings came from there", hits)
 				}
 				for at, v := range shared.Values() {
-					if at.Kind == journal.CachedAnswers && bytes.Contains(v, []byte("paragraph")) {
+					if at.Kind == journal.CachedSearchResults && bytes.Contains(v, []byte("paragraph")) {
 						t.Fatalf("a text of a document is there: %s", v)
 					}
 				}

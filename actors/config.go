@@ -32,7 +32,7 @@ type Config struct {
 	Vectors        journal.VectorStore // external vector store; nil: none
 	Counters       journal.CounterStore
 	Directory      journal.Directory
-	Shelf          journal.Shelf
+	TTLStore       journal.TTLStore
 	Files          journal.FileStore
 	Usage          journal.UsageStore   // nil: usage is not recorded
 	Shredder       tenantgrain.Shredder // nil: nothing is encrypted
@@ -68,21 +68,21 @@ type Config struct {
 	ChildrenPerKB int            // documents that a knowledge base processes concurrently; 0: CPUs plus 3, at most 9
 	LargeIndex    int            // chunks from which an index is saved while in use; 0: 16,384
 	LongJournal   int64          // events from which a search loads index and state concurrently; 0: 2,000, about 400 documents
-	Growing       func()         // called when such a load starts; may be nil
+	OnLongLoad    func()         // called when such a load starts; may be nil
 	Retry         kb.RetryPolicy // zero means kb.DefaultRetry
 	Now           func() time.Time
 	Jitter        func() float64 // [0, 1)
 
 	// Tracer continues the trace of a call in its background work. It may be nil.
 	Tracer *tracing.Tracer
-	// Took receives the duration of each processing step, and its trace ID if it is sampled. It may be
+	// OnStep receives the duration of each processing step, and its trace ID if it is sampled. It may be
 	// nil.
-	Took func(step ingest.Step, d time.Duration, trace string)
-	// Filled receives how long a new knowledge base took to become usable, see [kb.Filling]. It may be
+	OnStep func(step ingest.Step, d time.Duration, trace string)
+	// OnInitialLoad receives how long a new knowledge base took to become usable, see [kb.InitialLoad]. It may be
 	// nil.
-	Filled func(d time.Duration)
-	// Searched receives the statistics of each search. It must not block or retain them. It may be nil.
-	Searched func(*retrieval.SearchStats)
+	OnInitialLoad func(d time.Duration)
+	// OnSearch receives the statistics of each search. It must not block or retain them. It may be nil.
+	OnSearch func(*retrieval.SearchStats)
 
 	// Full reports whether the store rejects writes because the disk is full. It may be nil.
 	Full func() bool

@@ -54,7 +54,7 @@ func TestOnlyTheWritesOfABacklogAreUnhurried(t *testing.T) {
 		const docs = 100
 		var unhurried atomic.Int32
 		w.faults.on("Append", func(o op, do func() error) error {
-			if journal.IsUnhurried(o.ctx) {
+			if journal.IsBatchable(o.ctx) {
 				unhurried.Add(1)
 				if slices.ContainsFunc(o.batch.Events, func(e journal.Event) bool { return e.Type == "document.added" }) {
 					t.Error("a caller waits for a write that is unhurried")

@@ -36,7 +36,7 @@ type Grains struct {
 func New(d Config) *Grains {
 	d.setDefaults()
 	g := &Grains{cfg: &d}
-	g.core = &grain.Config{Node: d.Node, Store: d.Store, Counters: d.Counters, Asker: d.Asker, Owner: d.Owner, SingleNode: d.Owner.Lone(),
+	g.core = &grain.Config{Node: d.Node, Store: d.Store, Counters: d.Counters, Asker: d.Asker, Owner: d.Owner, SingleNode: d.Owner.IsSingleNode(),
 		Logger: d.Logger, Now: d.Now, Format: d.Format, LongJournal: d.LongJournal}
 	g.waker, g.permits = grain.NewWaker(g.core), newPermitPool(g.core)
 	offered := &models.Set{Default: &models.Model{Embedder: d.Embedder, Rescorer: d.Rescorer, Outage: d.Outage}, Upgraded: g.core.Upgraded}
@@ -44,20 +44,20 @@ func New(d Config) *Grains {
 		offered.Legacy = &models.Model{Embedder: d.LegacyEmbedder}
 	}
 	g.pipeline = ingest.NewPipeline(ingest.Config{Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Parser: d.Parser, Fetcher: d.Fetcher,
-		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, Took: d.Took})
+		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, OnStep: d.OnStep})
 	g.searcher = retrieval.NewSearcher(retrieval.Config{Node: d.Node, Chunks: d.Chunks, Vectors: d.Vectors, Models: offered, Cache: d.Cache,
-		Reranker: d.Reranker, Meters: d.Meters, Logger: d.Logger, Now: d.Now, Searched: d.Searched})
-	g.kbs = kbgrain.NewFactory(&kbgrain.Config{Config: g.core, Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Shelf: d.Shelf, Files: d.Files,
+		Reranker: d.Reranker, Meters: d.Meters, Logger: d.Logger, Now: d.Now, OnSearch: d.OnSearch})
+	g.kbs = kbgrain.NewFactory(&kbgrain.Config{Config: g.core, Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, TTLStore: d.TTLStore, Files: d.Files,
 		Cache: d.Cache, Indexes: d.Indexes, Models: offered, Permits: g.permits, Pipeline: g.pipeline, Searcher: g.searcher,
-		Drafts: &drafts.Config{Shelf: d.Shelf, Blobs: d.Blobs, Chunks: d.Chunks, Pipeline: g.pipeline, Permits: g.permits,
+		Drafts: &drafts.Config{TTLStore: d.TTLStore, Blobs: d.Blobs, Chunks: d.Chunks, Pipeline: g.pipeline, Permits: g.permits,
 			AskTenant: g.core.AskTenant, Logger: d.Logger, Now: d.Now},
 		Sites:      &sitesync.Config{Crawler: d.Sites, Blobs: d.Blobs, Asker: d.Asker, Runs: g.pipeline.Runs, Tracer: d.Tracer, Logger: d.Logger},
 		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, LargeIndex: d.LargeIndex, Retry: d.Retry,
-		Jitter: d.Jitter, Full: d.Full, Growing: d.Growing, Filled: d.Filled})
-	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, Shelf: d.Shelf, Files: d.Files,
+		Jitter: d.Jitter, Full: d.Full, OnLongLoad: d.OnLongLoad, OnInitialLoad: d.OnInitialLoad})
+	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, TTLStore: d.TTLStore, Files: d.Files,
 		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Models: offered,
 		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Gone: d.Gone,
-		Webhooks: &webhook.Config{Sender: d.WebhookSender, Store: d.Store, Asker: d.Asker, Shelf: d.Shelf, Now: d.Now, Jitter: d.Jitter}}
+		Webhooks: &webhook.Config{Sender: d.WebhookSender, Store: d.Store, Asker: d.Asker, TTLStore: d.TTLStore, Now: d.Now, Jitter: d.Jitter}}
 	return g
 }
 

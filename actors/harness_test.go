@@ -134,7 +134,7 @@ func (w *world) start() {
 		grainAsker = w.setup.asker(ask)
 	}
 	log := slog.New(slog.NewTextHandler(testWriter{w.t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	deps := actors.Config{ReceiptKey: receiptKey(), Receipts: w.disk, Node: "node-1", Store: &store{w.disk, f, &w.wakeups}, Blobs: &blobs{w.disk, f}, Counters: w.disk, Directory: w.disk, Shelf: w.disk, Files: &fileRows{w.disk, f}, Shredder: shredder{f, &w.shredded},
+	deps := actors.Config{ReceiptKey: receiptKey(), Receipts: w.disk, Node: "node-1", Store: &store{w.disk, f, &w.wakeups}, Blobs: &blobs{w.disk, f}, Counters: w.disk, Directory: w.disk, TTLStore: w.disk, Files: &fileRows{w.disk, f}, Shredder: shredder{f, &w.shredded},
 		Chunks: &chunks{w.disk, f}, Asker: grainAsker, Parser: parser{f}, Fetcher: fetcher{f}, Sites: site.New(w.web), WebhookSender: w.receiver, Embedder: embedder{f: f},
 		Slots: sched.NewScheduler(orDefault(w.setup.slots, 4)), EmbedSlots: sched.NewScheduler(orDefault(w.setup.slots, 4)), Logger: log, Tier: w.setup.tier,
 		ChildrenPerKB: w.setup.children, Retry: w.setup.retry, Jitter: func() float64 { return 0 }, Meters: w.meters(), Full: w.setup.full, Outage: w.setup.outage, Reranker: w.setup.reranker}
@@ -157,11 +157,11 @@ func (w *world) start() {
 		if w.setup.shared != nil {
 			size = 1
 		}
-		if w.cache, err = cache.New(cache.Config{MaxBytes: size, Keep: 5 * time.Minute}); err != nil {
+		if w.cache, err = cache.New(cache.Config{MaxBytes: size, TTL: 5 * time.Minute}); err != nil {
 			w.t.Fatal(err)
 		}
 		if w.setup.shared != nil {
-			w.unshare = w.cache.Share(cache.Shared{Store: w.setup.shared, Keep: 30 * time.Minute})
+			w.unshare = w.cache.Share(cache.Shared{Store: w.setup.shared, TTL: 30 * time.Minute})
 		}
 		deps.Cache = w.cache
 	}

@@ -40,7 +40,7 @@ func TestColdIndexGivesWayAndComesBackFromItsSnapshot_N2(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		hot := w.filled("hot", "beta")
 		time.Sleep(5 * time.Second)
-		if s := w.grains.Stats().Indexes; s.Indexes != 1 || s.GaveWay != 1 {
+		if s := w.grains.Stats().Indexes; s.Indexes != 1 || s.Evictions != 1 {
 			t.Fatalf("%+v", s)
 		}
 		reads, loads := w.faults.count("Chunks"), w.faults.count("LoadIndex")
@@ -72,7 +72,7 @@ func TestIndexStaysForASearchUnderWay_N2(t *testing.T) {
 		other.mustAdd("doc", page("beta", 1))
 		other.ready("doc")
 		time.Sleep(2 * time.Second)
-		if s := w.grains.Stats().Indexes; s.GaveWay != 0 {
+		if s := w.grains.Stats().Indexes; s.Evictions != 0 {
 			t.Errorf("%+v", s)
 		}
 		texts.release()

@@ -55,7 +55,7 @@ func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 		c := w.created("notes")
 		away := retryable("EMBEDDER_UNAVAILABLE")
 		w.faults.on("Passages", func(op, func() error) error {
-			s.set(service.Outage{Err: away, Again: time.Now().Add(time.Second)})
+			s.set(service.Outage{Err: away, RetryAt: time.Now().Add(time.Second)})
 			return away
 		})
 		ids := []string{"a", "b", "c"}
@@ -74,7 +74,7 @@ func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 		}
 		w.faults.on("Passages", nil)
 		start := time.Now()
-		s.set(service.Outage{Back: start})
+		s.set(service.Outage{RecoveredAt: start})
 		for _, id := range ids {
 			c.ready(id)
 		}

@@ -112,7 +112,7 @@ func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T
 				return seen
 			}
 			saw := c.changeAtRandom(see)
-			time.Sleep(2 * kb.StrayTime)
+			time.Sleep(2 * kb.OrphanGracePeriod)
 			w.crash()
 			revisions := slices.Sorted(maps.Keys(saw))
 			for _, revision := range revisions {

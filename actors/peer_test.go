@@ -71,11 +71,11 @@ func (p *peer) Lease() (uint64, bool) {
 // out ends with the next renewal.
 func (p *peer) valid() bool { return p.held && time.Since(p.sent) < ttl*9/10 }
 
-// Lone implements grain.Ownership.
-func (*peer) Lone() bool { return false }
+// IsSingleNode implements grain.Ownership.
+func (*peer) IsSingleNode() bool { return false }
 
-// Outdated implements grain.Ownership.
-func (p *peer) Outdated() {
+// RefreshView implements grain.Ownership.
+func (p *peer) RefreshView() {
 	p.mu.Lock()
 	p.outdated++
 	p.mu.Unlock()
@@ -99,7 +99,7 @@ func (p *peer) boot() {
 	g := guarded{Store: p.r.disk, ChunkStore: p.r.disk, r: p.r}
 	log := slog.New(slog.NewTextHandler(testWriter{p.t}, &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", p.id.Name)
 	p.slots = sched.NewScheduler(4)
-	deps := actors.Config{Vectors: &points{p.r.points, f}, NewVectors: p.r.newVectors, ReceiptKey: receiptKey(), Receipts: p.r.disk, Node: p.id.Name, Store: &store{g, f, nil}, Blobs: &blobs{p.r.disk, f}, Counters: p.r.disk, Directory: p.r.disk, Shelf: p.r.disk, Files: &fileRows{p.r.disk, f},
+	deps := actors.Config{Vectors: &points{p.r.points, f}, NewVectors: p.r.newVectors, ReceiptKey: receiptKey(), Receipts: p.r.disk, Node: p.id.Name, Store: &store{g, f, nil}, Blobs: &blobs{p.r.disk, f}, Counters: p.r.disk, Directory: p.r.disk, TTLStore: p.r.disk, Files: &fileRows{p.r.disk, f},
 		Chunks: &chunks{g, f}, Asker: p, Owner: p, Parser: parser{f}, Fetcher: fetcher{f}, Embedder: embedder{f: f},
 		Slots: p.slots, Logger: log, Jitter: func() float64 { return 0 }, Format: func() int {
 			if p.r.first.Load() {

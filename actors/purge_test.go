@@ -80,7 +80,7 @@ func (w *world) settleTenant() (c *client, uid string, sources []string) {
 	if a := w.accessOf("bob", "aaaaaaaaaaaaaaaa"); a.GetKey() == nil || len(a.GetGrants()) != 1 {
 		w.t.Fatalf("access: %v", a)
 	}
-	if err := w.disk.PutShelf(w.t.Context(), tenant, "draft", []byte("v"), 24*time.Hour); err != nil {
+	if err := w.disk.PutEntry(w.t.Context(), tenant, "draft", []byte("v"), 24*time.Hour); err != nil {
 		w.t.Fatal(err)
 	}
 	never := c.addCall("d2", page("beta", 3)) // uploaded, and never added
@@ -99,7 +99,7 @@ func (w *world) nothingOfTheTenant(uid string, sources []string) {
 	if e, err := w.disk.Events(w.t.Context(), journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, 0, 10); err != nil || len(e) != 0 {
 		w.t.Errorf("events of the tenant are left: %v %v", e, err)
 	}
-	if v, err := w.disk.GetShelf(w.t.Context(), tenant, "draft"); !errors.Is(err, journal.ErrNotFound) {
+	if v, err := w.disk.GetEntry(w.t.Context(), tenant, "draft"); !errors.Is(err, journal.ErrNotFound) {
 		w.t.Errorf("%q is left on the shelf: %v", v, err)
 	}
 	if _, err := w.admin(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant, Tier: "professional"}}}); err != nil {

@@ -17,9 +17,9 @@ const secondModel = "second/1"
 // second is a model that finds all texts alike.
 type second struct{ f *faults }
 
-func (second) Model() string               { return secondModel }
-func (second) Reads(in embed.Input) bool   { return in.Language == "en" }
-func (second) Answers(in embed.Input) bool { return in.Text != "frage" }
+func (second) Model() string                       { return secondModel }
+func (second) SupportsPassage(in embed.Input) bool { return in.Language == "en" }
+func (second) SupportsQuery(in embed.Input) bool   { return in.Text != "frage" }
 func (s second) Passage(ctx context.Context, _ string) (v []float32, err error) {
 	return []float32{1, 0}, s.f.run(op{ctx: ctx, name: "Second"}, func() error { s.f.tally("second", 1); return nil })
 }

@@ -11,6 +11,6 @@ func (l singleNode) Claim(journal.Identity) (journal.Claim, bool) { return l.cla
 
 func (singleNode) Lease() (uint64, bool) { return 0, true }
 
-func (singleNode) Lone() bool { return true }
+func (singleNode) IsSingleNode() bool { return true }
 
-func (singleNode) Outdated() {}
+func (singleNode) RefreshView() {}

@@ -58,4 +58,4 @@ func (g *Grains) BrokenChains() int64 { return g.core.BrokenChains() }
 func (g *Grains) Builds(limit int) []*granaryv1.GenerationBuild { return g.kbs.Builds(limit) }
 
 // Rerankings returns the cost and effect of reranking for up to limit knowledge bases, the most searched first.
-func (g *Grains) Rerankings(limit int) []retrieval.Reranking { return g.searcher.Rerankings(limit) }
+func (g *Grains) Rerankings(limit int) []retrieval.RerankStats { return g.searcher.Rerankings(limit) }

@@ -46,7 +46,7 @@ func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 		c.mustAdd("a", page("gamma", 4))
 		c.waitFor("a", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
 		c.wantFound("gamma", "a@2", "b@1")
-		wantPoints(t, "a former version goes later", w.points.Len, kb.StrayTime-time.Minute, 9)
+		wantPoints(t, "a former version goes later", w.points.Len, kb.OrphanGracePeriod-time.Minute, 9)
 		wantPoints(t, "and then it is gone", w.points.Len, 2*time.Minute, 6)
 		if err := c.remove("a"); err != nil {
 			t.Fatal(err)
@@ -131,7 +131,7 @@ func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantPoints(t, "both versions", r.points.Len, time.Minute, 5)
-		wantPoints(t, "the last version", r.points.Len, kb.StrayTime, 2)
+		wantPoints(t, "the last version", r.points.Len, kb.OrphanGracePeriod, 2)
 		if err := c.remove("doc"); err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
 		late.release()
 		wantPoints(t, "those that came late", r.points.Len, time.Second, 3)
 		c.wantFound("alpha")
-		wantPoints(t, "none again", r.points.Len, kb.StrayTime, 0)
+		wantPoints(t, "none again", r.points.Len, kb.OrphanGracePeriod, 0)
 	})
 }
 

@@ -50,8 +50,8 @@ func (o *owning) set(id string, own bool) {
 }
 
 func (*owning) Lease() (uint64, bool) { return 0, true }
-func (*owning) Lone() bool            { return false }
-func (*owning) Outdated()             {}
+func (*owning) IsSingleNode() bool    { return false }
+func (*owning) RefreshView()          {}
 
 func (s *rowStore) DueWakeups(_ context.Context, now time.Time, limit int) ([]journal.DueWakeup, error) {
 	s.mu.Lock()

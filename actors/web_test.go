@@ -52,7 +52,7 @@ func (w *web) count(path string) (asked, sent int) {
 }
 
 // FetchChanged implements site.Fetcher.
-func (w *web) FetchChanged(ctx context.Context, url string, known fetch.Known, to io.Writer) (fetch.Meta, error) {
+func (w *web) FetchChanged(ctx context.Context, url string, known fetch.Validators, to io.Writer) (fetch.Meta, error) {
 	path := strings.TrimPrefix(url, webAddress)
 	w.mu.Lock()
 	hold := w.hold

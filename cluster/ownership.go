@@ -35,8 +35,8 @@ func (n *Node) Lease() (term uint64, ok bool) {
 	return uint64(n.shared.evictions.Load())<<32 | l.Term, l.Valid(n.shared.cfg.Clock(), n.shared.cfg.Timing)
 }
 
-// Outdated tells the node that the store holds a view it does not know.
-func (n *Node) Outdated() {
+// RefreshView tells the node that the store holds a view it does not know.
+func (n *Node) RefreshView() {
 	if n.shared != nil {
 		n.shared.heard(n.standing.Load().view.Version + 1)
 	}

@@ -235,7 +235,7 @@ func (g *counterGrain) acquire() *acquiredMsg {
 			return &acquiredMsg{row: row, term: now, proven: held && still && now == term}
 		}
 		if errors.Is(err, protocol.ErrNotPlaced) {
-			g.n().Outdated()
+			g.n().RefreshView()
 		} else if !errors.Is(err, protocol.ErrHeld) {
 			return &acquiredMsg{err: err}
 		}

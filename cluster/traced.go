@@ -14,12 +14,12 @@ import (
 
 // calling begins the span of a call to the owner of a grain.
 func calling(ctx context.Context, id *Identity, owner protocol.NodeID) (context.Context, tracing.Span) {
-	if !tracing.Of(ctx).Recorded() {
+	if !tracing.FromContext(ctx).Recorded() {
 		return ctx, tracing.Span{}
 	}
 	ctx, span := tracing.Call(ctx, "ask "+id.Kind)
-	span.Text("grain", id.String())
-	span.Text("node.called", owner.String())
+	span.SetString("grain", id.String())
+	span.SetString("node.called", owner.String())
 	return ctx, span
 }
 
@@ -29,7 +29,7 @@ func (n *Node) called(ctx context.Context, c *nodev1.Call, id *Identity, reply f
 		return ctx, reply
 	}
 	ctx, span := n.cfg.Tracer.Serve(ctx, c.GetTrace(), "answer "+id.Kind)
-	span.Text("grain", id.String())
+	span.SetString("grain", id.String())
 	return ctx, func(r *nodev1.Reply) {
 		span.End(failureOf(r, nil))
 		reply(r)

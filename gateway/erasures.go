@@ -58,7 +58,7 @@ func (s erasures) ListErasureReceipts(ctx context.Context, req *v1.ListErasureRe
 		q.KnowledgeBase = id
 	}
 	if name := req.GetDocument(); name != "" {
-		q.NamePrefix = kb.ReceiptMark(q.Tenant, name)
+		q.NamePrefix = kb.ReceiptIDPrefix(q.Tenant, name)
 	}
 	list, next, err := s.list(ctx, q, req.GetPageSize(), req.GetPageToken())
 	return &v1.ListErasureReceiptsResponse{Receipts: list, NextPageToken: next}, err

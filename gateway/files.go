@@ -179,7 +179,7 @@ func (s files) read(ctx context.Context, from func(tenant string) ([]journal.Fil
 		if broken != nil {
 			return nil, broken
 		}
-		if f.There(s.now()) && f.Allows(p.Subject, p.Grants, kb.RoleViewer) {
+		if f.Unexpired(s.now()) && f.Allows(p.Subject, p.Grants, kb.RoleViewer) {
 			out = append(out, f)
 		}
 	}

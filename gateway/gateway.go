@@ -29,7 +29,7 @@ import (
 // Sizes of messages and uploads.
 const (
 	// MaxUpload is the most bytes a document may have, as the API documents it.
-	MaxUpload = kb.MostFileBytes
+	MaxUpload = kb.MaxFileBytes
 
 	minUploadKey     = 32
 	minPepper        = 32

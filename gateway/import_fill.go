@@ -113,7 +113,7 @@ func (im *importer) ask(m *nodev1.KnowledgeBaseCall, key string) (*nodev1.Knowle
 	from := im.ctx
 	if m.GetAddDocument() != nil {
 		var span tracing.Span
-		from, span = im.cfg.Tracer.Apart(im.ctx, "import_document")
+		from, span = im.cfg.Tracer.StartLinked(im.ctx, "import_document")
 		defer span.End("")
 	}
 	for {

@@ -131,7 +131,7 @@ func TestTheLargestUploadsTokenFitsItsField(t *testing.T) {
 	p := Principal{Tenant: strings.Repeat("t", 63), Subject: strings.Repeat("s", 256)}
 	now := time.Now()
 	u := s.start(p, now)
-	for range kb.UsualFileBytes / minPartBytes {
+	for range kb.DefaultFileBytes / minPartBytes {
 		u.Parts = append(u.Parts, newPart(journal.BlobInfo{ID: uuid.NewString(), Size: minPartBytes}))
 	}
 	token, err := s.seal(u)
@@ -140,7 +140,7 @@ func TestTheLargestUploadsTokenFitsItsField(t *testing.T) {
 	}
 	t.Logf("%d parts make a token of %d bytes", len(u.Parts), len(token))
 	back, err := s.open(p, token, now.Add(uploadLife-time.Second))
-	if err != nil || back.size() != kb.UsualFileBytes || back.ids()[7] != u.Parts[7].id() {
+	if err != nil || back.size() != kb.DefaultFileBytes || back.ids()[7] != u.Parts[7].id() {
 		t.Errorf("%v", err)
 	}
 	if _, err := s.open(p, token, now.Add(uploadLife+time.Second)); !kb.Is(err, kb.ReasonUploadInvalid) {

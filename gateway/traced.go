@@ -36,7 +36,7 @@ func (g *Gateway) traced(next connect.ServerFunc) connect.ServerFunc {
 		err := next(ctx, spec, stream)
 		if span.Recorded() {
 			if ok {
-				span.Text("rpc.system", info.Protocol)
+				span.SetString("rpc.system", info.Protocol)
 			}
 			describe(span, spec, callOf(ctx), err)
 		}
@@ -55,18 +55,18 @@ func methodOf(spec connect.Spec) string {
 // describe ends the span of a call with what its line in the log has, too.
 func describe(span tracing.Span, spec connect.Spec, c *call, err error) {
 	if service, method, ok := strings.Cut(methodOf(spec), "/"); ok {
-		span.Text("rpc.service", service)
-		span.Text("rpc.method", method)
+		span.SetString("rpc.service", service)
+		span.SetString("rpc.method", method)
 	}
-	span.Text("request.id", c.requestID)
-	span.Text("tenant.id", c.principal.Tenant)
-	span.Text("user.id", c.principal.Subject+c.operator.Subject) // one of them is empty
+	span.SetString("request.id", c.requestID)
+	span.SetString("tenant.id", c.principal.Tenant)
+	span.SetString("user.id", c.principal.Subject+c.operator.Subject) // one of them is empty
 	code, reason, failure := codeText(err), reasonText(err), ""
 	switch code {
 	case "internal", "unavailable", "unknown", "data_loss", "deadline_exceeded":
 		failure = cmp.Or(reason, code) // the server's, not the caller's
 	}
-	span.Text("reason", reason)
-	span.Text("rpc.code", code)
+	span.SetString("reason", reason)
+	span.SetString("rpc.code", code)
 	span.End(failure)
 }

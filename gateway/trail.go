@@ -18,7 +18,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Trail reads and proves audits; [trail.Desk] is one. Tenants are scopes, see
+// Trail reads and proves audits; [trail.Service] is one. Tenants are scopes, see
 // [journal.AuditScope].
 type Trail interface {
 	Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error)

@@ -118,18 +118,18 @@ func (r *Reader) summarize(draft string, s *kb.DraftSource) (*kb.DraftSource, *c
 	return x.source, r.cachedSummary(x.source, opt), err
 }
 
-// Judgement is the result of a dry run of a draft's commit.
-type Judgement struct {
-	Effects []granaryv1.DraftEffect
-	Live    []string // live attempts of the documents that would change, by source
-	Grows   int64    // additional storage in bytes
-	Refusal *kb.Error
-	Limits  kb.Limits
+// DryRun is the result of a dry run of a draft's commit.
+type DryRun struct {
+	Effects    []granaryv1.DraftEffect
+	Live       []string // live attempts of the documents that would change, by source
+	AddedBytes int64    // additional storage in bytes
+	Refusal    *kb.Error
+	Limits     kb.Limits
 }
 
 // total adds up all sources. A chunk that occurs in several sources is embedded, and counted, once.
-func (r *Reader) total(draft string, e *estimate, j *Judgement) *granaryv1.EstimateDraftResponse {
-	out := &granaryv1.EstimateDraftResponse{StorageBytes: j.Grows}
+func (r *Reader) total(draft string, e *estimate, j *DryRun) *granaryv1.EstimateDraftResponse {
+	out := &granaryv1.EstimateDraftResponse{StorageBytes: j.AddedBytes}
 	seen := make(map[uint64]bool)
 	for i, s := range e.sources {
 		p, c := r.sourceProto(draft, s), e.summaries[i]
@@ -203,10 +203,10 @@ func (c *chunkSummary) unembedded(seen map[uint64]bool) (f embeddingLoad) {
 
 // checkQuota asks the tenant whether the draft fits into its storage quota, and records any refusal in
 // out.
-func (r *Reader) checkQuota(ctx context.Context, j *Judgement, out *granaryv1.EstimateDraftResponse) error {
-	if j.Refusal == nil && j.Grows > 0 {
+func (r *Reader) checkQuota(ctx context.Context, j *DryRun, out *granaryv1.EstimateDraftResponse) error {
+	if j.Refusal == nil && j.AddedBytes > 0 {
 		_, refusal, err := r.cfg.AskTenant(ctx, r.id.Tenant, &nodev1.TenantCall{
-			Operation: &nodev1.TenantCall_CheckStorage{CheckStorage: &nodev1.CheckStorage{Bytes: j.Grows}}})
+			Operation: &nodev1.TenantCall_CheckStorage{CheckStorage: &nodev1.CheckStorage{Bytes: j.AddedBytes}}})
 		if err != nil {
 			return err
 		}

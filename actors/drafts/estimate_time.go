@@ -14,7 +14,7 @@ import (
 
 // estimateTime sets the predicted processing time, unless the node cannot predict it. The time includes
 // waiting for the tenant's rate limit of vector operations.
-func (r *Reader) estimateTime(ctx context.Context, e *estimate, j *Judgement, out *granaryv1.EstimateDraftResponse) {
+func (r *Reader) estimateTime(ctx context.Context, e *estimate, j *DryRun, out *granaryv1.EstimateDraftResponse) {
 	var docs []ingest.Workload
 	for _, w := range e.workloads {
 		if w != nil {

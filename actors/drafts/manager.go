@@ -29,7 +29,7 @@ import (
 
 // Config is what the drafts of a node share.
 type Config struct {
-	Shelf    journal.Shelf
+	TTLStore journal.TTLStore
 	Blobs    journal.BlobStore
 	Chunks   storeio.ChunkLister
 	Pipeline *ingest.Pipeline // parses sources as it parses documents
@@ -65,7 +65,7 @@ type Manager struct {
 func NewManager(ctx context.Context, cfg *Config, id journal.Identity, scope journal.Scope) *Manager {
 	m := &Manager{cfg: cfg, id: id, scope: scope, writeLock: make(chan struct{}, 1), open: make(map[string]*kb.Draft), readings: make(map[string]*reading),
 		dirty: make(map[string]time.Time), cache: chunkCache{summaries: make(map[chunkingKey]*chunkSummary)},
-		store: draftStore{shelf: cfg.Shelf, tenant: scope.Tenant, uid: scope.UID, now: cfg.Now}}
+		store: draftStore{shelf: cfg.TTLStore, tenant: scope.Tenant, uid: scope.UID, now: cfg.Now}}
 	m.ctx, m.cancel = context.WithCancel(ctx)
 	m.writeLock <- struct{}{}
 	return m
@@ -240,8 +240,8 @@ func (m *Manager) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequ
 	return wire.DoneReply(), nil
 }
 
-// Discard deletes a draft with its sources.
-func (m *Manager) Discard(ctx context.Context, r *granaryv1.DeleteDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
+// Delete deletes a draft with its sources.
+func (m *Manager) Delete(ctx context.Context, r *granaryv1.DeleteDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
 	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
@@ -331,8 +331,8 @@ func (m *Manager) WithCaller(caller context.Context) (context.Context, func()) {
 	}
 }
 
-// Guard runs work and converts a panic into an error, so that only one call fails.
-func (m *Manager) Guard(work func() (*nodev1.KnowledgeBaseReply, error)) (r *nodev1.KnowledgeBaseReply, err error) {
+// Recover runs work and converts a panic into an error, so that only one call fails.
+func (m *Manager) Recover(work func() (*nodev1.KnowledgeBaseReply, error)) (r *nodev1.KnowledgeBaseReply, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			m.cfg.Logger.Error("draft operation panicked", "reason", p, "stack", string(debug.Stack()))

@@ -97,5 +97,5 @@ func sliceText(text string, offset int64, limit int) string {
 	for from < len(text) && !utf8.RuneStart(text[from]) {
 		from++
 	}
-	return wire.Clip(text[from:], limit)
+	return wire.Truncate(text[from:], limit)
 }

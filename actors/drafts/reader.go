@@ -31,7 +31,7 @@ type Reader struct {
 	resolve   func(kb.Config) kb.Effective
 	maxRuns   int // sources read at a time
 
-	judge   func(context.Context, []*kb.DraftSource) (*Judgement, error)
+	judge   func(context.Context, []*kb.DraftSource) (*DryRun, error)
 	started sync.WaitGroup
 }
 
@@ -53,7 +53,7 @@ type ReaderOptions struct {
 	// Resolve applies the configuration layers below those of a call.
 	Resolve func(kb.Config) kb.Effective
 	// Judge asks the knowledge base what committing these sources would do.
-	Judge func(ctx context.Context, sources []*kb.DraftSource) (*Judgement, error)
+	Judge func(ctx context.Context, sources []*kb.DraftSource) (*DryRun, error)
 }
 
 // NewReader returns a reader for one call. Call [Reader.Finish] after the reply.
@@ -61,7 +61,7 @@ func (m *Manager) NewReader(o ReaderOptions) *Reader {
 	return &Reader{Manager: m, overrides: o.Chunking, resolve: o.Resolve, maxRuns: o.MaxRuns, judge: o.Judge,
 		job: ingest.Job{Pipeline: m.cfg.Pipeline, Model: o.Model, Scope: m.scope, KB: m.id.ID, MaxSlots: o.MaxSlots, Report: func(any) {}},
 		newPermit: func(lost func()) *sched.Permit {
-			return m.cfg.Permits.NewPermit(o.PermitKey, m.id.ID, kb.NeedWords, o.MaxRuns, lost)
+			return m.cfg.Permits.NewPermit(o.PermitKey, m.id.ID, kb.PendingKeywordIndex, o.MaxRuns, lost)
 		}}
 }
 
@@ -141,7 +141,7 @@ func (r *Reader) read(draft string, s *kb.DraftSource) (*kb.DraftSource, *pipeli
 	}
 	defer permit.Release()
 	after := *s
-	after.Reading = &kb.Reading{}
+	after.Reading = &kb.ParseResult{}
 	parsed, err := r.parse(ctx, &after)
 	if ctx.Err() != nil {
 		return nil, nil, ctx.Err()
@@ -255,7 +255,7 @@ func (r *Reader) recordReading(draft string, before, after *kb.DraftSource) erro
 		return err
 	case err != nil:
 		return nil // the store is unavailable, but the caller can still use the result
-	case !d.Learn(before, after):
+	case !d.ReplaceSource(before, after):
 		orphan := *after
 		if before.Source.Blob != "" {
 			orphan.Source.Blob = "" // the call that removed the source has handled this blob

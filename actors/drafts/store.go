@@ -16,7 +16,7 @@ import (
 // draftStore persists the drafts of a knowledge base in the TTL store. A draft is a head and pages of
 // sources, so that no value is large.
 type draftStore struct {
-	shelf  journal.Shelf
+	shelf  journal.TTLStore
 	tenant string
 	uid    string
 	now    func() time.Time
@@ -61,7 +61,7 @@ func (s *draftStore) load(ctx context.Context, id string) (*kb.Draft, error) {
 }
 
 func (s *draftStore) get(ctx context.Context, id string, page int, to any) error {
-	data, err := s.shelf.GetShelf(ctx, s.tenant, s.key(id, page))
+	data, err := s.shelf.GetEntry(ctx, s.tenant, s.key(id, page))
 	if errors.Is(err, journal.ErrNotFound) || errors.Is(err, journal.ErrCorrupt) {
 		return kb.NoDraft(id) // drafts are not durable, so a corrupt one counts as lost
 	}
@@ -92,7 +92,7 @@ func (s *draftStore) save(ctx context.Context, d *kb.Draft) error {
 			continue
 		}
 		delete(s.stored, d.ID) // the checksums are unknown until every write has succeeded
-		if err := s.shelf.PutShelf(ctx, s.tenant, s.key(d.ID, i+1), page, ttl); err != nil {
+		if err := s.shelf.PutEntry(ctx, s.tenant, s.key(d.ID, i+1), page, ttl); err != nil {
 			return err
 		}
 	}
@@ -100,11 +100,11 @@ func (s *draftStore) save(ctx context.Context, d *kb.Draft) error {
 	if err != nil {
 		return fmt.Errorf("encode draft: %w", err)
 	}
-	if err := s.shelf.PutShelf(ctx, s.tenant, s.key(d.ID, 0), head, ttl); err != nil {
+	if err := s.shelf.PutEntry(ctx, s.tenant, s.key(d.ID, 0), head, ttl); err != nil {
 		return err
 	}
 	for page := len(pages) + 1; page <= len(stored); page++ {
-		if err := s.shelf.DropShelf(ctx, s.tenant, s.key(d.ID, page)); err != nil {
+		if err := s.shelf.DeleteEntry(ctx, s.tenant, s.key(d.ID, page)); err != nil {
 			return err
 		}
 	}
@@ -147,7 +147,7 @@ func (s *draftStore) drop(ctx context.Context, d *kb.Draft) error {
 	delete(s.stored, d.ID)
 	pages, err := pagesOf(d.Sources)
 	for page := 0; page <= len(pages) && err == nil; page++ {
-		err = s.shelf.DropShelf(ctx, s.tenant, s.key(d.ID, page))
+		err = s.shelf.DeleteEntry(ctx, s.tenant, s.key(d.ID, page))
 	}
 	return err
 }

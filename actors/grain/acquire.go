@@ -63,7 +63,7 @@ func (c *Core) acquire(ctx context.Context) (acquired, error) {
 		case isHeld:
 			delay = max(min(delay, held.RetryAfter), time.Millisecond)
 		case errors.Is(err, journal.ErrNotPlaced):
-			c.cfg.Owner.Outdated()
+			c.cfg.Owner.RefreshView()
 		default:
 			return acquired{}, err
 		}

@@ -202,7 +202,7 @@ func (c *Core) Flush() {
 	c.setWakeup(&b, c.grain.HasPendingWork() || len(c.queue) > 0 && c.id.Kind == KindKB)
 	ctx := span.In(context.Background())
 	if c.isBatchable(b) {
-		ctx = journal.Unhurried(ctx)
+		ctx = journal.Batchable(ctx)
 	}
 	go c.commit(ctx, c.fence, c.owned, b)
 }

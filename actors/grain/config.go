@@ -34,10 +34,10 @@ type Ownership interface {
 	// Lease returns the term of the node's lease and whether the lease is valid now. A statement that is
 	// sent and answered within one term, with ok both times, proves its fence until the term ends.
 	Lease() (term uint64, ok bool)
-	// Lone reports whether this node is the only one that will ever use the store.
-	Lone() bool
-	// Outdated signals that the store has a newer cluster view than this node.
-	Outdated()
+	// IsSingleNode reports whether this node is the only one that will ever use the store.
+	IsSingleNode() bool
+	// RefreshView signals that the store has a newer cluster view than this node.
+	RefreshView()
 }
 
 // Config is what the lifecycle of every grain on a node needs.

@@ -10,7 +10,7 @@ import (
 // updateDeadLetters adds an effect's change of the dead letter list to b. For each document, the last
 // event of the batch wins.
 func updateDeadLetters(b *journal.Batch, e Effect, at time.Time) {
-	was, is := e.Before.GivenUp(), e.After.GivenUp()
+	was, is := e.Before.IsDeadLetter(), e.After.IsDeadLetter()
 	if !was && !is {
 		return
 	}

@@ -19,7 +19,7 @@ type Build struct {
 	Job
 	Generation kb.Generation
 	Serving    bool              // Generation is the serving one, in which the document has no vectors yet
-	Begun      *Rechunked        // chunks stored by an earlier run; nil: none
+	Rechunked  *Rechunked        // chunks stored by an earlier run; nil: none
 	NewAttempt string            // attempt ID to use if the document is rechunked
 	rechunkErr *kb.DocumentError // why the document keeps its current chunks
 	Cancel     context.CancelFunc
@@ -35,11 +35,11 @@ type Rechunked struct {
 
 // BuildResult is the outcome of [Build.Run]. Event and Segment are valid only if Err is nil.
 type BuildResult struct {
-	Build   *Build
-	Event   *kb.DocumentBuilt
-	Segment *search.Segment // set if the generation is the serving one
-	Begun   *Rechunked      // for the next run to resume from
-	Err     error
+	Build     *Build
+	Event     *kb.DocumentBuilt
+	Segment   *search.Segment // set if the generation is the serving one
+	Rechunked *Rechunked      // for the next run to resume from
+	Err       error
 }
 
 // Matches reports whether the build's source version is still the document's live version.
@@ -51,7 +51,7 @@ func (b *Build) Matches(d *kb.Document) bool {
 func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	m = &BuildResult{Build: b}
 	defer func() {
-		m.Begun = b.Begun
+		m.Rechunked = b.Rechunked
 		if p := recover(); p != nil {
 			m.Err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}
@@ -60,14 +60,14 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 		return m
 	}
 	live := *b.Doc.Live
-	if b.Begun != nil {
-		live.Attempt, live.Content = b.Begun.Attempt, b.Begun.content
+	if b.Rechunked != nil {
+		live.Attempt, live.Content = b.Rechunked.Attempt, b.Rechunked.content
 	}
 	rows, err := storeio.ReadChunks(ctx, b.Pipeline.Chunks, b.Scope, live.Attempt)
 	if len(rows) == 0 {
-		b.Begun = nil
+		b.Rechunked = nil
 	}
-	if err == nil && (len(rows) == 0 || b.Begun == nil && len(rows) != live.Chunks) {
+	if err == nil && (len(rows) == 0 || b.Rechunked == nil && len(rows) != live.Chunks) {
 		err = fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d", journal.ErrCorrupt, live.Attempt, len(rows), live.Chunks)
 	}
 	if err != nil {
@@ -97,7 +97,7 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 // rechunk parses the source again and stores chunks with the generation's settings, if that is needed. If
 // the source fails permanently or yields no text, the document keeps its current chunks.
 func (b *Build) rechunk(ctx context.Context) error {
-	if b.Begun != nil || b.Serving || b.Generation.Chunking == nil {
+	if b.Rechunked != nil || b.Serving || b.Generation.Chunking == nil {
 		return nil
 	}
 	live := b.Doc.Live
@@ -121,7 +121,7 @@ func (b *Build) rechunk(ctx context.Context) error {
 		_, cleanupErr := b.Pipeline.Chunks.DeleteAttempts(context.WithoutCancel(ctx), b.Scope, []string{r.Attempt})
 		return errors.Join(err, cleanupErr)
 	}
-	b.Begun = r
+	b.Rechunked = r
 	return nil
 }
 
@@ -143,7 +143,7 @@ func (b *Build) putGenerationPoints(ctx context.Context, live kb.Live, embedding
 func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attempt string) ([]pipeline.Embedding, error) {
 	embeddings := make([]pipeline.Embedding, len(rows))
 	for from := 0; from < len(rows); from += EmbedBatch {
-		if b.progressed && !b.Permit.Retain(kb.NeedOther) {
+		if b.progressed && !b.Permit.Retain(kb.PendingReindex) {
 			return nil, ErrYielded
 		}
 		to := min(from+EmbedBatch, len(rows))

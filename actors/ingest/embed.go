@@ -27,7 +27,7 @@ const EmbedBatch = 20
 // it. It returns [ErrYielded] if it yields its permit between batches.
 func (j *Job) embedAndIndex(ctx context.Context, rows []journal.Chunk, content kb.Content) (err error) {
 	ctx, span := j.startStageSpan(ctx, spanVectors)
-	span.Number("chunks", len(rows))
+	span.SetInt("chunks", len(rows))
 	defer func() { span.End(failureOf(ctx, err)) }()
 	model := j.Model.Name()
 	report := &IndexedReport{RunID: j.id(), Chunks: len(rows), Model: model, Vectors: j.Vectors, Content: content}
@@ -38,7 +38,7 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []journal.Chunk, content k
 	}
 	embeddings := make([]pipeline.Embedding, len(rows))
 	for from := 0; from < len(rows); from += EmbedBatch {
-		if j.progressed && !j.Permit.Retain(j.Doc.NeedOnceChunked()) {
+		if j.progressed && !j.Permit.Retain(j.Doc.StageAfterChunking()) {
 			return ErrYielded
 		}
 		to := min(from+EmbedBatch, len(rows))
@@ -130,7 +130,7 @@ var ErrYielded = errors.New("ingest: yielded to another document")
 // buildSegment builds the attempt's index segment. It reuses the keyword index if the job has one.
 func (j *Job) buildSegment(content kb.Content, rows []journal.Chunk, e []pipeline.Embedding) (*search.Segment, error) {
 	if j.Chunked != nil {
-		return j.Chunked.Words.WithVectors(e)
+		return j.Chunked.Keywords.WithVectors(e)
 	}
 	return search.BuildSegment([]search.SegmentDoc{
 		storeio.SegmentDoc(j.Doc, j.Doc.Version, j.Doc.Attempt, content, storeio.PipelineChunks(rows), e)})
@@ -181,7 +181,7 @@ func (j *Job) embedAndStore(ctx context.Context, model string, in []embed.Input,
 	got, embedErr := j.embedWithSlot(ctx, in)
 	computed := make([]journal.Vectors, len(got))
 	for i, e := range got {
-		computed[i] = journal.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: journal.Rounded(e.Vectors)}
+		computed[i] = journal.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: journal.Quantize(e.Vectors)}
 	}
 	if len(computed) > 0 {
 		if err := j.Pipeline.Chunks.PutVectors(context.WithoutCancel(ctx), j.Fence, j.Scope, model, computed); err != nil {
@@ -201,7 +201,7 @@ func (j *Job) embedWithSlot(ctx context.Context, in []embed.Input) ([]pipeline.E
 	if err != nil {
 		return nil, err
 	}
-	got, err := j.callEmbedder(embed.WithTurns(ctx, func(ctx context.Context) (err error) {
+	got, err := j.callEmbedder(embed.WithYield(ctx, func(ctx context.Context) (err error) {
 		release()
 		release, err = j.acquireSlot(ctx, j.Pipeline.EmbedSlots, j.embedWork(in))
 		return err
@@ -217,8 +217,8 @@ func (j *Job) embedWithSlot(ctx context.Context, in []embed.Input) ([]pipeline.E
 func (j *Job) embedCoalesced(ctx context.Context, batches *embed.Batches, in []embed.Input) ([]pipeline.Embedding, error) {
 	j.watch.stop()
 	defer j.watch.start()
-	return batches.Embed(ctx, embed.Part{Group: j.Scope, Texts: in, Most: EmbedBatch,
-		Turn: func(ctx context.Context) (func(), error) {
+	return batches.Embed(ctx, embed.Part{Group: j.Scope, Texts: in, MaxBatch: EmbedBatch,
+		Acquire: func(ctx context.Context) (func(), error) {
 			return j.Pipeline.EmbedSlots.Acquire(ctx, j.Scope.Tenant, j.KB, j.MaxSlots, j.embedWork(in))
 		},
 		Embed: func(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
@@ -230,7 +230,7 @@ func (j *Job) embedCoalesced(ctx context.Context, batches *embed.Batches, in []e
 func (j *Job) callEmbedder(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
 	start := time.Now()
 	spanCtx, span := tracing.Start(ctx, "embed")
-	span.Number("texts", len(in))
+	span.SetInt("texts", len(in))
 	got, err := j.Model.Embedder.Passages(spanCtx, in)
 	span.End(failureOf(ctx, err))
 	if err == nil {
@@ -270,6 +270,6 @@ func embeddingWork(in []embed.Input) sched.Work {
 	for _, i := range in {
 		w.Bytes += int64(len(i.Text))
 	}
-	w.Bytes = min(w.Bytes, embed.TurnBytes)
+	w.Bytes = min(w.Bytes, embed.YieldBytes)
 	return w
 }

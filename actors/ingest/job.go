@@ -22,8 +22,8 @@ import (
 // Chunked is a document's chunks and keyword index. It is kept so that a later run need not read and
 // analyze the chunks again.
 type Chunked struct {
-	Rows  []journal.Chunk
-	Words *search.Segment
+	Rows     []journal.Chunk
+	Keywords *search.Segment
 }
 
 // Job is one run of the pipeline over one version of a document.
@@ -59,7 +59,7 @@ func (j *Job) runAndReport(ctx context.Context, crash func(error)) {
 		}
 	}()
 	if j.Batchable {
-		ctx = journal.Unhurried(ctx)
+		ctx = journal.Batchable(ctx)
 	}
 	ctx, span := j.startRunSpan(ctx)
 	failure := kb.ReasonCrashed
@@ -144,7 +144,7 @@ func (j *Job) acquireSlot(ctx context.Context, slots *sched.Scheduler, w sched.W
 // storeChunks stores the chunks and reports them with their keyword index.
 func (j *Job) storeChunks(ctx context.Context, chunks []pipeline.Chunk, content kb.Content) (rows []journal.Chunk, err error) {
 	ctx, span := j.startStageSpan(ctx, spanDocument)
-	span.Number("chunks", len(chunks))
+	span.SetInt("chunks", len(chunks))
 	defer func() { span.End(failureOf(ctx, err)) }()
 	rows = chunkRows(chunks, content.Title, j.Model.Name())
 	if len(rows) == 0 {
@@ -159,7 +159,7 @@ func (j *Job) storeChunks(ctx context.Context, chunks []pipeline.Chunk, content 
 	if err != nil {
 		return nil, err
 	}
-	j.Chunked = &Chunked{Rows: rows, Words: segment}
+	j.Chunked = &Chunked{Rows: rows, Keywords: segment}
 	decided := make(chan bool, 1)
 	j.Report(&ChunkedReport{RunID: j.id(), Chunked: *j.Chunked, Model: j.Model.Name(), Content: content, Decided: decided})
 	return rows, j.awaitDecision(ctx, decided)
@@ -185,13 +185,13 @@ func (j *Job) buildKeywordIndex(ctx context.Context, content kb.Content, chunks 
 	start := time.Now()
 	s, err := search.BuildSegment([]search.SegmentDoc{storeio.SegmentDoc(j.Doc, j.Doc.Version, j.Doc.Attempt, content, chunks, nil)})
 	if err == nil {
-		j.Pipeline.ObserveStep(ctx, StepWords, start)
+		j.Pipeline.ObserveStep(ctx, StepKeywords, start)
 	}
 	return s, err
 }
 
 func analyzeWork(chunks []pipeline.Chunk) sched.Work {
-	w := sched.Work{Stage: sched.StageAnalyse}
+	w := sched.Work{Stage: sched.StageAnalyze}
 	for _, c := range chunks {
 		w.Bytes += int64(len(c.Text))
 	}

@@ -78,7 +78,7 @@ func (f *fixture) run() (names []string, last any) {
 	permits := sched.NewPermitPool(sched.PoolConfig{})
 	job := Job{Pipeline: f.pipeline, Model: &models.Model{Embedder: f}, Scope: testScope, Fence: f.fence, KB: "docs", Doc: &doc,
 		Options: ChunkOptions(kb.Resolve(kb.BuiltIn("test"), kb.Config{}, kb.Config{}, kb.Config{})), MaxSlots: 1,
-		Permit: permits.NewPermit(permits.Key("acme", "n1"), "docs", kb.NeedWords, 1, nil)}
+		Permit: permits.NewPermit(permits.Key("acme", "n1"), "docs", kb.PendingKeywordIndex, 1, nil)}
 	job.Report = func(report any) {
 		names, last = append(names, f.receive(report)), report
 		f.onReport(report)

@@ -83,8 +83,8 @@ type Config struct {
 	VerifyFence func(context.Context, journal.Fence) error
 
 	Tracer *tracing.Tracer // nil: runs are not traced
-	// Took observes the duration of a step, with the id of its trace if that is sampled. It may be nil.
-	Took func(step Step, d time.Duration, trace string)
+	// OnStep observes the duration of a step, with the id of its trace if that is sampled. It may be nil.
+	OnStep func(step Step, d time.Duration, trace string)
 }
 
 // Pipeline is the state that the runs of a node share: the registry of active runs, and the cost model.

@@ -66,18 +66,18 @@ func (r *Runs) matching(match func(*activeRun) bool) []*activeRun {
 	return out
 }
 
-// OfAttempts matches the runs of these attempts.
-func OfAttempts(s journal.Scope, attempts []string) func(*activeRun) bool {
+// MatchAttempts matches the runs of these attempts.
+func MatchAttempts(s journal.Scope, attempts []string) func(*activeRun) bool {
 	return func(l *activeRun) bool { return l.scope == s && slices.Contains(attempts, l.attempt) }
 }
 
-// OfOtherAttempts matches the runs of a knowledge base except those of these attempts.
-func OfOtherAttempts(s journal.Scope, except map[string]bool) func(*activeRun) bool {
+// MatchOtherAttempts matches the runs of a knowledge base except those of these attempts.
+func MatchOtherAttempts(s journal.Scope, except map[string]bool) func(*activeRun) bool {
 	return func(l *activeRun) bool { return l.scope == s && !except[l.attempt] }
 }
 
-// OfScope matches all runs of a knowledge base.
-func OfScope(s journal.Scope) func(*activeRun) bool {
+// MatchScope matches all runs of a knowledge base.
+func MatchScope(s journal.Scope) func(*activeRun) bool {
 	return func(l *activeRun) bool { return l.scope == s }
 }
 

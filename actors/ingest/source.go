@@ -27,12 +27,12 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 	ctx, span := j.startStageSpan(ctx, spanSource)
 	span.Event("source_validation_started")
 	defer func() {
-		span.Seconds("source.processing_time_seconds", time.Since(start))
+		span.SetSeconds("source.processing_time_seconds", time.Since(start))
 		failure, status := failureOf(ctx, err), "success"
 		if failure != "" {
 			status = "failed"
 		}
-		span.Text("source.validation_status", status)
+		span.SetString("source.validation_status", status)
 		span.Event("source_processing_completed")
 		span.End(failure)
 	}()
@@ -138,7 +138,7 @@ func (j *Job) parseAndChunk(ctx context.Context, source kb.Source) (*pipeline.Pa
 
 // ContentOf returns the metadata that is stored about a parsed source.
 func ContentOf(p *pipeline.Parsed) kb.Content {
-	return kb.Content{MediaType: p.MediaType, Language: p.Language, Title: wire.Clip(p.Title, 500), Pages: p.Pages, Warnings: wire.ClipAll(p.Warnings)}
+	return kb.Content{MediaType: p.MediaType, Language: p.Language, Title: wire.Truncate(p.Title, 500), Pages: p.Pages, Warnings: wire.TruncateAll(p.Warnings)}
 }
 
 // ChunkOptions converts an effective configuration into options for the chunker.

@@ -28,20 +28,20 @@ func (j *Job) startRunSpan(ctx context.Context) (context.Context, tracing.Span) 
 		since = j.Doc.VersionAt
 	}
 	ctx, span := j.Pipeline.Tracer.Resume(ctx, t.Parent, spanRun, since)
-	span.Text("operation", "kb_creation")
-	span.Text("tenant.id", j.Scope.Tenant)
-	span.Text("kb.id", j.KB)
-	span.Text("user.id", t.By)
-	span.Number("document.version", int(j.Doc.Version))
-	span.Number("document.run", j.Doc.Runs)
+	span.SetString("operation", "kb_creation")
+	span.SetString("tenant.id", j.Scope.Tenant)
+	span.SetString("kb.id", j.KB)
+	span.SetString("user.id", t.By)
+	span.SetInt("document.version", int(j.Doc.Version))
+	span.SetInt("document.run", j.Doc.Runs)
 	return ctx, span
 }
 
 // startStageSpan starts the span of one stage of a run.
 func (j *Job) startStageSpan(ctx context.Context, name string) (context.Context, tracing.Span) {
 	ctx, span := tracing.Start(ctx, name)
-	span.Text("kb.id", j.KB)
-	span.Text("stage", name)
+	span.SetString("kb.id", j.KB)
+	span.SetString("stage", name)
 	return ctx, span
 }
 

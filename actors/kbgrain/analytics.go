@@ -34,7 +34,7 @@ type searchLog struct {
 func (l *searchLog) recorder() *searchlog.Recorder {
 	if l.current == nil {
 		fence := l.Fence()
-		l.current = searchlog.New(searchlog.Config{Shelf: l.cfg.Shelf, Scope: l.scope(), Now: l.cfg.Now,
+		l.current = searchlog.New(searchlog.Config{TTLStore: l.cfg.TTLStore, Scope: l.scope(), Now: l.cfg.Now,
 			MayWrite: func(ctx context.Context) error { return l.checkWritable(ctx, fence) },
 			Due:      func() { l.tasks.post(func() { l.save(grain.CommitTimeout, func() {}) }) }})
 	}
@@ -107,7 +107,7 @@ func (g *kbGrain) countContent() *granaryv1.GetAnalyticsResponse {
 		s := &states[d.State]
 		s.Documents++
 		s.SourceBytes += d.Source.Size
-		if !retrieval.Searchable(d) {
+		if !retrieval.IsSearchable(d) {
 			if d.State != kb.StateDeleting {
 				health.UnsearchableDocuments++
 			}

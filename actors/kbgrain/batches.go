@@ -37,7 +37,7 @@ func (g *kbGrain) decideAddDocuments(m *nodev1.KnowledgeBaseCall) (decision, err
 		list[i].Batch = batch
 	}
 	added, err := g.kb.AddAll(list)
-	if refused, ok := errors.AsType[*kb.NotAdded](err); ok {
+	if refused, ok := errors.AsType[*kb.BatchAddError](err); ok {
 		return decision{}, withFileName(r.GetDocuments()[refused.Index], refused.Err)
 	}
 	if err != nil {

@@ -244,7 +244,7 @@ func (t *previousTexts) keeper(b *base, before, after *kb.Document) func(context
 			size += len(rows[i].Text) + chunkOverhead
 		}
 		if size <= maxPreviousTextBytes {
-			texts.Keep(rows, size, id, strconv.FormatInt(replaced.Version, 10))
+			texts.Put(rows, size, id, strconv.FormatInt(replaced.Version, 10))
 		}
 	}
 }

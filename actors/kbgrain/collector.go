@@ -143,7 +143,7 @@ func (c *collector) discard(blobs ...string) {
 
 // remove deletes garbage from the store, after the stopped runs of its attempts have ended. It runs off the mailbox.
 func (c *collector) remove(ctx context.Context, scope journal.Scope, garbage kb.Garbage) error {
-	if err := c.cfg.Pipeline.Runs.Wait(ctx, ingest.OfAttempts(scope, garbage.Attempts)); err != nil {
+	if err := c.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchAttempts(scope, garbage.Attempts)); err != nil {
 		return err
 	}
 	if len(garbage.Attempts) > 0 {
@@ -265,7 +265,7 @@ func (c *collector) referencedAttempts() (attempts map[string]bool, deleting []*
 func (c *collector) listLeftovers(ctx context.Context, scope journal.Scope, keep map[string]bool, fence journal.Fence) (garbage kb.Garbage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
-	if err := c.cfg.Pipeline.Runs.Wait(ctx, ingest.OfOtherAttempts(scope, keep)); err != nil {
+	if err := c.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchOtherAttempts(scope, keep)); err != nil {
 		return garbage, err
 	}
 	stored, err := c.cfg.Chunks.AttemptsOf(ctx, scope)

@@ -29,13 +29,13 @@ import (
 // Config is what the knowledge bases of a node share. It must not be copied.
 type Config struct {
 	*grain.Config
-	Blobs   journal.BlobStore
-	Chunks  journal.ChunkStore
-	Vectors journal.VectorStore // external vector store; nil: none
-	Shelf   journal.Shelf
-	Files   journal.FileStore
-	Cache   *cache.Cache   // nil: nothing is cached
-	Indexes *search.Memory // caps the memory of all indexes; nil: no cap
+	Blobs    journal.BlobStore
+	Chunks   journal.ChunkStore
+	Vectors  journal.VectorStore // external vector store; nil: none
+	TTLStore journal.TTLStore
+	Files    journal.FileStore
+	Cache    *cache.Cache   // nil: nothing is cached
+	Indexes  *search.Memory // caps the memory of all indexes; nil: no cap
 
 	Models   *models.Set
 	Permits  *sched.PermitPool
@@ -51,9 +51,9 @@ type Config struct {
 	Retry         kb.RetryPolicy
 	Jitter        func() float64 // in [0, 1)
 
-	Full    func() bool           // reports that the disk is full
-	Growing func()                // called before a large index is loaded; may be nil
-	Filled  func(d time.Duration) // observes how long a new knowledge base took to become usable; may be nil
+	Full          func() bool           // reports that the disk is full
+	OnLongLoad    func()                // called before a large index is loaded; may be nil
+	OnInitialLoad func(d time.Duration) // observes how long a new knowledge base took to become usable; may be nil
 
 	indexes *kbindex.Factory
 	counts  counts
@@ -81,7 +81,7 @@ type Factory struct{ cfg *Config }
 // NewFactory takes ownership of c.
 func NewFactory(c *Config) *Factory {
 	c.indexes = kbindex.NewFactory(kbindex.Config{Config: c.Config, Chunks: c.Chunks, Models: c.Models, Cache: c.Cache, Memory: c.Indexes,
-		LargeIndex: c.LargeIndex, Growing: c.Growing, Busy: func() bool { return !c.Pipeline.Slots.Idle() || c.Searcher.Busy() }})
+		LargeIndex: c.LargeIndex, OnLongLoad: c.OnLongLoad, Busy: func() bool { return !c.Pipeline.Slots.Idle() || c.Searcher.Busy() }})
 	return &Factory{cfg: c}
 }
 

@@ -103,7 +103,7 @@ func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, erro
 		return decision{}, err
 	}
 	return decision{events: added.Events, reply: func() *nodev1.KnowledgeBaseReply {
-		res := &nodev1.AddDocumentResult{Duplicate: added.There, Updated: added.Updated}
+		res := &nodev1.AddDocumentResult{Duplicate: added.Exists, Updated: added.Updated}
 		if d := g.kb.Document(added.ID); d != nil {
 			res.Document = g.documentProto(d)
 		} else { // validate_only

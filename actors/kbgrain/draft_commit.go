@@ -119,7 +119,7 @@ func (g *kbGrain) decideCommitDraft(r *granaryv1.CommitDraftRequest, sources []*
 	d.reply = func() *nodev1.KnowledgeBaseReply {
 		out := &granaryv1.CommitDraftResponse{}
 		for _, a := range added {
-			out.Documents = append(out.Documents, &granaryv1.CommittedSource{Document: g.documentProto(g.kb.Document(a.ID)), Duplicate: a.There, Updated: a.Updated})
+			out.Documents = append(out.Documents, &granaryv1.CommittedSource{Document: g.documentProto(g.kb.Document(a.ID)), Duplicate: a.Exists, Updated: a.Updated})
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftCommitted{DraftCommitted: out}}
 	}
@@ -128,11 +128,11 @@ func (g *kbGrain) decideCommitDraft(r *granaryv1.CommitDraftRequest, sources []*
 
 // judgeDraft predicts the effect of committing the sources, and changes nothing. If a limit refuses them, it
 // decides again without limits, so that the user sees what does not fit.
-func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.Judgement, error) {
+func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.DryRun, error) {
 	if err := g.kb.Exists(); err != nil {
 		return nil, err
 	}
-	j := &drafts.Judgement{Effects: make([]granaryv1.DraftEffect, len(sources)), Live: make([]string, len(sources)), Limits: g.work.settings.limits()}
+	j := &drafts.DryRun{Effects: make([]granaryv1.DraftEffect, len(sources)), Live: make([]string, len(sources)), Limits: g.work.settings.limits()}
 	list, err := g.draftAdditions(sources, kb.ChunkingConfig{})
 	if err != nil {
 		return nil, err
@@ -152,16 +152,16 @@ func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.Judgement, erro
 		existing := g.kb.Document(a.ID)
 		j.Effects[i] = granaryv1.DraftEffect_DRAFT_EFFECT_NEW
 		switch {
-		case a.There:
+		case a.Exists:
 			j.Effects[i] = granaryv1.DraftEffect_DRAFT_EFFECT_UNCHANGED
 			continue
 		case existing != nil:
-			j.Effects[i], j.Grows = granaryv1.DraftEffect_DRAFT_EFFECT_CHANGED, j.Grows-existing.Source.Size
+			j.Effects[i], j.AddedBytes = granaryv1.DraftEffect_DRAFT_EFFECT_CHANGED, j.AddedBytes-existing.Source.Size
 			if existing.Live != nil {
 				j.Live[i] = existing.Live.Attempt
 			}
 		}
-		j.Grows += sources[i].Source.Size
+		j.AddedBytes += sources[i].Source.Size
 	}
 	return j, nil
 }
@@ -184,7 +184,7 @@ func (g *kbGrain) draftAdditions(sources []*kb.DraftSource, override kb.Chunking
 
 // withSourceName adds to an error which source caused a draft to be refused.
 func withSourceName(sources []*kb.DraftSource, err error) error {
-	refused, ok := errors.AsType[*kb.NotAdded](err)
+	refused, ok := errors.AsType[*kb.BatchAddError](err)
 	cause, hasCause := errors.AsType[*kb.Error](err)
 	if !ok || !hasCause {
 		return err

@@ -16,7 +16,7 @@ import (
 
 // draftsHost is what the draft sessions need of the grain.
 type draftsHost interface {
-	judgeDraft(sources []*kb.DraftSource) (*drafts.Judgement, error)
+	judgeDraft(sources []*kb.DraftSource) (*drafts.DryRun, error)
 }
 
 // draftSessions runs the work on drafts. The grain is not idle during that work, and an erasure waits for it.
@@ -57,7 +57,7 @@ func (s *draftSessions) run(c grain.Call, task draftTask, cleanup func()) {
 		defer ended()
 		ctx, cancel := d.WithCaller(c.Context())
 		defer cancel()
-		r, err := d.Guard(func() (*nodev1.KnowledgeBaseReply, error) { return task(ctx, d) })
+		r, err := d.Recover(func() (*nodev1.KnowledgeBaseReply, error) { return task(ctx, d) })
 		if r, err = d.ReplyFor(c, r, err); r != nil {
 			r.Revision = revision
 		}
@@ -95,8 +95,8 @@ func (s *draftSessions) read(c grain.Call, chunking *granaryv1.ChunkingConfig, t
 }
 
 // judge runs judgeDraft on the mailbox and waits for the result. It runs off the mailbox.
-func (s *draftSessions) judge(ctx context.Context, sources []*kb.DraftSource) (*drafts.Judgement, error) {
-	var j *drafts.Judgement
+func (s *draftSessions) judge(ctx context.Context, sources []*kb.DraftSource) (*drafts.DryRun, error) {
+	var j *drafts.DryRun
 	done := make(chan error, 1)
 	s.tasks.post(func() {
 		var err error
@@ -152,7 +152,7 @@ func (g *kbGrain) removeDraftSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 
 func (g *kbGrain) deleteDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
-		return d.Discard(ctx, m.GetDeleteDraft())
+		return d.Delete(ctx, m.GetDeleteDraft())
 	}, nil)
 }
 

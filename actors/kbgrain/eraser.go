@@ -52,7 +52,7 @@ func (e *eraser) isErasing() bool { return e.erasing }
 // eraseDeleted queues a document whose deletion was just committed. before is its state until then.
 func (e *eraser) eraseDeleted(id string, before *kb.Document) {
 	var cached int64
-	if e.index.Loaded() && retrieval.Searchable(before) {
+	if e.index.Loaded() && retrieval.IsSearchable(before) {
 		cached = int64(before.Live.Chunks)
 	}
 	e.enqueue(id, cached)
@@ -124,7 +124,7 @@ func (e *eraser) countDocuments(ctx context.Context, scope journal.Scope, docs [
 		if del.Counts != nil {
 			continue
 		}
-		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.OfAttempts(scope, del.Garbage.Attempts)); err != nil {
+		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchAttempts(scope, del.Garbage.Attempts)); err != nil {
 			return nil, err
 		}
 		ev := &kb.DocumentErasing{ID: d.ID, Counts: kb.ErasureCounts{Documents: 1, Blobs: int64(len(del.Garbage.Blobs)), CachedChunks: cached[d.ID]}}
@@ -153,7 +153,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 		e.collector.whenClean(retry)
 		return
 	}
-	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.Outside(), e.activatedAt
+	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.UsesVectorStore(), e.activatedAt
 	var garbage kb.Garbage
 	var ids []string
 	for _, d := range e.stillDeleting(batch) {
@@ -241,7 +241,7 @@ func (e *eraser) signReceipt(target, document string, erasure *kb.Erasure) (jour
 	}
 	id := kb.ReceiptID(r.Tenant, r.UID, document, erasure.Seq)
 	if document != "" {
-		mark := kb.ReceiptMark(r.Tenant, target)
+		mark := kb.ReceiptIDPrefix(r.Tenant, target)
 		id = mark + id[len(mark):]
 	}
 	r.Name = kb.ReceiptPrefix + id

@@ -36,7 +36,7 @@ func (e *eraser) countAll() {
 	scope, uid := e.scope(), e.kb.UID()
 	ev := &kb.Erasing{Counts: kb.ErasureCounts{KnowledgeBases: 1, Documents: int64(e.kb.Len()), CachedChunks: e.droppedChunks}}
 	e.tasks.run(func(ctx context.Context) error {
-		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.OfScope(scope)); err != nil {
+		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchScope(scope)); err != nil {
 			return err
 		}
 		blobs, err := e.collector.listSources(ctx)
@@ -83,9 +83,9 @@ func (e *eraser) removeAll() {
 // newRemoval returns a task that removes everything except the journal.
 func (e *eraser) newRemoval() func(context.Context) error {
 	scope, fence, statement := e.scope(), e.Fence(), e.quota.finalStatement()
-	external, activatedAt, searches := e.kb.Outside(), e.activatedAt, e.searchLog.detach()
+	external, activatedAt, searches := e.kb.UsesVectorStore(), e.activatedAt, e.searchLog.detach()
 	return func(ctx context.Context) error {
-		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.OfScope(scope)); err != nil {
+		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchScope(scope)); err != nil {
 			return err
 		}
 		if _, _, err := e.cfg.Chunks.DeleteScope(ctx, scope); err != nil {

@@ -34,7 +34,7 @@ func (g *kbGrain) expire() {
 }
 
 // lastUseCounter stores the last use of a knowledge base that expires when idle. It is written at most once per
-// step of [kb.KB.UseNoted] and rounded up, so it is never earlier than a use that was answered.
+// step of [kb.KB.RoundUseTime] and rounded up, so it is never earlier than a use that was answered.
 const lastUseCounter = "used"
 
 func lastUseOf(counters []journal.Counter) time.Time {
@@ -55,7 +55,7 @@ func (g *kbGrain) recordUse(m *nodev1.KnowledgeBaseCall) {
 	if end := g.kb.IdleUntil(g.lastUse); !end.After(now) {
 		return // already expired
 	}
-	use := g.kb.UseNoted(now)
+	use := g.kb.RoundUseTime(now)
 	if !use.After(g.lastUse) {
 		return
 	}

@@ -43,7 +43,7 @@ func (b *base) externalModels() []string {
 func (c *collector) referencedPoints() map[string]bool {
 	needed, _ := c.referencedAttempts()
 	for d := range c.kb.All {
-		for _, previous := range kb.GarbageBetween(d, d.Present()).Attempts {
+		for _, previous := range kb.GarbageBetween(d, d.WithoutHistory()).Attempts {
 			delete(needed, previous)
 		}
 	}
@@ -57,7 +57,7 @@ func (c *collector) sweepOrphans() {
 		return
 	}
 	c.sweepingOrphans = true
-	scan, until := c.newOrphanScan(), c.cfg.Now().Add(-kb.StrayTime)
+	scan, until := c.newOrphanScan(), c.cfg.Now().Add(-kb.OrphanGracePeriod)
 	finish := func(err error) {
 		c.sweepingOrphans = false
 		if err != nil {
@@ -133,7 +133,7 @@ const (
 func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetCheck()
 	out := &granaryv1.CheckKnowledgeBaseResponse{Vectors: cmp.Or(g.kb.Serving().Vectors, embeddedVectors)}
-	if !g.kb.Outside() {
+	if !g.kb.UsesVectorStore() {
 		g.reply(c, checkedReply(out))
 		return
 	}

@@ -75,7 +75,7 @@ func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]kb.Fil
 			continue
 		}
 		f, ok := files[id]
-		if !ok || !f.There(g.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), kb.RoleViewer) {
+		if !ok || !f.Unexpired(g.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), kb.RoleViewer) {
 			return nil, kb.NoFile(id)
 		}
 		a.Source = &nodev1.SourceRef{File: id, Blob: f.Blob, SizeBytes: f.Size, Sha256: f.SHA256}

@@ -61,7 +61,7 @@ func (g *kbGrain) mayNeedBuilds() bool {
 	}
 	model, vectors := g.servingModel(), g.kb.Serving().Vectors
 	for d := range g.kb.All {
-		if d.ByOther(model, vectors) {
+		if d.HasStaleVectors(model, vectors) {
 			return true
 		}
 	}

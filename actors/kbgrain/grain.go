@@ -159,7 +159,7 @@ func (s kbState) ApplyEvent(e journal.Event, ev kb.Event) error {
 	if s.capture == nil {
 		return s.Apply(e.Seq, e.Time, ev)
 	}
-	if kb.OfManyDocuments(ev) {
+	if kb.AffectsManyDocuments(ev) {
 		return s.applyToMany(e, ev)
 	}
 	id := kb.Subject(ev)

@@ -36,7 +36,7 @@ func (g *kbGrain) NextDue() time.Time {
 		return time.Time{}
 	}
 	next := g.kb.NextExpiry()
-	others := []time.Time{g.kb.NextSiteRun(), g.kb.StraysDue(), g.kb.VersionsDue(), g.kb.IdleUntil(g.lastUse)}
+	others := []time.Time{g.kb.NextSiteRun(), g.kb.OrphanSweepDue(), g.kb.VersionsDue(), g.kb.IdleUntil(g.lastUse)}
 	if previous := g.kb.FormerGeneration(); previous != nil {
 		others = append(others, previous.Until)
 	}
@@ -87,7 +87,7 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	for _, wr := range done {
 		var bulk kb.Garbage // of events that change many documents
 		for _, e := range wr.Effects {
-			if e.DocumentID() != "" && kb.OfManyDocuments(e.Event) {
+			if e.DocumentID() != "" && kb.AffectsManyDocuments(e.Event) {
 				garbage := kb.GarbageBetween(e.Before, e.After)
 				bulk.Attempts, bulk.Blobs = append(bulk.Attempts, garbage.Attempts...), append(bulk.Blobs, garbage.Blobs...)
 			} else {
@@ -97,8 +97,8 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 			}
 		}
 		w.collector.settle(wr, bulk)
-		if wr.InitialLoad > 0 && g.cfg.Filled != nil {
-			g.cfg.Filled(wr.InitialLoad)
+		if wr.InitialLoad > 0 && g.cfg.OnInitialLoad != nil {
+			g.cfg.OnInitialLoad(wr.InitialLoad)
 		}
 		wr.Finish(nil, nil)
 	}
@@ -161,7 +161,7 @@ func (g *kbGrain) wake(ctx actor.Context, m *wakeMsg) {
 		g.work.registrar.register(func() {})
 	}
 	g.expire()
-	if due := g.kb.StraysDue(); g.isOpen() && !due.IsZero() && !due.After(g.cfg.Now()) {
+	if due := g.kb.OrphanSweepDue(); g.isOpen() && !due.IsZero() && !due.After(g.cfg.Now()) {
 		g.ensureWork().collector.sweepOrphans()
 	}
 	g.endRollbackWindow()
@@ -197,7 +197,7 @@ func (g *kbGrain) startDue(ctx actor.Context) {
 		w.tasks.wakeAt(g.cfg.Now().Add(diskFullPoll)) // the output of runs could not be stored
 	case w.settings.pollActive():
 		demand := w.runner.startQueued(ctx)
-		demand[kb.NeedOther] = w.rebuilder.advance()
+		demand[kb.PendingReindex] = w.rebuilder.advance()
 		w.runner.setDemand(demand)
 	}
 }

@@ -82,12 +82,12 @@ func (n *notifier) track(w *grain.Write) {
 // isSubscribed reports whether a webhook wants this event type. Until the settings are loaded, it assumes so.
 func (n *notifier) isSubscribed(eventType string) bool {
 	return !n.settings.isLoaded() ||
-		slices.ContainsFunc(n.settings.webhooks(), func(w kb.WebhookWish) bool { return w.Wants(eventType, n.ID().ID) })
+		slices.ContainsFunc(n.settings.webhooks(), func(w kb.WebhookFilter) bool { return w.Matches(eventType, n.ID().ID) })
 }
 
 // hasWebhooks reports whether any webhook covers this knowledge base.
 func (n *notifier) hasWebhooks() bool {
-	return slices.ContainsFunc(n.settings.webhooks(), func(w kb.WebhookWish) bool { return w.Covers(n.ID().ID) })
+	return slices.ContainsFunc(n.settings.webhooks(), func(w kb.WebhookFilter) bool { return w.Covers(n.ID().ID) })
 }
 
 // confirmSkipped is called when the tenant pushes its webhooks. The events skipped until then were not wanted.
@@ -95,9 +95,9 @@ func (n *notifier) confirmSkipped() { n.backlog.skipped = 0 }
 
 // reviewSkipped is called after the settings were fetched. If the webhooks differ from the known ones, a push
 // was lost, and the events skipped since the last confirmation are reported after all.
-func (n *notifier) reviewSkipped(known []kb.WebhookWish) {
+func (n *notifier) reviewSkipped(known []kb.WebhookFilter) {
 	b, now := n.backlog, n.settings.webhooks()
-	same := slices.EqualFunc(known, now, func(a, b kb.WebhookWish) bool {
+	same := slices.EqualFunc(known, now, func(a, b kb.WebhookFilter) bool {
 		return slices.Equal(a.EventTypes, b.EventTypes) && slices.Equal(a.KnowledgeBases, b.KnowledgeBases)
 	})
 	if !same && b.first == 0 && n.hasWebhooks() {

@@ -41,7 +41,7 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 	}
 	countUnanswered := func(send func()) {
 		if !r.GetArchived() && quality.Unanswered(given.Feedback) && g.kb.Exists() == nil {
-			g.ensureWork().searchLog.recorder().Reported(given.Query)
+			g.ensureWork().searchLog.recorder().RecordNoResult(given.Query)
 		}
 		send()
 	}

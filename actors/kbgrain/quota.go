@@ -261,7 +261,7 @@ func (q *storageQuota) checkUpload(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	if err == nil {
 		err = q.kb.CheckRoom(r.GetDocument(), r.GetOrigin(), r.GetCheck(), q.settings.limits(), q.available())
 	}
-	if short, ok := errors.AsType[*kb.StorageShort](err); ok {
+	if short, ok := errors.AsType[*kb.AllotmentShortfall](err); ok {
 		q.request(short.More, func(err error) {
 			switch {
 			case err == nil && !grain.ReplyIfExpired(c):

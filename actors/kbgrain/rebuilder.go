@@ -68,7 +68,7 @@ func (r *rebuilder) enqueue(id string, d *kb.Document) {
 	}
 	b.serving.remove(id)
 	b.next.remove(id)
-	if d.ByOther(r.servingModel(), r.kb.Serving().Vectors) {
+	if d.HasStaleVectors(r.servingModel(), r.kb.Serving().Vectors) {
 		b.serving.add(id)
 	}
 	if r.kb.Building() != nil && d.Unbuilt() {
@@ -110,7 +110,7 @@ func (r *rebuilder) trackDocument(e grain.Effect) {
 	if run := b.runs[id]; run != nil && !run.Matches(e.After) {
 		run.Cancel()
 	}
-	if chunks := b.rechunked[id]; chunks != nil && (!e.After.Shows(chunks.From) || r.kb.Building() == nil || r.kb.Building().ID != chunks.Generation) {
+	if chunks := b.rechunked[id]; chunks != nil && (!e.After.UsesAttempt(chunks.From) || r.kb.Building() == nil || r.kb.Building().ID != chunks.Generation) {
 		delete(b.rechunked, id)
 		r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
 	}
@@ -168,13 +168,13 @@ func (r *rebuilder) startBuilds() (waiting int) {
 			return 0
 		}
 		ctx, cancel := context.WithCancel(r.tasks.context())
-		permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, kb.NeedOther, r.settings.maxRuns(), cancel)
+		permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, kb.PendingReindex, r.settings.maxRuns(), cancel)
 		if permit == nil {
 			cancel()
 			return queue.len()
 		}
 		queue.remove(id)
-		run := &ingest.Build{Job: r.newJob(r.kb.Document(id), gen, permit), Generation: gen, Serving: queue == &b.serving, Begun: b.rechunked[id], NewAttempt: uuid.NewString(), Cancel: cancel}
+		run := &ingest.Build{Job: r.newJob(r.kb.Document(id), gen, permit), Generation: gen, Serving: queue == &b.serving, Rechunked: b.rechunked[id], NewAttempt: uuid.NewString(), Cancel: cancel}
 		b.runs[id] = run
 		r.launch(ctx, run)
 	}
@@ -247,11 +247,11 @@ func (r *rebuilder) finish(m *builtMsg) {
 			r.index.AddSegment(m.Event.Live.Attempt, true, m.Segment)
 		}
 		r.host.record(events, nil)
-	case m.Begun != nil && !current:
+	case m.Rechunked != nil && !current:
 		delete(b.rechunked, id)
-		r.collector.collect(kb.Garbage{Attempts: []string{m.Begun.Attempt}})
-	case m.Begun != nil:
-		b.rechunked[id] = m.Begun
+		r.collector.collect(kb.Garbage{Attempts: []string{m.Rechunked.Attempt}})
+	case m.Rechunked != nil:
+		b.rechunked[id] = m.Rechunked
 	}
 	if m.Err != nil {
 		r.scheduleRetry(m, current)

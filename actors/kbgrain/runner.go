@@ -86,7 +86,7 @@ func (r *runner) resume() {
 }
 
 func (r *runner) enqueue(id string) {
-	if n := r.kb.Document(id).Need(); n != kb.NeedNothing {
+	if n := r.kb.Document(id).PendingStage(); n != kb.PendingNone {
 		r.queue.add(id, n)
 	}
 }
@@ -123,14 +123,14 @@ func (r *runner) requeue(ctx actor.Context, id string) {
 
 // startQueued starts runs while there are permits, and returns how many documents still wait for one.
 func (r *runner) startQueued(ctx actor.Context) (waiting sched.Demand) {
-	for n := kb.NeedWords; n <= kb.NeedVectors; n++ {
+	for n := kb.PendingKeywordIndex; n <= kb.PendingVectors; n++ {
 		waiting[n] = r.startStage(ctx, n)
 	}
 	return waiting
 }
 
 // startStage does the work of startQueued for the documents that need one stage.
-func (r *runner) startStage(ctx actor.Context, n kb.Need) (waiting int) {
+func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) {
 	now, outages := r.cfg.Now(), r.outages()
 	var postponed []string
 	defer func() {
@@ -276,24 +276,24 @@ func (r *runner) failCrashed(pid *actor.PID, reason any) {
 
 // runQueue holds the documents that wait for a run, in one FIFO queue per stage that they need.
 type runQueue struct {
-	queues [kb.NeedVectors + 1][]string
-	stage  map[string]kb.Need // the queue that a document is in; its entries in other queues are obsolete
+	queues [kb.PendingVectors + 1][]string
+	stage  map[string]kb.PendingStage // the queue that a document is in; its entries in other queues are obsolete
 }
 
 // add appends a document to a queue, unless it is in that queue already.
-func (q *runQueue) add(id string, n kb.Need) {
+func (q *runQueue) add(id string, n kb.PendingStage) {
 	if q.stage[id] == n {
 		return
 	}
 	if q.stage == nil {
-		q.stage = make(map[string]kb.Need)
+		q.stage = make(map[string]kb.PendingStage)
 	}
 	q.stage[id] = n
 	q.queues[n] = append(q.queues[n], id)
 }
 
 // peek returns the first document of a queue.
-func (q *runQueue) peek(n kb.Need) (id string, ok bool) {
+func (q *runQueue) peek(n kb.PendingStage) (id string, ok bool) {
 	for len(q.queues[n]) > 0 {
 		if id = q.queues[n][0]; q.stage[id] == n {
 			return id, true
@@ -305,11 +305,11 @@ func (q *runQueue) peek(n kb.Need) (id string, ok bool) {
 }
 
 // pop removes the document that peek returned.
-func (q *runQueue) pop(n kb.Need) {
+func (q *runQueue) pop(n kb.PendingStage) {
 	delete(q.stage, q.queues[n][0])
 	q.queues[n] = q.queues[n][1:]
 }
 
 func (q *runQueue) len() int           { return len(q.stage) }
 func (q *runQueue) isEmpty() bool      { return len(q.stage) == 0 }
-func (q *runQueue) has(id string) bool { return q.stage[id] != kb.NeedNothing }
+func (q *runQueue) has(id string) bool { return q.stage[id] != kb.PendingNone }

@@ -32,7 +32,7 @@ type permitLostMsg struct {
 }
 
 // acquirePermit returns a permit for a document that needs the given stage, or nil.
-func (r *runner) acquirePermit(id string, c *child, n kb.Need) *sched.Permit {
+func (r *runner) acquirePermit(id string, c *child, n kb.PendingStage) *sched.Permit {
 	lost := func() { r.Tell(&permitLostMsg{id, c}) }
 	permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, n, r.settings.maxRuns(), lost)
 	if permit == nil && r.mayRunExtra(id) {
@@ -57,7 +57,7 @@ func (r *runner) setDemand(demand sched.Demand) {
 
 // isWaitingForPermit reports whether a document is held up by the tenant's concurrency limit.
 func (r *runner) isWaitingForPermit(d *kb.Document) bool {
-	return r.wantsPermit && r.queue.has(d.ID) && !d.RetryAt.After(r.cfg.Now()) && r.cfg.Permits.Leased(r.permitKey())
+	return r.wantsPermit && r.queue.has(d.ID) && !d.RetryAt.After(r.cfg.Now()) && r.cfg.Permits.HasLease(r.permitKey())
 }
 
 // pauseWithoutPermit pauses a run that has lost its permit. It continues when it gets a new one.
@@ -87,7 +87,7 @@ func (r *runner) mayRunExtra(id string) bool {
 // setExtraDemand tells the pool which part of the demand extra permits could serve.
 func (r *runner) setExtraDemand(all sched.Demand) {
 	var demand sched.Demand
-	for n := kb.NeedWords; n <= kb.NeedVectors; n++ {
+	for n := kb.PendingKeywordIndex; n <= kb.PendingVectors; n++ {
 		if id, ok := r.queue.peek(n); ok && all[n] > 0 && r.mayRunExtra(id) {
 			demand[n] = all[n]
 		}
@@ -145,7 +145,7 @@ func (o outages) hasRecoveredFor(d *kb.Document) bool {
 			return false
 		}
 	}
-	return outage.Err == nil && outage.Back.After(d.Updated)
+	return outage.Err == nil && outage.RecoveredAt.After(d.Updated)
 }
 
 // needsOnlyVectors reports whether a document is chunked and only has to be embedded.
@@ -163,7 +163,7 @@ func (b *base) outageOf(d *kb.Document) (reason string, until time.Time) {
 		return "", time.Time{}
 	}
 	if v, ok := errors.AsType[*journal.VectorStoreError](o.Err); ok {
-		return v.Reason, o.Again
+		return v.Reason, o.RetryAt
 	}
-	return pipeline.ReasonOf(o.Err), o.Again
+	return pipeline.ReasonOf(o.Err), o.RetryAt
 }

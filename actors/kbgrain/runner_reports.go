@@ -33,9 +33,9 @@ func (r *runner) receiveReport(m ingest.Report) {
 	case *ingest.ChunkedReport:
 		events, err := r.kb.ChunksWritten(id.Doc, id.Version, id.Attempt, len(m.Rows), m.Model, m.Content)
 		if err == nil {
-			r.index.AddSegment(id.Attempt, false, m.Words)
+			r.index.AddSegment(id.Attempt, false, m.Keywords)
 			r.index.KeepChunks(id.Attempt, &m.Chunked)
-			if !c.permit.Retain(r.kb.Document(id.Doc).NeedOnceChunked()) {
+			if !c.permit.Retain(r.kb.Document(id.Doc).StageAfterChunking()) {
 				events = append(events, &kb.DocumentPaused{ID: id.Doc, Version: id.Version})
 			}
 		}
@@ -80,7 +80,7 @@ func (r *runner) receiveFetched(m *ingest.FetchedReport) {
 	if d := r.kb.Document(id.Doc); r.kb.KeepVersions() > 0 && d != nil && d.Refetch && d.Source.SHA256 == m.Source.SHA256 {
 		err = nil // an unchanged page is not stored twice
 	}
-	if short, ok := errors.AsType[*kb.StorageShort](err); ok {
+	if short, ok := errors.AsType[*kb.AllotmentShortfall](err); ok {
 		r.quota.request(short.More, func(err error) {
 			if c := r.children[id.Doc]; c == nil || c.run != id || r.Draining() || r.Err() != nil {
 				r.reject(m)

@@ -266,17 +266,17 @@ func needsOverlay(r *granaryv1.SearchRequest) bool {
 
 // pendingDocuments counts the committed documents that are not fully indexed yet. It returns nil if there are none.
 func (b *base) pendingDocuments() *granaryv1.DocumentsOnTheWay {
-	var n [kb.NeedVectors + 1]int
+	var n [kb.PendingVectors + 1]int
 	for need := range n {
-		n[need] = b.kb.Needing(kb.Need(need))
+		n[need] = b.kb.CountInStage(kb.PendingStage(need))
 	}
 	for _, wr := range b.Uncommitted() {
 		for _, e := range wr.Effects {
-			n[e.After.Need()]--
-			n[e.Before.Need()]++
+			n[e.After.PendingStage()]--
+			n[e.Before.PendingStage()]++
 		}
 	}
-	out := &granaryv1.DocumentsOnTheWay{NotFound: int32(n[kb.NeedWords] + n[kb.NeedWhole]), FoundByWords: int32(n[kb.NeedVectors])}
+	out := &granaryv1.DocumentsOnTheWay{NotFound: int32(n[kb.PendingKeywordIndex] + n[kb.PendingReplacement]), FoundByWords: int32(n[kb.PendingVectors])}
 	if out.GetNotFound()+out.GetFoundByWords() == 0 {
 		return nil
 	}

@@ -40,7 +40,7 @@ type settings struct {
 	revision   int64 // of the tenant's journal
 	config     kb.Config
 	limits     kb.Limits
-	webhooks   []kb.WebhookWish
+	webhooks   []kb.WebhookFilter
 	state      kb.TenantState
 	receivedAt time.Time
 }
@@ -51,12 +51,12 @@ type settingsMsg struct {
 	err      error
 }
 
-func (s *tenantSettings) idle() bool                 { return !s.fetching && len(s.waiting) == 0 }
-func (s *tenantSettings) isLoaded() bool             { return s.current != nil }
-func (s *tenantSettings) version() int64             { return s.current.version }
-func (s *tenantSettings) limits() kb.Limits          { return s.current.limits }
-func (s *tenantSettings) webhooks() []kb.WebhookWish { return s.current.webhooks }
-func (s *tenantSettings) age() time.Duration         { return s.cfg.Now().Sub(s.current.receivedAt) }
+func (s *tenantSettings) idle() bool                   { return !s.fetching && len(s.waiting) == 0 }
+func (s *tenantSettings) isLoaded() bool               { return s.current != nil }
+func (s *tenantSettings) version() int64               { return s.current.version }
+func (s *tenantSettings) limits() kb.Limits            { return s.current.limits }
+func (s *tenantSettings) webhooks() []kb.WebhookFilter { return s.current.webhooks }
+func (s *tenantSettings) age() time.Duration           { return s.cfg.Now().Sub(s.current.receivedAt) }
 
 // maxRuns returns how many documents the knowledge base may process at a time.
 func (s *tenantSettings) maxRuns() int {
@@ -123,7 +123,7 @@ func (s *tenantSettings) fetch() {
 func (s *tenantSettings) receive(m *settingsMsg) {
 	s.fetching = false
 	if m.err == nil {
-		var known []kb.WebhookWish
+		var known []kb.WebhookFilter
 		if s.current != nil {
 			known = s.current.webhooks
 		}
@@ -158,7 +158,7 @@ func (s *tenantSettings) set(in *nodev1.TenantSettings) {
 	s.current = &settings{version: in.GetVersion(), revision: in.GetRevision(), state: kb.TenantState(in.GetState()),
 		config: wire.ConfigOf(in.GetDefaultConfig()), limits: wire.LimitsOf(in.GetLimits()), receivedAt: s.cfg.Now()}
 	for _, w := range in.GetWebhooks() {
-		s.current.webhooks = append(s.current.webhooks, kb.WebhookWish{EventTypes: w.GetEventTypes(), KnowledgeBases: w.GetKnowledgeBases()})
+		s.current.webhooks = append(s.current.webhooks, kb.WebhookFilter{EventTypes: w.GetEventTypes(), KnowledgeBases: w.GetKnowledgeBases()})
 	}
 }
 

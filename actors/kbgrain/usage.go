@@ -13,7 +13,7 @@ import (
 
 // addUsage adds a write's contribution to the daily totals for reporting and billing, which are stored in the
 // same commit. before and after describe the initial load of the knowledge base around the write.
-func addUsage(w *grain.Write, before, after kb.Filling) {
+func addUsage(w *grain.Write, before, after kb.InitialLoad) {
 	add := func(at time.Time, u journal.Usage) {
 		w.Usage = journal.AddUsage(w.Usage, journal.DayUsage{Day: journal.DayOf(at), Usage: u})
 	}
@@ -35,7 +35,7 @@ func addUsage(w *grain.Write, before, after kb.Filling) {
 	if before.Began.IsZero() && !after.Began.IsZero() {
 		add(after.Began, journal.Usage{Begun: 1})
 	}
-	if !before.Over() && after.Over() { // counted on the day it began, like Begun, so that the two give a ratio
+	if !before.Done() && after.Done() { // counted on the day it began, like Begun, so that the two give a ratio
 		w.InitialLoad = after.Ended.Sub(after.Began)
 		add(after.Began, journal.Usage{Filled: 1, FillMillis: w.InitialLoad.Milliseconds()})
 	}

@@ -63,7 +63,7 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 	if err == nil {
 		d, err = decide(g, m)
 	}
-	short, isShort := errors.AsType[*kb.StorageShort](err)
+	short, isShort := errors.AsType[*kb.AllotmentShortfall](err)
 	switch {
 	case isShort && (verified || !g.AllCommitted() || g.HasReadLease()):
 		g.work.quota.request(short.More, func(err error) {
@@ -100,7 +100,7 @@ func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d de
 		c.Reply(nil, err)
 		return
 	}
-	w.Span = tracing.Of(c.Context())
+	w.Span = tracing.FromContext(c.Context())
 	reply := d.reply()
 	reply.Revision = g.Head()
 	g.RecordReply(w, c, reply)
@@ -140,14 +140,14 @@ func (g *kbGrain) deferReply(send func(), after func(func())) {
 // appendEvents applies events to the state and queues them for the next commit, together with their effects.
 // An error indicates a bug, and ends the activation.
 func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Write, error) {
-	w, before := g.ensureWork(), g.kb.Filling()
+	w, before := g.ensureWork(), g.kb.InitialLoad()
 	w.captured = nil
 	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, events)
 	if err != nil {
 		return nil, err
 	}
 	wr.Effects, w.captured = w.captured, nil
-	addUsage(wr, before, g.kb.Filling())
+	addUsage(wr, before, g.kb.InitialLoad())
 	w.notifier.track(wr)
 	w.collector.expect(wr)
 	w.quota.holdFreed(wr)

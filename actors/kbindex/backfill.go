@@ -70,12 +70,12 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 		return
 	}
 	view := engine.View()
-	if view.Dated() {
+	if view.HasLegacyTerms() {
 		return // the renewal starts a new pass
 	}
 	for _, doc := range b.ix.Docs.Range {
 		d := doc.(*kb.Document)
-		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || !HasVectors(d, b.ix.Model) || d.Live.Language != embed.English || view.HasSecond(d.ID) {
+		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || !HasVectors(d, b.ix.Model) || d.Live.Language != embed.English || view.HasRescoringVectors(d.ID) {
 			continue
 		}
 		if err := b.embedDocument(ctx, d); err != nil {
@@ -108,7 +108,7 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 	}
 	vectors, embedded, lastAlive := make([][]float32, len(doc.Chunks)), false, time.Now()
 	for i, c := range doc.Chunks {
-		if !b.model.Rescorer.Reads(embed.Input{Text: c.Text, Language: c.Language}) {
+		if !b.model.Rescorer.SupportsPassage(embed.Input{Text: c.Text, Language: c.Language}) {
 			continue
 		}
 		if err := b.awaitIdleCPU(ctx); err != nil {
@@ -130,7 +130,7 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 		b.ix.backfill.skipped.Store(d.Live.Attempt, nil)
 		return nil
 	}
-	doc.Second = journal.Rounded(vectors)
+	doc.RescoringVectors = journal.Quantize(vectors)
 	s, err := search.BuildSegment([]search.SegmentDoc{doc})
 	if err != nil {
 		return err

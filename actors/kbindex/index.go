@@ -91,7 +91,7 @@ func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
 				continue
 			}
 			changed[id] = e.After
-			if !retrieval.Searchable(e.After) {
+			if !retrieval.IsSearchable(e.After) {
 				ix.Docs.Delete(id)
 			}
 			if e.Before != nil && (e.After == nil || e.After.Attempt != e.Before.Attempt) {
@@ -106,7 +106,7 @@ func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
 
 // addChange adds a document's new state to b. It reports whether the document's rows must be read.
 func (ix *index) addChange(b *search.Batch, id string, d *kb.Document) (missing bool) {
-	if !retrieval.Searchable(d) {
+	if !retrieval.IsSearchable(d) {
 		if _, ok := ix.loaded[id]; ok {
 			b.Remove = append(b.Remove, id)
 			delete(ix.loaded, id)

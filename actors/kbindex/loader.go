@@ -135,10 +135,10 @@ func (l *loader) addSegment(docs []search.SegmentDoc) error {
 		return err
 	}
 	view := l.engine.View()
-	if view.Dated() {
+	if view.HasLegacyTerms() {
 		l.batch.Add = append(l.batch.Add, s)
 	}
-	l.engine.Use()
+	l.engine.Touch()
 	return l.engine.Apply(search.Batch{Revision: view.Revision(), Add: []*search.Segment{s}})
 }
 
@@ -160,7 +160,7 @@ func (l *loader) readDocument(ctx context.Context, d *kb.Document) (search.Segme
 	}
 	doc := storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, storeio.PipelineChunks(rows), embeddings)
 	if l.rescored != nil {
-		doc.Second = l.rescored.SecondOf(d.ID, d.Live.Attempt)
+		doc.RescoringVectors = l.rescored.RescoringVectors(d.ID, d.Live.Attempt)
 	}
 	return doc, nil
 }
@@ -186,8 +186,8 @@ func (m *Manager) ReadEarly() {
 	go func() {
 		defer close(e.done)
 		defer cancel()
-		if l.cfg.Growing != nil {
-			l.cfg.Growing()
+		if l.cfg.OnLongLoad != nil {
+			l.cfg.OnLongLoad()
 		}
 		// On an error the regular load reads the snapshot again and reports it.
 		e.engine, e.header, _ = l.loadSnapshot(ctx, func(snapshotHeader) bool { return true })

@@ -25,7 +25,7 @@ type Config struct {
 	Memory *search.Memory // caps the memory of all indexes; nil: no cap
 
 	LargeIndex int         // chunks from which an index is checkpointed while in use; 0: 16,384
-	Growing    func()      // called before a large index is loaded; may be nil
+	OnLongLoad func()      // called before a large index is loaded; may be nil
 	Busy       func() bool // reports that searches or ingestion need the node's CPUs
 }
 
@@ -111,7 +111,7 @@ func (m *Manager) ReportHealth(h *granaryv1.IndexHealth) {
 }
 
 // Documents returns the committed documents that searches should see, in order of creation.
-func (m *Manager) Documents() []*kb.Document { return m.committedDocuments(retrieval.Searchable) }
+func (m *Manager) Documents() []*kb.Document { return m.committedDocuments(retrieval.IsSearchable) }
 
 // committedDocuments returns the matching documents as last committed. match receives nil for a document
 // whose creation is not committed yet.

@@ -73,7 +73,7 @@ func (m *Manager) Overlay(revision, generation int64) (*retrieval.Overlay, error
 
 // ensureOverlay finds or creates an overlay index. At the limit it evicts the oldest one with no running search.
 func (m *Manager) ensureOverlay(key overlayKey, gen kb.Generation) (*overlayIndex, error) {
-	m.dropOverlays(func(o *overlayIndex) bool { return o.ix.Dropped.Load() || o.last.Present != &m.serving.Index })
+	m.dropOverlays(func(o *overlayIndex) bool { return o.ix.Dropped.Load() || o.last.Serving != &m.serving.Index })
 	if i := slices.IndexFunc(m.overlays, func(o *overlayIndex) bool { return o.key == key }); i >= 0 {
 		return m.overlays[i], nil
 	}
@@ -97,7 +97,7 @@ func (m *Manager) ensureOverlay(key overlayKey, gen kb.Generation) (*overlayInde
 
 // loadOverlay starts loading the next view of an overlay index. It reads only what the last view lacks.
 func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
-	v := &overlayView{of: o, base: m.serving.engine.View(), Overlay: retrieval.Overlay{Index: &o.ix.Index, Present: &m.serving.Index,
+	v := &overlayView{of: o, base: m.serving.engine.View(), Overlay: retrieval.Overlay{Index: &o.ix.Index, Serving: &m.serving.Index,
 		Revision: o.key.revision, Searches: &o.searches, Docs: make(map[string]*kb.Document), Done: make(chan struct{})}}
 	l := m.newLoader(m.cfg.Models.Named(o.ix.Model), nil)
 	if o.key.generation != 0 {
@@ -106,7 +106,7 @@ func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
 		l.revision = uint64(o.key.revision)
 		for _, d := range m.committedDocuments(func(d *kb.Document) bool { return d != nil && d.Shown > o.key.revision }) {
 			v.Hidden = append(v.Hidden, d.ID)
-			if past := d.AsOf(o.key.revision); retrieval.Searchable(past) {
+			if past := d.AsOf(o.key.revision); retrieval.IsSearchable(past) {
 				l.wanted = append(l.wanted, past)
 			}
 		}

@@ -30,7 +30,7 @@ func (ix *index) cancelRenewal() {
 
 // startRenewal starts a renewal from the current documents if the index needs one.
 func (m *Manager) startRenewal(ix *index) {
-	if ix.renewal != nil || !ix.engine.View().Dated() {
+	if ix.renewal != nil || !ix.engine.View().HasLegacyTerms() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -66,7 +66,7 @@ func (m *Manager) finishRenewal(ix *index, l *loader, err error) {
 	}
 	if err == nil {
 		renewed.Describe(descriptionsOf(changedSince(m.Documents(), l.wanted)))
-		err = ix.engine.Renew(renewed)
+		err = ix.engine.ReplaceWith(renewed)
 	}
 	if err != nil {
 		m.core.Log().Warn(failed, "error", err)

@@ -75,7 +75,7 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 	m.snapshots.saving, m.snapshots.needsPurge = s, false
 	engine := ix.engine
 	// Compaction is skipped during ingestion and during a drain.
-	compact := !m.core.Draining() && !m.host.Ingesting() && engine.Untidy()
+	compact := !m.core.Draining() && !m.host.Ingesting() && engine.NeedsCompaction()
 	if !s.purge && !compact {
 		m.write(s)
 		return
@@ -83,7 +83,7 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 	go func() {
 		var err error
 		if compact {
-			err = engine.Tidy(s.ctx)
+			err = engine.CompactIdle(s.ctx)
 		}
 		if err == nil && s.purge {
 			err = engine.Purge(s.ctx)

@@ -23,7 +23,7 @@ func (m *Manager) Load() {
 		m.startLoad(true)
 	}
 	if m.serving.engine != nil {
-		m.serving.engine.Use()
+		m.serving.engine.Touch()
 	}
 }
 
@@ -110,7 +110,7 @@ func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, docs *sync
 	ix.engine, ix.loaded = l.engine, l.loaded
 	for id, key := range l.corrupt {
 		// Missing rows are expected for a document that has changed since the load began.
-		if d := m.host.State().Document(id); err == nil && retrieval.Searchable(d) && keyOf(d, ix.Model) == key {
+		if d := m.host.State().Document(id); err == nil && retrieval.IsSearchable(d) && keyOf(d, ix.Model) == key {
 			err = corruptError(id, key)
 		}
 	}
@@ -146,7 +146,7 @@ func (m *Manager) activate(ix *index, l *loader, docs *sync.Map) {
 		storeDocuments(ix.Docs, wanted)
 	}
 	ix.invalidateResults()
-	ix.engine.Use()
+	ix.engine.Touch()
 	ix.ready = true
 	notifyAll(&ix.waiting, nil)
 	m.startRenewal(ix)
@@ -182,7 +182,7 @@ func (m *Manager) updateServing(done []*grain.Write) {
 	m.applyBatch(ix, b)
 	var searchable []*kb.Document
 	for id, d := range changed {
-		if retrieval.Searchable(d) {
+		if retrieval.IsSearchable(d) {
 			ix.Docs.Store(id, d)
 			searchable = append(searchable, d)
 		}

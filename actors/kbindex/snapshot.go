@@ -59,7 +59,7 @@ func readSnapshotHeader(r io.Reader) (h snapshotHeader, err error) {
 
 // writeSnapshot streams a snapshot to the store, because it may be larger than the node's memory.
 func (c *Config) writeSnapshot(ctx context.Context, fence journal.Fence, h snapshotHeader, v *search.View) error {
-	if v.Dated() {
+	if v.HasLegacyTerms() {
 		h.Docs = maps.Collect(v.Attempts)
 	}
 	head, err := json.Marshal(h)
@@ -80,7 +80,7 @@ func (c *Config) writeSnapshot(ctx context.Context, fence journal.Fence, h snaps
 	err = c.Store.SaveIndexFrom(ctx, fence, r, int64(len(head))+snapshot.Size())
 	_ = r.Close() // never fails
 	<-written
-	c.Memory.Passed(snapshot.Size())
+	c.Memory.AddGarbage(snapshot.Size())
 	return err
 }
 
@@ -100,7 +100,7 @@ func (l *loader) restore(ctx context.Context) error {
 
 // options marks snapshots as authentic, because they are sealed (INV15).
 func (l *loader) options() search.Options {
-	return search.Options{Memory: l.cfg.Memory, Authentic: true, GiveWay: l.onEvict}
+	return search.Options{Memory: l.cfg.Memory, Authentic: true, Evict: l.onEvict}
 }
 
 // matches reports whether a snapshot belongs to this incarnation and this generation.

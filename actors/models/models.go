@@ -24,8 +24,8 @@ type Embedder interface {
 // Its vectors are stored only in the index and its snapshot, and are deleted with their documents.
 type Rescorer interface {
 	Model() string
-	Reads(in embed.Input) bool   // whether it supports a passage
-	Answers(in embed.Input) bool // whether it supports a query
+	SupportsPassage(in embed.Input) bool // whether it supports a passage
+	SupportsQuery(in embed.Input) bool   // whether it supports a query
 	Passage(ctx context.Context, text string) ([]float32, error)
 	Query(ctx context.Context, text string) ([]float32, error)
 }

@@ -40,7 +40,7 @@ func (t *cachedChunk) store(in *cache.Group, ref journal.ChunkRef) {
 	if t.passage != nil {
 		size += t.passage.Bytes()
 	}
-	in.Keep(t, size, ref.Attempt, strconv.Itoa(ref.Ordinal))
+	in.Put(t, size, ref.Attempt, strconv.Itoa(ref.Ordinal))
 }
 
 // findCachedChunk returns a chunk from the cache, or nil.

@@ -20,9 +20,9 @@ func (q *Query) recordStep(name string, took time.Duration, detail string) {
 
 // endSpan ends the trace span of the search.
 func (q *Query) endSpan(r *granaryv1.SearchResponse, err error) {
-	q.span.Text("kb.id", q.kbID)
-	q.span.Number("hits", len(r.GetHits()))
-	q.span.Text("fallback", r.GetFallbackUsed())
+	q.span.SetString("kb.id", q.kbID)
+	q.span.SetInt("hits", len(r.GetHits()))
+	q.span.SetString("fallback", r.GetFallbackUsed())
 	failure := ""
 	if err != nil {
 		failure = "NOT_ANSWERED"
@@ -50,7 +50,7 @@ func (q *Query) explain(res search.Result) *granaryv1.Explain {
 			{"filter", p.FilterTime, fmt.Sprintf("%d of %d chunks", p.Allowed, p.Chunks)},
 			{"keywords", p.KeywordTime, fmt.Sprintf("%d postings, %d candidates", p.Postings, p.KeywordCandidates)},
 			{"vectors", p.VectorTime, vectorsText(p)},
-			{"fuse", p.FuseTime, fmt.Sprintf("%d candidates, %d scored by two models", res.Candidates, p.Second)},
+			{"fuse", p.FuseTime, fmt.Sprintf("%d candidates, %d scored by two models", res.Candidates, p.RescoringModelChunks)},
 		} {
 			out.Steps = append(out.Steps, &granaryv1.ExplainStep{Name: part.name, Took: durationpb.New(part.took), Detail: part.detail})
 		}
@@ -75,7 +75,7 @@ func vectorMethod(p search.Plan) string {
 	switch {
 	case p.Mode == search.ModeKeyword:
 		return "words"
-	case p.Asked > 0:
+	case p.ExternalRequests > 0:
 		return "vector_store"
 	case !p.Exact:
 		return "approximate"
@@ -89,7 +89,7 @@ func vectorMethod(p search.Plan) string {
 func planText(e kb.Effective, p search.Plan) string {
 	scan := "exact int8 scan"
 	switch {
-	case p.Asked > 0:
+	case p.ExternalRequests > 0:
 		scan = "vector store"
 	case p.Codes > 0:
 		scan = "clustered 1-bit codes"

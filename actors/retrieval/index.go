@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// Searchable reports whether searches may return the document. d may be nil.
-func Searchable(d *kb.Document) bool {
+// IsSearchable reports whether searches may return the document. d may be nil.
+func IsSearchable(d *kb.Document) bool {
 	return d != nil && d.Live != nil && d.Live.Chunks > 0 && d.State != kb.StateDeleting
 }
 
@@ -42,7 +42,7 @@ func (ix *Index) Supersede(next *Index, engine *search.Index) {
 // Overlay is a past revision or another generation, laid over one view of the serving index.
 type Overlay struct {
 	Index       *Index                  // index of the documents that differ from the serving index
-	Present     *Index                  // the serving index
+	Serving     *Index                  // the serving index
 	Revision    int64                   // 0: a generation is searched
 	Searches    *atomic.Int32           // searches in progress on Index
 	Hidden      []string                // documents of the serving index that are masked

@@ -22,7 +22,7 @@ func (q *Query) useOverlay(v *Overlay) {
 			return was, true
 		}
 		// The overlay shares this document with the serving index, where it may have changed since.
-		now, ok := v.Present.Docs.Load(id)
+		now, ok := v.Serving.Docs.Load(id)
 		if !ok {
 			return nil, false
 		}
@@ -55,21 +55,21 @@ func (q *Query) awaitOverlay(ctx context.Context) error {
 
 // withPreviousVersions adds the overlay's previous versions to the results of an external vector store.
 // That store does not keep them, because they would crowd out current versions in every search.
-func (q *Query) withPreviousVersions(external search.Outside) search.Outside {
+func (q *Query) withPreviousVersions(external search.ExternalVectorSearch) search.ExternalVectorSearch {
 	v := q.overlay
 	if external == nil || v == nil || v.Revision == 0 || len(v.Docs) == 0 {
 		return external
 	}
-	return func(ctx context.Context, ask search.Ask) (search.Answer, error) {
+	return func(ctx context.Context, ask search.ExternalRequest) (search.ExternalResponse, error) {
 		out, err := external(ctx, ask)
 		if err != nil {
 			return out, err
 		}
 		// Request the maximum, so that keyword hits get a cosine too.
 		own, err := v.Own.Search(ctx, search.Query{Mode: search.ModeVector, Vectors: ask.Vectors, Filter: q.filter, TopN: search.MaxTopN})
-		out.Near = slices.DeleteFunc(out.Near, func(n search.Near) bool { return v.Docs[n.DocumentID] != nil })
+		out.Near = slices.DeleteFunc(out.Near, func(n search.ExternalMatch) bool { return v.Docs[n.DocumentID] != nil })
 		for _, h := range own.Hits {
-			out.Near = append(out.Near, search.Near{Place: search.Place{DocumentID: h.DocumentID, Attempt: h.Attempt, Ordinal: h.Ordinal},
+			out.Near = append(out.Near, search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: h.DocumentID, Attempt: h.Attempt, Ordinal: h.Ordinal},
 				Space: h.Parts.Space, Cosine: float32(h.Parts.Cosine)})
 		}
 		return out, err

@@ -133,10 +133,10 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 func (q *Query) retrieve(ctx context.Context, vectors []pipeline.QueryVector, rescoring []float32) (res search.Result, hits []*granaryv1.Hit, err error) {
 	sq := search.Query{
 		Text: q.request.GetQuery(), Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
-		Mode: q.mode(), Vectors: vectors, Second: rescoring, Scaled: q.model.Name() == embed.BuiltinModel,
+		Mode: q.mode(), Vectors: vectors, RescoringVector: rescoring, Calibrated: q.model.Name() == embed.BuiltinModel,
 		Fusion: fusionOf(q.config.Fusion), KeywordWeight: keywordWeight(q.config),
 		TopN: q.searchDepth(), Candidates: q.config.Candidates, MinScore: q.config.MinScore, Diversity: q.config.Diversity,
-		Texts: q.loadPassages, Outside: q.withPreviousVersions(q.externalVectorSearch()),
+		Texts: q.loadPassages, External: q.withPreviousVersions(q.externalVectorSearch()),
 	}
 	start := time.Now()
 	for attempt, replaced := 1, true; replaced && attempt <= maxAttempts; attempt++ {

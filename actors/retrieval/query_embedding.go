@@ -41,7 +41,7 @@ func (q *Query) embedQuery(ctx context.Context) ([]pipeline.QueryVector, error) 
 // models use it.
 func (q *Query) needsLanguage() bool {
 	model := q.model.Name()
-	builtIn := model == embed.BuiltinModel || model == embed.FormerModel || q.model.Rescorer != nil
+	builtIn := model == embed.BuiltinModel || model == embed.LegacyModel || q.model.Rescorer != nil
 	return q.request.GetExplain() || builtIn && q.config.Mode != kb.ModeKeyword
 }
 
@@ -49,7 +49,7 @@ func (q *Query) needsLanguage() bool {
 // of that model.
 func (q *Query) embedForRescoring(ctx context.Context) []float32 {
 	s, in := q.model.Rescorer, embed.Input{Text: q.request.GetQuery(), Language: q.language}
-	if s == nil || q.mode() == search.ModeKeyword || !q.view().Second() {
+	if s == nil || q.mode() == search.ModeKeyword || !q.view().UsesRescoringModel() {
 		return nil
 	}
 	start := time.Now()
@@ -79,16 +79,16 @@ func (s *Searcher) cachedEmbedding(ctx context.Context, m *models.Model, tenant 
 func (s *Searcher) cachedRescoringEmbedding(ctx context.Context, m *models.Model, tenant string, in embed.Input) ([]float32, error) {
 	key := cache.KeyOf(tenant, "question", m.Rescorer.Model(), in.Language, in.Text)
 	return cache.Get(ctx, s.Cache, cache.Questions, key, func(ctx context.Context) ([]float32, int, error) {
-		if !m.Rescorer.Answers(in) {
+		if !m.Rescorer.SupportsQuery(in) {
 			return nil, vectorOverhead, nil
 		}
-		entry := cache.Ask(s.Cache, cache.Questions, key, queryVectorCodec)
-		if v, bytes, ok := entry.Recall(ctx); ok && len(v) == 1 {
+		entry := cache.NewLookup(s.Cache, cache.Questions, key, queryVectorCodec)
+		if v, bytes, ok := entry.Get(ctx); ok && len(v) == 1 {
 			return v[0].Vector, bytes, nil
 		}
 		v, err := m.Rescorer.Query(ctx, in.Text)
 		if err == nil {
-			entry.Remember([]pipeline.QueryVector{{Space: pipeline.SpaceSecond, Vector: v}})
+			entry.Put([]pipeline.QueryVector{{Space: pipeline.SpaceRescoring, Vector: v}})
 		}
 		return v, 4*len(v) + vectorOverhead, err
 	})
@@ -106,7 +106,7 @@ func sizeOf(vectors []pipeline.QueryVector) (bytes int) {
 
 // queryVectorCodec encodes query vectors for the shared cache. Each vector is, in little endian, its space
 // (u8), its length (u32) and its components (f32).
-var queryVectorCodec = cache.Form[[]pipeline.QueryVector]{Write: writeVectors, Read: readVectors}
+var queryVectorCodec = cache.Codec[[]pipeline.QueryVector]{Encode: writeVectors, Decode: readVectors}
 
 const vectorHeaderBytes = 5
 

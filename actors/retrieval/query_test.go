@@ -118,7 +118,7 @@ func (f *fixture) expect(query string, mode granaryv1.SearchMode, want ...string
 
 func (f *fixture) enableResultCache() {
 	f.t.Helper()
-	c, err := cache.New(cache.Config{MaxBytes: 1 << 24, Keep: time.Hour})
+	c, err := cache.New(cache.Config{MaxBytes: 1 << 24, TTL: time.Hour})
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -34,9 +34,9 @@ type ranking struct {
 	NoPhrase bool               `json:"no_phrase"`
 }
 
-var rankingCodec = cache.Form[*ranking]{
-	Write: func(r *ranking) ([]byte, error) { return json.Marshal(r) },
-	Read: func(b []byte) (*ranking, int, error) {
+var rankingCodec = cache.Codec[*ranking]{
+	Encode: func(r *ranking) ([]byte, error) { return json.Marshal(r) },
+	Decode: func(b []byte) (*ranking, int, error) {
 		r := new(ranking)
 		return r, len(b), json.Unmarshal(b, r)
 	},
@@ -44,9 +44,9 @@ var rankingCodec = cache.Form[*ranking]{
 
 // sharedRankingEntry returns the shared cache's entry for this search, or nil if the ranking is not
 // shared. key is the key of the result cache.
-func (q *Query) sharedRankingEntry(key []string) *cache.Asked[*ranking] {
+func (q *Query) sharedRankingEntry(key []string) *cache.Lookup[*ranking] {
 	view := q.view()
-	if key == nil || q.stateHash == "" || !q.searcher.Cache.Shares() || view.Dated() || !q.usesReranker() && view.Chunks() < minSharedChunks {
+	if key == nil || q.stateHash == "" || !q.searcher.Cache.Shares() || view.HasLegacyTerms() || !q.usesReranker() && view.Chunks() < minSharedChunks {
 		return nil
 	}
 	applied, err := proto.MarshalOptions{Deterministic: true}.Marshal(wire.EffectiveProto(q.config, 0, 0))
@@ -55,15 +55,15 @@ func (q *Query) sharedRankingEntry(key []string) *cache.Asked[*ranking] {
 	}
 	parts := []string{"ranking", q.scope.UID, q.stateHash, key[0], string(applied), q.model.Name(), q.vectorStore}
 	if q.model.Rescorer != nil { // rescoring vectors are added without a commit
-		parts = append(parts, q.model.Rescorer.Model(), strconv.Itoa(view.Seconds()))
+		parts = append(parts, q.model.Rescorer.Model(), strconv.Itoa(view.RescoringVectorCount()))
 	}
-	return cache.Ask(q.searcher.Cache, cache.Answers, cache.KeyOf(q.scope.Tenant, parts...).In(q.kbID), rankingCodec)
+	return cache.NewLookup(q.searcher.Cache, cache.Answers, cache.KeyOf(q.scope.Tenant, parts...).In(q.kbID), rankingCodec)
 }
 
 // fromSharedRanking builds the response from a shared ranking. It returns nil on a cache miss, or if a hit
 // is no longer valid.
-func (q *Query) fromSharedRanking(ctx context.Context, key []string, entry *cache.Asked[*ranking]) *granaryv1.SearchResponse {
-	r, _, ok := entry.Recall(ctx)
+func (q *Query) fromSharedRanking(ctx context.Context, key []string, entry *cache.Lookup[*ranking]) *granaryv1.SearchResponse {
+	r, _, ok := entry.Get(ctx)
 	if !ok {
 		return nil
 	}
@@ -71,8 +71,8 @@ func (q *Query) fromSharedRanking(ctx context.Context, key []string, entry *cach
 }
 
 // shareRanking stores a ranking in the shared cache, unless the index changed during the search.
-func (q *Query) shareRanking(entry *cache.Asked[*ranking], found *ranking) {
+func (q *Query) shareRanking(entry *cache.Lookup[*ranking], found *ranking) {
 	if found != nil && int64(found.Revision) == q.revision {
-		entry.Remember(found)
+		entry.Put(found)
 	}
 }

@@ -65,6 +65,6 @@ func (q *Query) rerank(ctx context.Context, res search.Result) ([]search.Hit, er
 	slices.SortStableFunc(found, func(a, b search.Hit) int { return cmp.Compare(b.Score, a.Score) })
 	changed := found[0].DocumentID != first.DocumentID || found[0].Ordinal != first.Ordinal
 	q.searcher.rerankCounters.add(q.scope, q.kbID, changed, time.Since(start))
-	res.Spread(found, q.config.Diversity)
+	res.Diversify(found, q.config.Diversity)
 	return found[:best], nil
 }

@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Reranking counts the cost and the effect of reranking in one knowledge base.
-type Reranking struct {
+// RerankStats counts the cost and the effect of reranking in one knowledge base.
+type RerankStats struct {
 	Tenant, KnowledgeBase string
 	Searches              int64
 	Changed               int64 // searches whose top hit the reranker changed
@@ -23,7 +23,7 @@ const maxRerankCounters = 10_000
 // rerankCounters holds the counters of each knowledge base.
 type rerankCounters struct {
 	mu      sync.Mutex
-	byScope map[journal.Scope]*Reranking
+	byScope map[journal.Scope]*RerankStats
 }
 
 func (r *rerankCounters) add(scope journal.Scope, id string, changed bool, took time.Duration) {
@@ -35,9 +35,9 @@ func (r *rerankCounters) add(scope journal.Scope, id string, changed bool, took 
 			return
 		}
 		if r.byScope == nil {
-			r.byScope = make(map[journal.Scope]*Reranking)
+			r.byScope = make(map[journal.Scope]*RerankStats)
 		}
-		c = &Reranking{Tenant: scope.Tenant, KnowledgeBase: id}
+		c = &RerankStats{Tenant: scope.Tenant, KnowledgeBase: id}
 		r.byScope[scope] = c
 	}
 	c.Searches++
@@ -49,15 +49,15 @@ func (r *rerankCounters) add(scope journal.Scope, id string, changed bool, took 
 
 // Rerankings returns this node's counters for up to limit knowledge bases, those with the most searches
 // first.
-func (s *Searcher) Rerankings(limit int) []Reranking {
+func (s *Searcher) Rerankings(limit int) []RerankStats {
 	r := &s.rerankCounters
 	r.mu.Lock()
-	all := make([]Reranking, 0, len(r.byScope))
+	all := make([]RerankStats, 0, len(r.byScope))
 	for _, c := range r.byScope {
 		all = append(all, *c)
 	}
 	r.mu.Unlock()
-	slices.SortFunc(all, func(a, b Reranking) int {
+	slices.SortFunc(all, func(a, b RerankStats) int {
 		return cmp.Or(cmp.Compare(b.Searches, a.Searches), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.KnowledgeBase, b.KnowledgeBase))
 	})
 	return all[:min(limit, len(all))]

@@ -17,7 +17,7 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 	method, message := q.fallbackStatus()
 	return &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
 		Applied: q.appliedConfig(), OnTheWay: q.pending, CurrentRevision: q.currentRevision,
-		Doubtful: res.Doubtful && len(hits) > 0}
+		Doubtful: res.LowConfidence && len(hits) > 0}
 }
 
 // appliedConfig memoizes the EffectiveConfig message of a configuration. Responses share the message, so

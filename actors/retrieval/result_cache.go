@@ -71,7 +71,7 @@ func (q *Query) fromResultCache(ctx context.Context, key []string) *granaryv1.Se
 
 // respondFromRanking builds a response from a cached ranking. It returns nil if a hit is no longer valid.
 func (q *Query) respondFromRanking(ctx context.Context, key []string, r *ranking) *granaryv1.SearchResponse {
-	res := search.Result{Hits: r.Hits, Weights: r.Weights, Doubtful: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
+	res := search.Result{Hits: r.Hits, Weights: r.Weights, LowConfidence: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
 	hits, replacedAny, err := q.highlightHits(ctx, res)
 	if err != nil || replacedAny || q.partial || len(hits) != len(r.Hits) || q.isDropped() {
 		q.partial = false
@@ -100,11 +100,11 @@ func (q *Query) cacheResult(key []string, out *granaryv1.SearchResponse, res sea
 	if len(shown) != len(out.GetHits()) { // a document changed while the response was built
 		return nil
 	}
-	a := &cachedResult{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.Doubtful, NoPhrase: res.Plan.NoPhrase}}
+	a := &cachedResult{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.LowConfidence, NoPhrase: res.Plan.NoPhrase}}
 	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights)
 	if withResponse {
 		a.response, size = out, size+proto.Size(out)+hitBytes*(1+len(shown))
 	}
-	q.results.Keep(a, size, key...)
+	q.results.Put(a, size, key...)
 	return a.found
 }

@@ -23,8 +23,8 @@ type Config struct {
 	Meters   Meters       // nil: vector operations are not limited
 	Logger   *slog.Logger
 	Now      func() time.Time
-	// Searched observes each answered search. It must neither block nor keep its argument, and may be nil.
-	Searched func(*SearchStats)
+	// OnSearch observes each answered search. It must neither block nor keep its argument, and may be nil.
+	OnSearch func(*SearchStats)
 }
 
 // ChunkReader reads the texts of hits.

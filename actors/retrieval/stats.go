@@ -10,33 +10,33 @@ import (
 // SearchStats holds the timings and the outcome of a successful search, for metrics.
 type SearchStats struct {
 	Trace   string        // trace ID; empty if the search is not traced
-	All     time.Duration // total time on the node that owns the knowledge base
+	Total   time.Duration // total time on the node that owns the knowledge base
 	Wait    time.Duration // waiting for a search slot
 	Embed   time.Duration // embedding the query
-	Words   time.Duration // keyword search, including filters
+	Keyword time.Duration // keyword search, including filters
 	Vectors time.Duration // semantic search, in the index or in an external vector store
 	Rerank  time.Duration
 	Texts   time.Duration // loading the texts of the hits
-	Answer  string        // one of SearchAnswers
+	Outcome string        // one of Outcomes
 	// Relevance is the score of the top hit, from 0 to 1. It is 0 without hits.
 	Relevance float64
-	Weaker    bool // a dependency was unavailable or a limit was reached, so a fallback was used
+	Fallback  bool // a dependency was unavailable or a limit was reached, so a fallback was used
 }
 
-// Values of [SearchStats.Answer].
+// Values of [SearchStats.Outcome].
 const (
 	AnswerGood     = "good"
 	AnswerDoubtful = "doubtful" // low confidence: no hit seems to answer the query
 	AnswerNone     = "none"     // no hits
 )
 
-// SearchAnswers returns all values of [SearchStats.Answer].
-func SearchAnswers() []string { return []string{AnswerGood, AnswerDoubtful, AnswerNone} }
+// Outcomes returns all values of [SearchStats.Outcome].
+func Outcomes() []string { return []string{AnswerGood, AnswerDoubtful, AnswerNone} }
 
 // addScan adds the timings of one index search. A query may need several.
 func (t *SearchStats) addScan(p search.Plan) {
-	t.Words += p.AnalyzeTime + p.FilterTime + p.KeywordTime
-	if p.Vectors > 0 || p.Asked > 0 {
+	t.Keyword += p.AnalyzeTime + p.FilterTime + p.KeywordTime
+	if p.Vectors > 0 || p.ExternalRequests > 0 {
 		t.Vectors += p.VectorTime
 	}
 }
@@ -48,11 +48,11 @@ func (q *Query) observe(out *granaryv1.SearchResponse) {
 	}
 	took := time.Since(q.began)
 	q.log.Searched(q.request.GetQuery(), took, len(out.GetHits()) > 0 && !out.GetDoubtful())
-	if q.searcher.Searched == nil {
+	if q.searcher.OnSearch == nil {
 		return
 	}
 	t := &q.stats
-	t.All, t.Weaker = took, out.GetFallbackUsed() != ""
+	t.Total, t.Fallback = took, out.GetFallbackUsed() != ""
 	for _, s := range q.steps {
 		switch took := s.GetTook().AsDuration(); s.GetName() {
 		case "embed":
@@ -68,11 +68,11 @@ func (q *Query) observe(out *granaryv1.SearchResponse) {
 	}
 	switch {
 	case len(out.GetHits()) == 0:
-		t.Answer = AnswerNone
+		t.Outcome = AnswerNone
 	case out.GetDoubtful():
-		t.Answer = AnswerDoubtful
+		t.Outcome = AnswerDoubtful
 	default:
-		t.Answer = AnswerGood
+		t.Outcome = AnswerGood
 	}
-	q.searcher.Searched(t)
+	q.searcher.OnSearch(t)
 }

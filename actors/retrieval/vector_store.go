@@ -13,12 +13,12 @@ import (
 
 // externalVectorSearch returns the function that searches the external vector store, or nil if the vectors
 // are in the index.
-func (q *Query) externalVectorSearch() search.Outside {
+func (q *Query) externalVectorSearch() search.ExternalVectorSearch {
 	if q.vectorStore == "" {
 		return nil
 	}
 	model := q.model.Name()
-	return func(ctx context.Context, ask search.Ask) (out search.Answer, err error) {
+	return func(ctx context.Context, ask search.ExternalRequest) (out search.ExternalResponse, err error) {
 		store, err := storeio.RequireVectorStore(q.searcher.Vectors)
 		if err != nil {
 			return out, err
@@ -44,10 +44,10 @@ func (q *Query) externalVectorSearch() search.Outside {
 	}
 }
 
-func nearOf(points []journal.NearPoint) []search.Near {
-	out := make([]search.Near, len(points))
+func nearOf(points []journal.NearPoint) []search.ExternalMatch {
+	out := make([]search.ExternalMatch, len(points))
 	for i, p := range points {
-		out[i] = search.Near{Place: search.Place{DocumentID: p.Document, Attempt: p.Attempt, Ordinal: p.Ordinal},
+		out[i] = search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: p.Document, Attempt: p.Attempt, Ordinal: p.Ordinal},
 			Space: pipeline.Space(p.Space), Cosine: p.Cosine}
 	}
 	return out
@@ -57,7 +57,7 @@ func nearOf(points []journal.NearPoint) []search.Near {
 // search.
 func (q *Query) searchIndex(ctx context.Context, sq *search.Query) (search.Result, error) {
 	res, err := q.view().Search(ctx, *sq)
-	storeErr, ok := errors.AsType[*search.OutsideError](err)
+	storeErr, ok := errors.AsType[*search.ExternalSearchError](err)
 	if !ok {
 		return res, err
 	}
@@ -67,6 +67,6 @@ func (q *Query) searchIndex(ctx context.Context, sq *search.Query) (search.Resul
 	}
 	q.fallBackToKeywords(failed)
 	q.searcher.Logger.Debug("vector store search failed; falling back to keyword search", "error", storeErr.Err)
-	sq.Mode, sq.Vectors, sq.Second, sq.Outside = q.mode(), nil, nil, nil
+	sq.Mode, sq.Vectors, sq.RescoringVector, sq.External = q.mode(), nil, nil, nil
 	return q.view().Search(ctx, *sq)
 }

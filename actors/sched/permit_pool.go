@@ -48,9 +48,9 @@ type Permit struct {
 	pool    *PermitPool
 	key     PermitKey
 	kb      string
-	maxRuns int     // concurrency limit of the knowledge base
-	need    kb.Need // the stage that the document needs next
-	lost    func()  // called if the lease expires; it must stop the run
+	maxRuns int             // concurrency limit of the knowledge base
+	need    kb.PendingStage // the stage that the document needs next
+	lost    func()          // called if the lease expires; it must stop the run
 	held    bool
 }
 
@@ -80,7 +80,7 @@ func NewPermitPool(cfg PoolConfig) *PermitPool {
 }
 
 // NewPermit returns a permit that is not held yet; [Permit.Acquire] waits for it.
-func (p *PermitPool) NewPermit(key PermitKey, kbID string, n kb.Need, maxRuns int, lost func()) *Permit {
+func (p *PermitPool) NewPermit(key PermitKey, kbID string, n kb.PendingStage, maxRuns int, lost func()) *Permit {
 	return &Permit{pool: p, key: key, kb: kbID, maxRuns: maxRuns, need: n, lost: lost}
 }
 
@@ -117,7 +117,7 @@ func (p *PermitPool) tenant(key PermitKey) *tenantPermits {
 
 // TryAcquire returns a permit for a document without blocking. If it returns nil, the requester should
 // call [PermitPool.SetDemand].
-func (p *PermitPool) TryAcquire(key PermitKey, a Requester, n kb.Need, maxRuns int, lost func()) *Permit {
+func (p *PermitPool) TryAcquire(key PermitKey, a Requester, n kb.PendingStage, maxRuns int, lost func()) *Permit {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.tenant(key)
@@ -151,9 +151,9 @@ func (p *PermitPool) SetDemand(key PermitKey, a Requester, maxRuns int, w Demand
 	p.reconcile(key, t)
 }
 
-// Leased reports whether the node has a valid lease from the tenant. If so, waiters are waiting for other
+// HasLease reports whether the node has a valid lease from the tenant. If so, waiters are waiting for other
 // runs and not for the tenant.
-func (p *PermitPool) Leased(key PermitKey) bool {
+func (p *PermitPool) HasLease(key PermitKey) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.tenants[key]
@@ -182,7 +182,7 @@ func (t *tenantPermits) capacity(now time.Time) int64 {
 func (t *tenantPermits) unoffered(now time.Time) int64 {
 	// Drop waiters whose offer timed out. They were woken, and will ask again if they still exist.
 	t.waiting = slices.DeleteFunc(t.waiting, func(w *permitWaiter) bool {
-		return w.offered != kb.NeedNothing && !now.Before(w.until)
+		return w.offered != kb.PendingNone && !now.Before(w.until)
 	})
 	return t.capacity(now) - t.offeredCount()
 }
@@ -205,7 +205,7 @@ func (t *tenantPermits) demand() int64 {
 	n := l.all.sum()
 	for _, w := range t.waiting {
 		more := w.demand.Sum()
-		if w.offered != kb.NeedNothing {
+		if w.offered != kb.PendingNone {
 			more--
 		}
 		n += max(0, min(more, w.maxRuns-l.byKB[w.KB].sum()))

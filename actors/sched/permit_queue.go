@@ -21,12 +21,12 @@ type permitWaiter struct {
 	demand  Demand
 	wake    func()
 
-	offered kb.Need   // a permit is reserved for a document with this need,
-	until   time.Time // until this time
+	offered kb.PendingStage // a permit is reserved for a document with this need,
+	until   time.Time       // until this time
 }
 
 // Demand counts the documents that wait for a permit, by the stage that they need next.
-type Demand [kb.NeedOther + 1]int
+type Demand [kb.PendingReindex + 1]int
 
 // Sum returns the number of waiting documents.
 func (w Demand) Sum() (n int) {
@@ -42,8 +42,8 @@ type runCount struct{ keywords, vectors int }
 
 func (l runCount) sum() int { return l.keywords + l.vectors }
 
-func (l runCount) with(n kb.Need) runCount {
-	if n == kb.NeedWords {
+func (l runCount) with(n kb.PendingStage) runCount {
+	if n == kb.PendingKeywordIndex {
 		l.keywords++
 	} else {
 		l.vectors++
@@ -62,21 +62,21 @@ type runCounts struct {
 
 func (t *tenantPermits) runCounts() runCounts {
 	l := runCounts{maxRuns: t.maxRuns(), byKB: make(map[string]runCount)}
-	add := func(id string, n kb.Need) { l.byKB[id], l.all = l.byKB[id].with(n), l.all.with(n) }
+	add := func(id string, n kb.PendingStage) { l.byKB[id], l.all = l.byKB[id].with(n), l.all.with(n) }
 	for permit := range t.running {
 		add(permit.kb, permit.need)
 	}
 	for _, w := range t.waiting {
-		if w.offered != kb.NeedNothing {
+		if w.offered != kb.PendingNone {
 			add(w.KB, w.offered)
 		}
-		l.vectorsWaiting = l.vectorsWaiting || w.demand[kb.NeedWhole]+w.demand[kb.NeedVectors] > 0
+		l.vectorsWaiting = l.vectorsWaiting || w.demand[kb.PendingReplacement]+w.demand[kb.PendingVectors] > 0
 	}
 	return l
 }
 
 // canAdmit reports whether one more run may start in a knowledge base with the given limit.
-func (l runCounts) canAdmit(id string, maxRuns int, n kb.Need) bool {
+func (l runCounts) canAdmit(id string, maxRuns int, n kb.PendingStage) bool {
 	return l.hasRoom(l.all, l.maxRuns, n) && l.hasRoom(l.byKB[id], maxRuns, n)
 }
 
@@ -84,11 +84,11 @@ func (l runCounts) canAdmit(id string, maxRuns int, n kb.Need) bool {
 // several permits. Embedding leaves it to the next new document, so that keyword search finds that
 // immediately. Keyword indexing leaves it to waiting embeddings, which a stream of slow downloads would
 // otherwise starve.
-func (l runCounts) hasRoom(at runCount, maxRuns int, n kb.Need) bool {
+func (l runCounts) hasRoom(at runCount, maxRuns int, n kb.PendingStage) bool {
 	switch {
 	case at.sum() >= maxRuns:
 		return false
-	case n == kb.NeedWords:
+	case n == kb.PendingKeywordIndex:
 		return !l.vectorsWaiting || at.keywords < max(1, maxRuns-1)
 	}
 	return at.vectors < max(1, maxRuns-1)
@@ -105,13 +105,13 @@ func (t *tenantPermits) maxRuns() int {
 
 // next returns the waiter to serve next, and the need to serve. The most urgent need goes first, then the
 // knowledge base with the fewest runs, then the longest wait.
-func (t *tenantPermits) next() (first *permitWaiter, need kb.Need) {
+func (t *tenantPermits) next() (first *permitWaiter, need kb.PendingStage) {
 	l := t.runCounts()
 	for _, w := range t.waiting {
-		if w.offered != kb.NeedNothing {
+		if w.offered != kb.PendingNone {
 			continue
 		}
-		for n := kb.NeedWords; n <= kb.NeedOther && (first == nil || n <= need); n++ {
+		for n := kb.PendingKeywordIndex; n <= kb.PendingReindex && (first == nil || n <= need); n++ {
 			if w.demand[n] == 0 || !l.canAdmit(w.KB, w.maxRuns, n) {
 				continue
 			}
@@ -132,7 +132,7 @@ func (t *tenantPermits) find(a Requester) int {
 // offeredCount returns the number of permits that are reserved for waiters.
 func (t *tenantPermits) offeredCount() (n int64) {
 	for _, w := range t.waiting {
-		if w.offered != kb.NeedNothing {
+		if w.offered != kb.PendingNone {
 			n++
 		}
 	}
@@ -141,14 +141,14 @@ func (t *tenantPermits) offeredCount() (n int64) {
 
 // accept consumes a requester's offer for this need, and moves the requester to the end of the queue. It
 // returns false if there is no such offer.
-func (t *tenantPermits) accept(a Requester, n kb.Need) bool {
+func (t *tenantPermits) accept(a Requester, n kb.PendingStage) bool {
 	at := t.find(a)
 	if at < 0 || t.waiting[at].offered != n {
 		return false
 	}
 	w := t.waiting[at]
 	t.waiting = slices.Delete(t.waiting, at, at+1)
-	w.offered = kb.NeedNothing
+	w.offered = kb.PendingNone
 	if w.demand[n]--; w.demand.Sum() > 0 {
 		t.waiting = append(t.waiting, w)
 	}
@@ -156,14 +156,14 @@ func (t *tenantPermits) accept(a Requester, n kb.Need) bool {
 }
 
 // isNext reports whether a requester would be served before all current waiters.
-func (t *tenantPermits) isNext(a Requester, n kb.Need, maxRuns int) bool {
+func (t *tenantPermits) isNext(a Requester, n kb.PendingStage, maxRuns int) bool {
 	defer t.join(a, n, maxRuns)()
 	first, _ := t.next()
 	return first != nil && first.Requester == a
 }
 
 // join queues one document of a requester temporarily, until leave is called.
-func (t *tenantPermits) join(a Requester, n kb.Need, maxRuns int) (leave func()) {
+func (t *tenantPermits) join(a Requester, n kb.PendingStage, maxRuns int) (leave func()) {
 	w := &permitWaiter{Requester: a, maxRuns: maxRuns}
 	w.demand[n] = 1
 	t.waiting = append(t.waiting, w)
@@ -173,7 +173,7 @@ func (t *tenantPermits) join(a Requester, n kb.Need, maxRuns int) (leave func())
 // Retain records the document's current need, and reports whether the run may keep its permit. If not, the
 // run must yield to a more urgent document. Only one embedding run yields at a time, or all would yield to
 // the same document.
-func (permit *Permit) Retain(n kb.Need) bool {
+func (permit *Permit) Retain(n kb.PendingStage) bool {
 	p := permit.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -197,7 +197,7 @@ func (t *tenantPermits) wouldReadmit(permit *Permit, now time.Time) bool {
 	defer t.join(Requester{permit.kb, permit}, permit.need, permit.maxRuns)()
 	if w, need := t.next(); w != nil && need < permit.need {
 		w.offered, w.until = need, now.Add(offerTimeout)
-		defer func() { w.offered = kb.NeedNothing }()
+		defer func() { w.offered = kb.PendingNone }()
 		if t.unoffered(now) <= 0 {
 			return false
 		}

@@ -44,7 +44,7 @@ type Stage uint8
 // Stages of the pipeline that take slots.
 const (
 	StageParse Stage = iota
-	StageAnalyse
+	StageAnalyze
 	StageEmbed
 	stages
 )

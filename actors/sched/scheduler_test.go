@@ -425,7 +425,7 @@ func TestKeywordIndexingGoesBeforeEmbedding_K5(t *testing.T) {
 		for _, u := range []struct {
 			kb    string
 			stage sched.Stage
-		}{{"idle", sched.StageEmbed}, {"busy", sched.StageEmbed}, {"busy", sched.StageAnalyse}, {"busy", sched.StageParse}} {
+		}{{"idle", sched.StageEmbed}, {"busy", sched.StageEmbed}, {"busy", sched.StageAnalyze}, {"busy", sched.StageParse}} {
 			all.Go(func() {
 				release, err := s.Acquire(t.Context(), "t", u.kb, 9, sched.Work{Stage: u.stage})
 				if err != nil {

@@ -53,7 +53,7 @@ func (r *Run) updateWithRetry(list *site.Listing, p site.Page, d *kb.Document) (
 	}
 	for range pageAttempts {
 		err = r.update(list, p, d)
-		if s, isStatus := errors.AsType[*fetch.StatusError](err); !isStatus || !s.Later() {
+		if s, isStatus := errors.AsType[*fetch.StatusError](err); !isStatus || !s.IsThrottled() {
 			break
 		}
 	}
@@ -83,7 +83,7 @@ func (r *Run) recordFailure(address string, err error) {
 		}
 	}
 	if r.result.Failed++; len(r.result.Failures) < maxFailures {
-		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: wire.Clip(address, 2048), Reason: e.Reason, Message: wire.Clip(e.Message, 500)})
+		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: wire.Truncate(address, 2048), Reason: e.Reason, Message: wire.Truncate(e.Message, 500)})
 	}
 }
 
@@ -94,7 +94,7 @@ func (r *Run) isUnchanged(d *kb.Document, p site.Page) bool {
 	if r.Site.Checked.After(checked) {
 		checked = r.Site.Checked
 	}
-	return !r.all && !d.GivenUp() && !p.Changed.IsZero() && p.Changed.Add(margin).Before(checked)
+	return !r.all && !d.IsDeadLetter() && !p.Changed.IsZero() && p.Changed.Add(margin).Before(checked)
 }
 
 // errRedirected means that a page redirects to another listed page of the website.
@@ -107,9 +107,9 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document) error {
 		return err
 	}
 	defer w.Abort()
-	var known fetch.Known
-	if d != nil && d.Source.URL == p.URL && !d.GivenUp() { // a document that failed for good is retried even if unchanged
-		known = fetch.Known{ETag: d.Source.ETag, LastModified: d.Source.LastModified}
+	var known fetch.Validators
+	if d != nil && d.Source.URL == p.URL && !d.IsDeadLetter() { // a document that failed for good is retried even if unchanged
+		known = fetch.Validators{ETag: d.Source.ETag, LastModified: d.Source.LastModified}
 	}
 	got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, known, w)
 	switch {
@@ -117,7 +117,7 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document) error {
 		return err
 	case got.FinalURL != p.URL && list.Has(got.FinalURL):
 		return errRedirected
-	case got.Unchanged, d != nil && got.SHA256 == d.Source.SHA256 && !d.GivenUp():
+	case got.Unchanged, d != nil && got.SHA256 == d.Source.SHA256 && !d.IsDeadLetter():
 		return nil
 	}
 	blob, err := w.Commit(r.ctx)
@@ -133,7 +133,7 @@ func (r *Run) add(p site.Page, d *kb.Document, got fetch.Meta, blob journal.Blob
 	if d == nil {
 		spec.DisplayName = pageName(p.URL) // an existing document keeps its name
 	}
-	ctx, span := r.cfg.Tracer.Apart(r.ctx, "site_page")
+	ctx, span := r.cfg.Tracer.StartLinked(r.ctx, "site_page")
 	defer span.End("")
 	m, err := r.ask(ctx, &nodev1.KnowledgeBaseCall{
 		Header: r.header(blob.ID),
@@ -162,5 +162,5 @@ func pageName(address string) string {
 	if u.RawQuery != "" {
 		name += "?" + u.RawQuery
 	}
-	return wire.Clip(cmp.Or(name, u.Host), 1000)
+	return wire.Truncate(cmp.Or(name, u.Host), 1000)
 }

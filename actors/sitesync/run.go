@@ -202,7 +202,7 @@ func (r *Run) followRedirects(list *site.Listing) {
 	}
 	moved := make(map[string]string) // new URL → old URL
 	r.forEachPage(pages, func(p site.Page) {
-		got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, fetch.Known{}, io.Discard)
+		got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, fetch.Validators{}, io.Discard)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.recordResponse(err); err == nil && list.Has(got.FinalURL) && r.known[got.FinalURL] == nil {
@@ -237,7 +237,7 @@ const maxFailedInARow = 20
 // recordResponse counts consecutive pages without a response. The caller holds r.mu.
 func (r *Run) recordResponse(err error) {
 	e, failed := errors.AsType[*pipeline.Error](err)
-	if s, isStatus := errors.AsType[*fetch.StatusError](err); !failed || !e.Retryable || isStatus && !s.Later() {
+	if s, isStatus := errors.AsType[*fetch.StatusError](err); !failed || !e.Retryable || isStatus && !s.IsThrottled() {
 		r.failedInARow = 0
 		return
 	}

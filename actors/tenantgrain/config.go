@@ -17,7 +17,7 @@ type Config struct {
 	Blobs     journal.BlobStore
 	Vectors   journal.VectorStore // external vector store; nil: none
 	Directory journal.Directory
-	Shelf     journal.Shelf
+	TTLStore  journal.TTLStore
 	Files     journal.FileStore
 	Receipts  journal.ReceiptStore
 	Usage     journal.UsageStore // nil: usage is not recorded

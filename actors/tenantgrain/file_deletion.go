@@ -17,7 +17,7 @@ import (
 // deleteFile deletes a file. It replies once the file's documents are no longer searchable.
 func (g *tenantGrain) deleteFile(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteFile) {
 	id := wire.ResourceID(op.DeleteFile.GetName())
-	if g.tenant.Leaving(id) { // an earlier request started the deletion
+	if g.tenant.IsDeletingFile(id) { // an earlier request started the deletion
 		g.afterFileDeleted(c, id, func() { c.Reply(doneReply(), nil) })
 		return
 	}
@@ -29,9 +29,9 @@ func (g *tenantGrain) deleteFile(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 		return err
 	}, func() {
 		switch {
-		case g.tenant.Leaving(id):
+		case g.tenant.IsDeletingFile(id):
 			g.afterFileDeleted(c, id, func() { c.Reply(doneReply(), nil) })
-		case len(found) == 0 || !found[0].There(g.cfg.Now()) || !h.GetInternal() && !found[0].Allows(h.GetPrincipal(), wire.GrantsOf(h), kb.RoleEditor):
+		case len(found) == 0 || !found[0].Unexpired(g.cfg.Now()) || !h.GetInternal() && !found[0].Allows(h.GetPrincipal(), wire.GrantsOf(h), kb.RoleEditor):
 			g.answer(c, errorReply(kb.NoFile(id)))
 		default:
 			g.record(c, h, []kb.Event{g.tenant.DeleteFile(found[0], h.GetPrincipal(), g.cfg.Now())}, doneReply,
@@ -62,11 +62,11 @@ func (g *tenantGrain) canDeleteFiles() bool {
 
 // resumeFileDeletions starts the deletions that are committed and not yet running.
 func (g *tenantGrain) resumeFileDeletions() {
-	if !g.canDeleteFiles() || len(g.tenant.LeavingFiles()) == 0 {
+	if !g.canDeleteFiles() || len(g.tenant.DeletingFiles()) == 0 {
 		return
 	}
 	fs := g.ensureFileWork()
-	for _, f := range g.tenant.LeavingFiles() {
+	for _, f := range g.tenant.DeletingFiles() {
 		if f.Seq > g.Committed() || fs.deleting[f.ID] || len(fs.deleting) >= maxConcurrentDeletes {
 			continue
 		}
@@ -82,7 +82,7 @@ func (g *tenantGrain) resumeFileDeletions() {
 
 // eraseFile deletes a file's documents and its blob, in the background. The list of users is complete,
 // because the file's row is gone and no knowledge base can start to use it.
-func (g *tenantGrain) eraseFile(ctx context.Context, f kb.LeavingFile) error {
+func (g *tenantGrain) eraseFile(ctx context.Context, f kb.DeletingFile) error {
 	users, err := storeio.ListAll(func(after string) ([]string, error) {
 		return g.cfg.Files.FileUsers(ctx, g.ID().Tenant, f.ID, after, storeio.PageSize)
 	})
@@ -111,7 +111,7 @@ func (g *tenantGrain) eraseFile(ctx context.Context, f kb.LeavingFile) error {
 }
 
 // finishFileDeletion commits the end of a deletion, or schedules a retry.
-func (g *tenantGrain) finishFileDeletion(f kb.LeavingFile, err error) {
+func (g *tenantGrain) finishFileDeletion(f kb.DeletingFile, err error) {
 	fs := g.files
 	if !g.canDeleteFiles() {
 		delete(fs.deleting, f.ID)
@@ -159,7 +159,7 @@ func (g *tenantGrain) finishFileDeletion(f kb.LeavingFile, err error) {
 
 // fileReceipt returns the erasure receipt of a file. Each knowledge base issues the receipts for its own
 // documents.
-func (g *tenantGrain) fileReceipt(f kb.LeavingFile) (journal.Receipt, error) {
+func (g *tenantGrain) fileReceipt(f kb.DeletingFile) (journal.Receipt, error) {
 	r := kb.Receipt{Target: "files/" + f.ID, Tenant: g.ID().Tenant, RequestedBy: f.By, RequestTime: f.At.UTC(), CompleteTime: g.cfg.Now(),
 		Reason: kb.ErasedByRequest, Node: g.cfg.Node, Counts: kb.ErasureCounts{Blobs: 1}}
 	if f.Expired {
@@ -202,8 +202,8 @@ func (g *tenantGrain) deleteExpiredFiles(list []kb.File, err error) {
 	var events []kb.Event
 	for _, f := range list {
 		switch {
-		case !f.There(now):
-			if !g.tenant.Leaving(f.ID) {
+		case !f.Unexpired(now):
+			if !g.tenant.IsDeletingFile(f.ID) {
 				events = append(events, g.tenant.DeleteFile(f, "", now))
 			}
 		case next.IsZero() || f.ExpireAt.Before(next):

@@ -116,7 +116,7 @@ func (g *tenantGrain) addFileUsage(more int64) journal.Counter {
 	grants := g.ensureStorage().grants
 	had, _ := grants.Of(fileHolder)
 	used := max(0, had.Value+more)
-	grants.Take(kb.AllotmentRequest{Holder: fileHolder, Version: had.Version + 1, Held: 0, Used: used})
+	grants.ApplyReport(kb.AllotmentRequest{Holder: fileHolder, Version: had.Version + 1, Held: 0, Used: used})
 	return journal.Counter{Name: storagePrefix + fileHolder, Epoch: had.Version + 1, Value: used}
 }
 

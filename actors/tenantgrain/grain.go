@@ -173,7 +173,7 @@ func (g *tenantGrain) Refusal(err error) proto.Message { return errorReply(err) 
 // HasPendingWork implements [grain.Behavior].
 func (g *tenantGrain) HasPendingWork() bool {
 	delivery := g.deliveries.NextDue()
-	return g.tenant.State() == kb.TenantPurging || len(g.tenant.LeavingFiles()) > 0 || !delivery.IsZero() && !delivery.After(g.cfg.Now())
+	return g.tenant.State() == kb.TenantPurging || len(g.tenant.DeletingFiles()) > 0 || !delivery.IsZero() && !delivery.After(g.cfg.Now())
 }
 
 // NextDue implements [grain.Behavior].

@@ -61,7 +61,7 @@ func (l *permitLedger) fairShare(holder string, limit int64) int64 {
 			at = i
 		}
 	}
-	return kb.Shares(limit, demands)[at]
+	return kb.FairShares(limit, demands)[at]
 }
 
 // inUse returns the permits in use, as last reported by the nodes.
@@ -105,7 +105,7 @@ func (g *tenantGrain) leasePermits(c grain.Call, _ *nodev1.Header, op *nodev1.Te
 	if !exists {
 		used = 0 // the grant has ended, and other nodes may hold its permits
 	}
-	if !s.grants.Take(kb.AllotmentRequest{Holder: q.GetHolder(), Version: q.GetVersion(), Held: q.GetHeld(), Used: used, Wish: q.GetWant()}) {
+	if !s.grants.ApplyReport(kb.AllotmentRequest{Holder: q.GetHolder(), Version: q.GetVersion(), Held: q.GetHeld(), Used: used, Wish: q.GetWant()}) {
 		g.answer(c, permitReply(had, had.Value, limit))
 		return
 	}

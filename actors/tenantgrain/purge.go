@@ -132,7 +132,7 @@ func (g *tenantGrain) finishPurge() {
 		return
 	}
 	fence, last := g.Fence(), g.SnapshotPosition()
-	blank := g.tenant.Remains()
+	blank := g.tenant.PurgeTombstone()
 	purgingState := blank.Freeze()
 	g.purge.erasedAt = g.cfg.Now()
 	blank.ResetTo(last.Seq, g.purge.erasedAt)
@@ -168,7 +168,7 @@ func (g *tenantGrain) eraseSelf(ctx context.Context, fence journal.Fence, last j
 		}
 	}
 	// This follows the keys, so nothing that a new tenant of this name could read can be added afterwards.
-	if err := g.cfg.Shelf.ClearShelf(ctx, g.ID().Tenant); err != nil {
+	if err := g.cfg.TTLStore.ClearEntries(ctx, g.ID().Tenant); err != nil {
 		return err
 	}
 	receipt, err := g.purgeReceipt(ctx, request, last)

@@ -145,7 +145,7 @@ func (g *tenantGrain) releaseReservations() bool {
 	}
 	var counters []journal.Counter
 	for m, r := range g.rates.meters {
-		if rec := r.rate.Spare(g.cfg.Now()); rec != nil {
+		if rec := r.rate.ReleaseUnused(g.cfg.Now()); rec != nil {
 			counters = append(counters, rateCounters(m, *rec)...)
 		}
 	}

@@ -117,7 +117,7 @@ func (g *tenantGrain) tenantProto() *granaryv1.Tenant {
 func (g *tenantGrain) limits() kb.Limits {
 	l := g.tenant.Limits()
 	if !g.cfg.Upgraded() {
-		l.FileBytes = min(l.FileBytes, kb.UsualFileBytes)
+		l.FileBytes = min(l.FileBytes, kb.DefaultFileBytes)
 	}
 	return l
 }

@@ -47,7 +47,7 @@ func (g *tenantGrain) ensureStorage() *storageLedger {
 			if id, ok := strings.CutPrefix(c.Name, storagePrefix); ok {
 				g.storage.grants.Load(id, c.Epoch, c.Value)
 				if id == fileHolder { // files use all of their grant
-					g.storage.grants.Take(kb.AllotmentRequest{Holder: id, Version: c.Epoch, Held: -1, Used: c.Value})
+					g.storage.grants.ApplyReport(kb.AllotmentRequest{Holder: id, Version: c.Epoch, Held: -1, Used: c.Value})
 				}
 			}
 		}
@@ -65,7 +65,7 @@ func (g *tenantGrain) leaseStorage(c grain.Call, _ *nodev1.Header, op *nodev1.Te
 	}
 	_, holds := s.grants.Of(q.GetId())
 	stale := !holds && q.GetUsed() > 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) // delayed request of an erased knowledge base
-	if stale || !s.grants.Take(kb.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
+	if stale || !s.grants.ApplyReport(kb.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
 		had, _ := s.grants.Of(q.GetId())
 		g.answer(c, storageReply(had, nil))
 		return
@@ -214,7 +214,7 @@ func (g *tenantGrain) onRecalled(m *recalledMsg) {
 		if _, exists := s.grants.Of(id); !exists {
 			continue
 		}
-		if s.grants.Take(kb.AllotmentRequest{Holder: id, Version: h.GetVersion(), Held: h.GetHeld(), Used: h.GetUsed()}) {
+		if s.grants.ApplyReport(kb.AllotmentRequest{Holder: id, Version: h.GetVersion(), Held: h.GetHeld(), Used: h.GetUsed()}) {
 			now, _ := s.grants.Of(id)
 			returned = append(returned, journal.Counter{Name: storagePrefix + id, Epoch: now.Version, Value: now.Value})
 		}

@@ -109,7 +109,7 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 	s := g.ensureStorage()
 	granted, running := s.grants.Sum(), g.ensurePermits().inUse()
 	listed, _ := g.tenant.List("", 1<<20)
-	leaving := g.tenant.LeavingFiles()
+	leaving := g.tenant.DeletingFiles()
 	go func() {
 		uses := g.fetchUsage(listed, true, grain.RecountTimeout)
 		total := &granaryv1.Recount{Metric: metricStorage, Counter: granted}
@@ -145,7 +145,7 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 
 // recountFiles adds the stored bytes of files. A file that is being deleted counts until its deletion is
 // committed.
-func (g *tenantGrain) recountFiles(total *granaryv1.Recount, leaving []kb.LeavingFile) error {
+func (g *tenantGrain) recountFiles(total *granaryv1.Recount, leaving []kb.DeletingFile) error {
 	ctx, cancel := context.WithTimeout(context.Background(), grain.RecountTimeout)
 	defer cancel()
 	for _, f := range leaving {

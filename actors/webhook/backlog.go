@@ -62,7 +62,7 @@ func (d *Dispatcher) observeDeletion(w *grain.Write, id string, seq int64) {
 		o := d.ensureOutbox(hook.ID)
 		w.ClearCounters = append(w.ClearCounters, o.forget(hook.ID, id)...)
 		d.pruneLog(hook.ID, o, id)
-		if hook.Disabled == "" && hook.Wants(kb.EventKBDeleted, id) && o.notify(tenantFeed, seq, false) {
+		if hook.Disabled == "" && hook.Matches(kb.EventKBDeleted, id) && o.notify(tenantFeed, seq, false) {
 			w.SetCounters = append(w.SetCounters, feedCounter(hook.ID, tenantFeed, o.feeds[tenantFeed]))
 		}
 	}

@@ -132,7 +132,7 @@ func (b *batch) sendFeed(ctx context.Context, f *feedProgress) {
 			f.since, f.after = time.Time{}, page.from
 		}
 		for _, p := range page.payloads {
-			if b.hook.Wants(p.Type, wire.ResourceID(p.Data.KnowledgeBase)) {
+			if b.hook.Matches(p.Type, wire.ResourceID(p.Data.KnowledgeBase)) {
 				if b.shouldStop(ctx) || sent && b.cfg.Now().After(b.until) {
 					return
 				}

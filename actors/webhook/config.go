@@ -19,12 +19,12 @@ type Sender interface {
 
 // Config is shared by all dispatchers of a node.
 type Config struct {
-	Sender Sender        // nil: webhooks are unavailable
-	Store  journal.Store // reads the tenant's journal
-	Asker  grain.Asker   // reads the journals of knowledge bases
-	Shelf  journal.Shelf // holds the delivery logs
-	Now    func() time.Time
-	Jitter func() float64 // in [0, 1)
+	Sender   Sender           // nil: webhooks are unavailable
+	Store    journal.Store    // reads the tenant's journal
+	Asker    grain.Asker      // reads the journals of knowledge bases
+	TTLStore journal.TTLStore // holds the delivery logs
+	Now      func() time.Time
+	Jitter   func() float64 // in [0, 1)
 
 	delivered, undelivered, givenUp atomic.Int64
 }

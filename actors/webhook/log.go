@@ -92,7 +92,7 @@ func (d *Dispatcher) withLog(webhook string, o *outbox, f func(*deliveryLog)) {
 	}
 	read := &deliveryLog{}
 	d.background(func(ctx context.Context) {
-		data, err := d.cfg.Shelf.GetShelf(ctx, d.host.ID().Tenant, logKey(webhook))
+		data, err := d.cfg.TTLStore.GetEntry(ctx, d.host.ID().Tenant, logKey(webhook))
 		if err == nil {
 			err = json.Unmarshal(data, &read.list)
 		}
@@ -142,7 +142,7 @@ func (d *Dispatcher) saveLog(webhook string, l *deliveryLog) {
 	}
 	l.saving, l.dirty = true, false
 	d.background(func(ctx context.Context) {
-		if err := d.cfg.Shelf.PutShelf(ctx, d.host.ID().Tenant, logKey(webhook), data, logTTL); err != nil && ctx.Err() == nil {
+		if err := d.cfg.TTLStore.PutEntry(ctx, d.host.ID().Tenant, logKey(webhook), data, logTTL); err != nil && ctx.Err() == nil {
 			d.host.Log().Warn("saving the webhook delivery log failed", "webhook", webhook, "error", err)
 		}
 	}, func() {
@@ -164,7 +164,7 @@ func (d *Dispatcher) pruneLog(webhook string, o *outbox, id string) {
 }
 
 func (d *Dispatcher) dropLog(ctx context.Context, webhook string) {
-	if err := d.cfg.Shelf.DropShelf(ctx, d.host.ID().Tenant, logKey(webhook)); err != nil {
+	if err := d.cfg.TTLStore.DeleteEntry(ctx, d.host.ID().Tenant, logKey(webhook)); err != nil {
 		d.host.Log().Warn("deleting the webhook delivery log failed; it expires in 30 days", "webhook", webhook, "error", err)
 	}
 }

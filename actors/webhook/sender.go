@@ -46,7 +46,7 @@ type Message struct {
 }
 
 // A Response is the endpoint's answer to a message.
-type Response = fetch.Answer
+type Response = fetch.PostResponse
 
 // HTTPSender is the [Sender] that signs messages and posts them over HTTP.
 type HTTPSender struct {

@@ -44,7 +44,7 @@ type served struct {
 	searches, relevance int64
 }
 
-func newHistory(now time.Time, days []journal.DayUsage, lives []journal.LifeDay, first journal.Day) *history {
+func newHistory(now time.Time, days []journal.DayUsage, lives []journal.NodeDay, first journal.Day) *history {
 	h := &history{now: now, days: make(map[journal.Day]journal.Usage), lives: make(map[journal.Day]*served), first: first}
 	for _, d := range days {
 		h.days[d.Day] = d.Usage

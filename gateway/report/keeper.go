@@ -26,8 +26,8 @@ const (
 // Store is where the sums are.
 type Store interface {
 	Usage(ctx context.Context, tenant string, from, to journal.Day) ([]journal.DayUsage, error)
-	PutLife(ctx context.Context, l journal.LifeDay) error
-	Lives(ctx context.Context, from, to journal.Day) (list []journal.LifeDay, first journal.Day, err error)
+	PutLife(ctx context.Context, l journal.NodeDay) error
+	Lives(ctx context.Context, from, to journal.Day) (list []journal.NodeDay, first journal.Day, err error)
 }
 
 // Config says what a keeper looks at.
@@ -46,11 +46,11 @@ type Keeper struct {
 	searches, relevance atomic.Int64 // of the life so far, the latter in millionths
 
 	// Of Run.
-	day    journal.LifeDay // the one that goes on
+	day    journal.NodeDay // the one that goes on
 	before [2]int64        // searches and relevance when it began
 	served time.Time       // when the node was last seen to serve
 	told   time.Time
-	unsent []journal.LifeDay // days that are over
+	unsent []journal.NodeDay // days that are over
 
 	mu     sync.Mutex
 	recent Recent
@@ -109,7 +109,7 @@ func (k *Keeper) note() {
 			k.unsent = append(k.unsent, k.day)
 			k.before = [2]int64{k.searches.Load(), k.relevance.Load()}
 		}
-		k.day = journal.LifeDay{Life: k.cfg.Life, Day: day, Up: make([]byte, minutesADay/8)}
+		k.day = journal.NodeDay{Life: k.cfg.Life, Day: day, Up: make([]byte, minutesADay/8)}
 	}
 	k.day.Searches, k.day.Relevance = k.searches.Load()-k.before[0], k.relevance.Load()-k.before[1]
 	if k.cfg.Serves == nil || !k.cfg.Serves() {

@@ -29,7 +29,7 @@ func TestF2_FiguresAddUp(t *testing.T) {
 	h := newHistory(now, []journal.DayUsage{
 		{Day: today - 1, Usage: journal.Usage{Calls: 10, Failed: 1, Users: 4, MonthUsers: 5, Ratings: 1, RatingSum: 5, Begun: 2, Filled: 1, FillMillis: 120_000}},
 		{Day: today, Usage: journal.Usage{Calls: 10, Users: 3, MonthUsers: 6, Ratings: 3, RatingSum: 6, Documents: 4, DocumentMillis: 6000}},
-	}, []journal.LifeDay{
+	}, []journal.NodeDay{
 		{Life: "a", Day: today - 1, Up: up(1436, 1437), Searches: 1, Relevance: 500_000},
 		{Life: "b", Day: today - 1, Up: up(1437, 1439)},
 		{Life: "b", Day: today, Up: up(0, 1, 2, 9, 10), Searches: 3, Relevance: 900_000},

@@ -17,7 +17,7 @@ const (
 type Error struct {
 	Service, Operation string
 	Reason             string
-	Again              time.Time // when the next call is allowed; may be in the past
+	RetryAt            time.Time // when the next call is allowed; may be in the past
 }
 
 // Error implements error.
@@ -25,22 +25,22 @@ func (e *Error) Error() string {
 	if e.Reason == ReasonFull {
 		return fmt.Sprintf("%s: %s:%s has too many requests in flight", e.Reason, e.Service, e.Operation)
 	}
-	return fmt.Sprintf("%s: the circuit breaker for %s:%s is open until %s", e.Reason, e.Service, e.Operation, e.Again.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s: the circuit breaker for %s:%s is open until %s", e.Reason, e.Service, e.Operation, e.RetryAt.UTC().Format(time.RFC3339))
 }
 
-// Refused reports whether err is or wraps an [*Error].
-func Refused(err error) bool {
+// IsRejected reports whether err is or wraps an [*Error].
+func IsRejected(err error) bool {
 	_, result := errors.AsType[*Error](err)
 	return result
 }
 
 // Rules tell a breaker how to interpret the caller's errors. All fields are optional.
 type Rules struct {
-	// Fails reports whether an error is a failure of the service. Other errors, such as a rejected
+	// IsFailure reports whether an error is a failure of the service. Other errors, such as a rejected
 	// or oversized request, show that the service works. By default every error is a failure.
-	Fails func(error) bool
-	// Repeat reports whether [Breaker.Retry] retries a failure. By default it retries all.
-	Repeat func(error) bool
+	IsFailure func(error) bool
+	// IsRetryable reports whether [Breaker.Retry] retries a failure. By default it retries all.
+	IsRetryable func(error) bool
 	// Kind classifies an error without quoting the service's response. If it is nil or returns "",
 	// the kind is derived from the error's type.
 	Kind func(error) string
@@ -58,34 +58,34 @@ type Breaker struct {
 	rules   Rules
 }
 
-// By returns the same breaker with the caller's rules.
-func (b *Breaker) By(r Rules) *Breaker {
+// WithRules returns the same breaker with the caller's rules.
+func (b *Breaker) WithRules(r Rules) *Breaker {
 	if b == nil {
 		return nil
 	}
 	return &Breaker{circuit: b.circuit, rules: r}
 }
 
-// Probe sets the health check that runs while the breaker is open: soon after it opens, then about
+// SetProbe sets the health check that runs while the breaker is open: soon after it opens, then about
 // once a second. A successful probe counts as a successful call, so the breaker can close without
 // risking real calls. A later probe replaces an earlier one.
-func (b *Breaker) Probe(probe func(context.Context) error) {
+func (b *Breaker) SetProbe(probe func(context.Context) error) {
 	if b != nil {
 		b.circuit.setProbe(probe)
 	}
 }
 
-// Away forces the breaker open until [Breaker.Back], regardless of its thresholds. It is for
+// ForceOpen forces the breaker open until [Breaker.ForceClose], regardless of its thresholds. It is for
 // callers that track the service's availability themselves. kind is reported in [State]. retryAt
 // is when the service is tried next; a later call may update it.
-func (b *Breaker) Away(kind string, retryAt time.Time) {
+func (b *Breaker) ForceOpen(kind string, retryAt time.Time) {
 	if b != nil {
 		b.circuit.forceOpen(kind, retryAt)
 	}
 }
 
-// Back closes the breaker.
-func (b *Breaker) Back() {
+// ForceClose closes the breaker.
+func (b *Breaker) ForceClose() {
 	if b != nil {
 		b.circuit.forceClose()
 	}
@@ -139,7 +139,7 @@ func (b *Breaker) classify(ctx context.Context, err error, took time.Duration) o
 		return succeeded
 	case ctx.Err() != nil && (b.rules.Slow == 0 || took < b.rules.Slow):
 		return unknown
-	case ctx.Err() == nil && b.rules.Fails != nil && !b.rules.Fails(err):
+	case ctx.Err() == nil && b.rules.IsFailure != nil && !b.rules.IsFailure(err):
 		return succeeded
 	}
 	return failed

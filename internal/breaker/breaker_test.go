@@ -41,7 +41,7 @@ func open(t *testing.T, b *Breaker) {
 
 // E1: each service's breakers open, try again and close by its numbers.
 func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
-	for service, want := range map[string]Numbers{
+	for service, want := range map[string]Settings{
 		"cache":     {Failures: 5, Pause: 60 * time.Second, Successes: 3},
 		VectorStore: {Failures: 3, Pause: 30 * time.Second, Successes: 2},
 		ExternalAPI: {Failures: 5, Pause: 120 * time.Second, Successes: 3},
@@ -50,7 +50,7 @@ func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 	} {
 		t.Run(service, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := New(Config{Numbers: map[string]Numbers{"settable": {Failures: 7, Pause: time.Hour, Successes: 4}, "settable:get": {Pause: 10 * time.Second}}})
+				s := New(Config{Settings: map[string]Settings{"settable": {Failures: 7, Pause: time.Hour, Successes: 4}, "settable:get": {Pause: 10 * time.Second}}})
 				b := s.For(service, "get")
 				for range want.Failures - 1 {
 					_ = b.Run(t.Context(), fail)
@@ -64,14 +64,14 @@ func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 				}
 				opened := time.Now()
 				e, refused := errors.AsType[*Error](b.Run(t.Context(), work))
-				if !refused || e.Reason != ReasonOpen || !e.Again.Equal(opened.Add(want.Pause)) {
+				if !refused || e.Reason != ReasonOpen || !e.RetryAt.Equal(opened.Add(want.Pause)) {
 					t.Fatalf("while it is open: %v", e)
 				}
 				if err := s.For(service, "put").Run(t.Context(), work); err != nil {
 					t.Errorf("another operation: %v", err)
 				}
 				time.Sleep(want.Pause - time.Nanosecond)
-				if err := b.Run(t.Context(), work); !Refused(err) {
+				if err := b.Run(t.Context(), work); !IsRejected(err) {
 					t.Errorf("just before the pause is over: %v", err)
 				}
 				time.Sleep(time.Nanosecond)
@@ -83,7 +83,7 @@ func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 						t.Errorf("try %d: %v", i, err)
 					}
 				}
-				if s := b.State(); s.Phase != Closed || !s.Since.IsZero() || s.Opened != 1 || s.Refused != 2 {
+				if s := b.State(); s.Phase != Closed || !s.Since.IsZero() || s.Opened != 1 || s.RejectedOpen != 2 {
 					t.Errorf("in the end: %+v", s)
 				}
 			})
@@ -95,7 +95,7 @@ func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 func TestOnlyFailuresOfTheServiceCount_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tooLarge := errors.New("too large")
-		b := New(Config{}).For("mail", "send").By(Rules{Fails: func(err error) bool { return err != tooLarge }, Slow: 3 * time.Second})
+		b := New(Config{}).For("mail", "send").WithRules(Rules{IsFailure: func(err error) bool { return err != tooLarge }, Slow: 3 * time.Second})
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 20 {
@@ -144,20 +144,20 @@ func TestAHalfOpenBreakerLetsFewThrough_E1(t *testing.T) {
 			tries.Go(func() { _ = b.Run(ctx, hang) })
 		}
 		synctest.Wait()
-		if err := b.Run(t.Context(), work); !Refused(err) {
+		if err := b.Run(t.Context(), work); !IsRejected(err) {
 			t.Errorf("a third call while two are trying: %v", err)
 		}
 		late <- errDown
 		giveUp()
 		tries.Wait()
 		synctest.Wait()
-		if s := b.State(); s.Phase != HalfOpen || s.Underway != 0 {
+		if s := b.State(); s.Phase != HalfOpen || s.InFlight != 0 {
 			t.Fatalf("after two that gave up: %+v", s)
 		}
 		if err := b.Run(t.Context(), fail); !errors.Is(err, errDown) {
 			t.Errorf("next try: %v", err)
 		}
-		if s := b.State(); s.Phase != Open || s.Opened != 1 || time.Until(s.Again) != 30*time.Second {
+		if s := b.State(); s.Phase != Open || s.Opened != 1 || time.Until(s.RetryAt) != 30*time.Second {
 			t.Errorf("after a try that failed: %+v", s)
 		}
 	})
@@ -172,7 +172,7 @@ func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
 		b := s.For(VectorStore, "search")
 		start := time.Now()
 		back := start.Add(20 * time.Second)
-		b.Probe(func(context.Context) error {
+		b.SetProbe(func(context.Context) error {
 			if time.Now().Before(back) {
 				return errDown
 			}
@@ -180,16 +180,16 @@ func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
 		})
 		open(t, b)
 		e, _ := errors.AsType[*Error](b.Run(t.Context(), work))
-		if e == nil || e.Again.Sub(start) > 2*firstProbeDelay {
+		if e == nil || e.RetryAt.Sub(start) > 2*firstProbeDelay {
 			t.Errorf("is asked next: %v", e)
 		}
 		time.Sleep(5 * time.Second)
-		if n := b.State().Unseen; n <= 3 {
+		if n := b.State().FailedProbes; n <= 3 {
 			t.Errorf("after 5 seconds %d checks failed", n)
 		}
 		time.Sleep(time.Until(back) + 2*maxProbeDelay)
 		synctest.Wait()
-		if s := b.State(); s.Phase != Closed || s.Failures != 3 || s.Unseen != 0 {
+		if s := b.State(); s.Phase != Closed || s.Failures != 3 || s.FailedProbes != 0 {
 			t.Errorf("two seconds after it is back: %+v", s)
 		}
 		if text := log.String(); strings.Count(text, "\n") != 2 || strings.Contains(text, errDown.Error()) {
@@ -208,7 +208,7 @@ func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
 // E1: one operation cannot take all that a service can do at once.
 func TestOnlySoManyCallsAreUnderWay_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(Config{Numbers: map[string]Numbers{"mail": {AtOnce: 2, Wait: time.Second}}}).For("mail", "send")
+		b := New(Config{Settings: map[string]Settings{"mail": {AtOnce: 2, Wait: time.Second}}}).For("mail", "send")
 		ctx, end := context.WithCancel(t.Context())
 		for range 2 {
 			go func() { _ = b.Run(ctx, hang) }()
@@ -223,7 +223,7 @@ func TestOnlySoManyCallsAreUnderWay_E1(t *testing.T) {
 		if err := b.Run(t.Context(), work); err != nil {
 			t.Errorf("when there is room: %v", err)
 		}
-		if s := b.State(); s.Phase != Closed || s.Crowded != 1 {
+		if s := b.State(); s.Phase != Closed || s.RejectedFull != 1 {
 			t.Errorf("%+v", s)
 		}
 	})
@@ -233,12 +233,12 @@ func TestOnlySoManyCallsAreUnderWay_E1(t *testing.T) {
 func TestSomeCallsAreAlwaysMade_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{}).For(VectorStore, "search")
-		always := b.By(Rules{Always: true})
+		always := b.WithRules(Rules{Always: true})
 		open(t, always)
 		if err := always.Run(t.Context(), fail); err != errDown || b.State().Phase != Open || b.State().Failures != 4 {
 			t.Errorf("%v, %+v", err, b.State())
 		}
-		if err := b.Run(t.Context(), work); !Refused(err) {
+		if err := b.Run(t.Context(), work); !IsRejected(err) {
 			t.Errorf("another call: %v", err)
 		}
 		for range 2 {
@@ -256,19 +256,19 @@ func TestSomeCallsAreAlwaysMade_E1(t *testing.T) {
 func TestAServiceKnownToBeAwayIsNotAsked_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{}).For(ExternalAPI, "mail")
-		b.Probe(func(context.Context) error { t.Error("probed twice over"); return nil })
+		b.SetProbe(func(context.Context) error { t.Error("probed twice over"); return nil })
 		for i := range 3 {
-			b.Away("MAIL_LIMITED", time.Now().Add(time.Hour))
+			b.ForceOpen("MAIL_LIMITED", time.Now().Add(time.Hour))
 			time.Sleep(10 * time.Minute)
 			s := b.State()
-			if s.Phase != Open || s.Kind != "MAIL_LIMITED" || time.Until(s.Again) != 50*time.Minute || s.Opened != 1 || time.Since(s.Since) != time.Duration(i+1)*10*time.Minute {
+			if s.Phase != Open || s.Kind != "MAIL_LIMITED" || time.Until(s.RetryAt) != 50*time.Minute || s.Opened != 1 || time.Since(s.Since) != time.Duration(i+1)*10*time.Minute {
 				t.Errorf("%+v", s)
 			}
-			if err := b.Run(t.Context(), work); !Refused(err) {
+			if err := b.Run(t.Context(), work); !IsRejected(err) {
 				t.Errorf("asked although it is away: %v", err)
 			}
 		}
-		b.Back()
+		b.ForceClose()
 		if err := b.Run(t.Context(), work); err != nil || b.State().Phase != Closed {
 			t.Errorf("after it is back: %v, %+v", err, b.State())
 		}
@@ -276,22 +276,22 @@ func TestAServiceKnownToBeAwayIsNotAsked_E1(t *testing.T) {
 }
 
 func TestACallThatPanicsLeavesItsPlace(t *testing.T) {
-	b := New(Config{Numbers: map[string]Numbers{"mail": {AtOnce: 1}}}).For("mail", "send")
+	b := New(Config{Settings: map[string]Settings{"mail": {AtOnce: 1}}}).For("mail", "send")
 	func() {
 		defer func() { _ = recover() }()
 		_ = b.Run(t.Context(), func(context.Context) error { panic("oops") })
 	}()
-	if err := b.Run(t.Context(), work); err != nil || b.State().Underway != 0 {
+	if err := b.Run(t.Context(), work); err != nil || b.State().InFlight != 0 {
 		t.Errorf("%v, %+v", err, b.State())
 	}
 }
 
 func TestWithoutASetAllIsCalled(t *testing.T) {
 	var s *Set
-	b := s.For(Database, "read").By(Rules{})
-	b.Probe(work)
-	b.Away("GONE", time.Now())
-	b.Back()
+	b := s.For(Database, "read").WithRules(Rules{})
+	b.SetProbe(work)
+	b.ForceOpen("GONE", time.Now())
+	b.ForceClose()
 	for range 10 {
 		if err := b.Run(t.Context(), fail); err != errDown {
 			t.Fatal(err)
@@ -320,7 +320,7 @@ func TestOnlyTheKindOfAnErrorIsShown(t *testing.T) {
 			t.Errorf("%v: %q, want %q", err, got, want)
 		}
 	}
-	b := New(Config{}).For("mail", "send").By(Rules{Kind: func(error) string { return "MAIL_DOWN" }})
+	b := New(Config{}).For("mail", "send").WithRules(Rules{Kind: func(error) string { return "MAIL_DOWN" }})
 	if _ = b.Run(t.Context(), fail); b.State().Kind != "MAIL_DOWN" {
 		t.Errorf("%+v", b.State())
 	}

@@ -26,19 +26,19 @@ type State struct {
 	Service, Operation string
 	Phase              Phase
 	Since              time.Time // when the breaker opened; zero while it is closed
-	Again              time.Time // when the service is tried next, while the breaker is open
-	Failed             time.Time // time of the last failure; zero if there was none
+	RetryAt            time.Time // when the service is tried next, while the breaker is open
+	LastFailure        time.Time // time of the last failure; zero if there was none
 	Kind               string    // kind of the last failure; never the service's response
 
-	Underway int64 // calls in flight
-	Worked   int64 // calls that the service answered
-	Failures int64 // calls that failed
-	Refused  int64 // calls rejected because the breaker was open
-	Crowded  int64 // calls rejected by the concurrency limit
-	Opened   int64 // transitions from closed to open
-	Retries  int64 // calls that were retries
+	InFlight     int64 // calls in flight
+	Successes    int64 // calls that the service answered
+	Failures     int64 // calls that failed
+	RejectedOpen int64 // calls rejected because the breaker was open
+	RejectedFull int64 // calls rejected by the concurrency limit
+	Opened       int64 // transitions from closed to open
+	Retries      int64 // calls that were retries
 
-	Unseen int64 // consecutive failed probes; 0 while the breaker is closed
+	FailedProbes int64 // consecutive failed probes; 0 while the breaker is closed
 }
 
 // outcome is what a finished call shows about the service's health.
@@ -54,7 +54,7 @@ const (
 type circuit struct {
 	set                *Set
 	service, operation string
-	settings           Numbers
+	settings           Settings
 	permits            bulkhead.Bulkhead[any] // nil: no concurrency limit
 
 	mu      sync.Mutex
@@ -70,7 +70,7 @@ type circuit struct {
 	nextProbe  time.Time          // when the service is probed next
 }
 
-func newCircuit(s *Set, service, operation string, n Numbers) *circuit {
+func newCircuit(s *Set, service, operation string, n Settings) *circuit {
 	c := &circuit{set: s, service: service, operation: operation, settings: n, current: State{Service: service, Operation: operation, Phase: Closed}}
 	c.policy = circuitbreaker.NewBuilder[any]().WithFailureThreshold(uint(n.Failures)).WithDelay(n.Pause).WithSuccessThreshold(uint(n.Successes)).Build()
 	if n.AtOnce > 0 {
@@ -88,7 +88,7 @@ func (c *circuit) startSpan(ctx context.Context) (spanCtx context.Context, endSp
 }
 
 func (c *circuit) reject(reason string, retryAt time.Time) *Error {
-	return &Error{Service: c.current.Service, Operation: c.current.Operation, Reason: reason, Again: retryAt}
+	return &Error{Service: c.current.Service, Operation: c.current.Operation, Reason: reason, RetryAt: retryAt}
 }
 
 // acquirePermit acquires a concurrency permit.
@@ -103,7 +103,7 @@ func (c *circuit) acquirePermit(ctx context.Context) (release func(), err error)
 	if errors.Is(err, bulkhead.ErrFull) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.current.Crowded++
+		c.current.RejectedFull++
 		return nil, c.reject(ReasonFull, time.Now())
 	}
 	return c.permits.ReleasePermit, err
@@ -113,7 +113,7 @@ func (c *circuit) rejectIfOpen() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current.Phase == Open && !c.retryDue() {
-		c.current.Refused++
+		c.current.RejectedOpen++
 		return c.reject(ReasonOpen, c.nextAttempt())
 	}
 	return nil
@@ -131,11 +131,11 @@ func (c *circuit) admit(always bool) (epoch int, err error) {
 		c.syncPhase()
 	}
 	if !always && (c.current.Phase == Open || c.current.Phase == HalfOpen && c.trialCalls >= c.settings.Successes) {
-		c.current.Refused++
+		c.current.RejectedOpen++
 		return 0, c.reject(ReasonOpen, c.nextAttempt())
 	}
 	c.trialCalls++
-	c.current.Underway++
+	c.current.InFlight++
 	return c.epoch, nil
 }
 
@@ -155,9 +155,9 @@ func (c *circuit) nextAttempt() time.Time {
 func (c *circuit) report(epoch int, result outcome, kind string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.current.Underway--
+	c.current.InFlight--
 	if result == succeeded {
-		c.current.Worked++
+		c.current.Successes++
 	}
 	if result == failed {
 		c.current.Failures++
@@ -178,7 +178,7 @@ func (c *circuit) record(result outcome, kind string) {
 		}
 		c.policy.RecordSuccess()
 	case failed:
-		c.current.Failed, c.current.Kind = time.Now(), kind
+		c.current.LastFailure, c.current.Kind = time.Now(), kind
 		c.policy.RecordFailure()
 	default:
 		return
@@ -206,7 +206,7 @@ func (c *circuit) syncPhase() {
 	switch {
 	case c.current.Phase == Closed:
 		c.set.log.Info("circuit breaker closed: the service has recovered", "breaker", name, "open_for", time.Since(c.current.Since).Round(time.Millisecond))
-		c.current.Since, c.current.Unseen = time.Time{}, 0
+		c.current.Since, c.current.FailedProbes = time.Time{}, 0
 		c.stopProbeLocked()
 	case before == Closed:
 		c.current.Since = time.Now()
@@ -221,7 +221,7 @@ func (c *circuit) forceOpen(kind string, retryAt time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.current.Failures++
-	c.current.Failed, c.current.Kind = time.Now(), kind
+	c.current.LastFailure, c.current.Kind = time.Now(), kind
 	c.forcedOpen, c.nextProbe = true, retryAt
 	c.policy.Open()
 	c.syncPhase()
@@ -240,7 +240,7 @@ func (c *circuit) state() State {
 	defer c.mu.Unlock()
 	s := c.current
 	if s.Phase != Closed {
-		s.Again = c.nextAttempt()
+		s.RetryAt = c.nextAttempt()
 	}
 	return s
 }
@@ -299,11 +299,11 @@ func (c *circuit) probeLoop(ctx context.Context, probe func(context.Context) err
 			return
 		}
 		if err == nil {
-			c.current.Unseen = 0
+			c.current.FailedProbes = 0
 			c.record(succeeded, "")
 			pause = 0
 		} else {
-			c.current.Unseen++
+			c.current.FailedProbes++
 			if c.current.Phase == HalfOpen {
 				c.record(failed, kindOf(err))
 			}

@@ -26,7 +26,7 @@ func (b *Breaker) Retry(ctx context.Context, call func(context.Context) error) e
 	tries := 0
 	try := func() error {
 		err := b.Run(ctx, call)
-		if tries > 0 && Refused(err) {
+		if tries > 0 && IsRejected(err) {
 			return nil // stop retrying; the previous error is more informative
 		}
 		if tries > 0 {
@@ -49,7 +49,7 @@ func (b *Breaker) Retry(ctx context.Context, call func(context.Context) error) e
 
 // shouldRetry reports whether a call that returned err should be retried after pause.
 func (b *Breaker) shouldRetry(ctx context.Context, err error, pause time.Duration) bool {
-	if err == nil || ctx.Err() != nil || Refused(err) || b.rules.Fails != nil && !b.rules.Fails(err) || b.rules.Repeat != nil && !b.rules.Repeat(err) {
+	if err == nil || ctx.Err() != nil || IsRejected(err) || b.rules.IsFailure != nil && !b.rules.IsFailure(err) || b.rules.IsRetryable != nil && !b.rules.IsRetryable(err) {
 		return false
 	}
 	deadline, has := ctx.Deadline()

@@ -42,8 +42,8 @@ const (
 // Services returns the names of all services.
 func Services() []string { return []string{Cache, Database, ExternalAPI, VectorStore} }
 
-// Numbers are the thresholds and the concurrency limit of a service's breakers.
-type Numbers struct {
+// Settings are the thresholds and the concurrency limit of a service's breakers.
+type Settings struct {
 	Failures  int           // consecutive failures that open a breaker
 	Pause     time.Duration // how long an open breaker rejects all calls
 	Successes int           // consecutive successes that close it
@@ -52,8 +52,8 @@ type Numbers struct {
 }
 
 // Defaults returns the default settings by service. The key "" applies to all other services.
-func Defaults() map[string]Numbers {
-	return map[string]Numbers{
+func Defaults() map[string]Settings {
+	return map[string]Settings{
 		"":          {Failures: 5, Pause: time.Minute, Successes: 3},
 		VectorStore: {Failures: 3, Pause: 30 * time.Second, Successes: 2},
 		ExternalAPI: {Failures: 5, Pause: 2 * time.Minute, Successes: 3},
@@ -63,9 +63,9 @@ func Defaults() map[string]Numbers {
 
 // Config configures a [Set].
 type Config struct {
-	// Numbers holds settings by service, or by "service:operation" for one operation. Zero fields
+	// Settings holds settings by service, or by "service:operation" for one operation. Zero fields
 	// fall back to [Defaults].
-	Numbers map[string]Numbers
+	Settings map[string]Settings
 	// Logger logs when a breaker opens or closes; nil discards.
 	Logger *slog.Logger
 	// Trace, if not nil, is called at the start of each call. It returns the call's context and a
@@ -77,7 +77,7 @@ type Config struct {
 // breakers, which allow every call.
 type Set struct {
 	log      *slog.Logger
-	settings map[string]Numbers
+	settings map[string]Settings
 	retries  budget.Budget
 	trace    func(ctx context.Context, service, operation string) (context.Context, func(failure string))
 
@@ -96,7 +96,7 @@ const (
 // New returns an empty set.
 func New(c Config) *Set {
 	log := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	return &Set{log: log, settings: c.Numbers, trace: c.Trace, circuits: make(map[string]*circuit),
+	return &Set{log: log, settings: c.Settings, trace: c.Trace, circuits: make(map[string]*circuit),
 		retries: budget.NewBuilder().WithMaxRate(retryBudgetRatio).WithMinConcurrency(minRetryConcurrency).Build()}
 }
 
@@ -117,14 +117,14 @@ func (s *Set) For(service, operation string) *Breaker {
 	return &Breaker{circuit: c}
 }
 
-func (s *Set) settingsFor(service, name string) Numbers {
+func (s *Set) settingsFor(service, name string) Settings {
 	defaults := Defaults()
 	n, own := defaults[service]
 	if !own {
 		n = defaults[""]
 	}
-	for _, set := range []Numbers{s.settings[service], s.settings[name]} {
-		n = Numbers{Failures: cmp.Or(set.Failures, n.Failures), Pause: cmp.Or(set.Pause, n.Pause), Successes: cmp.Or(set.Successes, n.Successes),
+	for _, set := range []Settings{s.settings[service], s.settings[name]} {
+		n = Settings{Failures: cmp.Or(set.Failures, n.Failures), Pause: cmp.Or(set.Pause, n.Pause), Successes: cmp.Or(set.Successes, n.Successes),
 			AtOnce: cmp.Or(set.AtOnce, n.AtOnce), Wait: cmp.Or(set.Wait, n.Wait)}
 	}
 	return n

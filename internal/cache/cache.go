@@ -35,12 +35,12 @@ const (
 )
 
 // kindNames are the names of the kinds as operators see them.
-var kindNames = [numKinds]string{Questions: journal.CachedQuestions, Answers: journal.CachedAnswers}
+var kindNames = [numKinds]string{Questions: journal.CachedQueryVectors, Answers: journal.CachedSearchResults}
 
 // Config bounds a [Cache].
 type Config struct {
 	MaxBytes int64         // total size, including the overhead of each entry
-	Keep     time.Duration // time to live, from when the value was computed
+	TTL      time.Duration // time to live, from when the value was computed
 }
 
 // entryOverhead is the approximate bookkeeping size of an entry, in bytes.
@@ -64,8 +64,8 @@ type entry struct {
 	kb     string // "": no knowledge base
 }
 
-func (k entry) location() journal.CachePlace {
-	return journal.CachePlace{Kind: kindNames[k.kind], Tenant: k.tenant, KnowledgeBase: k.kb}
+func (k entry) location() journal.CacheKey {
+	return journal.CacheKey{Kind: kindNames[k.kind], Tenant: k.tenant, KnowledgeBase: k.kb}
 }
 
 // New returns a cache. An empty cache uses almost no memory.
@@ -73,7 +73,7 @@ func New(c Config) (*Cache, error) {
 	values, err := otter.New(&otter.Options[keyHash, entry]{
 		MaximumWeight:    uint64(c.MaxBytes),
 		Weigher:          func(_ keyHash, k entry) uint32 { return uint32(min(k.bytes+entryOverhead, 1<<31)) },
-		ExpiryCalculator: otter.ExpiryWriting[keyHash, entry](c.Keep),
+		ExpiryCalculator: otter.ExpiryWriting[keyHash, entry](c.TTL),
 		// Maintenance takes microseconds and runs on the caller, so no goroutine outlives Close.
 		Executor: func(f func()) { f() },
 		Logger:   &otter.NoopLogger{}, // otter logs failed refreshes, and we do not refresh
@@ -133,20 +133,20 @@ func Get[V any](ctx context.Context, c *Cache, kind Kind, key Key, compute func(
 
 // Stats are the counters of a cache.
 type Stats struct {
-	Questions, Answers Use
+	Questions, Answers Counts
 	Bytes, MaxBytes    int64
 	Shared             SharedStats
 }
 
-// Use counts hits and misses.
-type Use struct{ Hits, Misses int64 }
+// Counts counts hits and misses.
+type Counts struct{ Hits, Misses int64 }
 
 // Stats reads the counters.
 func (c *Cache) Stats() Stats {
 	if c == nil {
 		return Stats{}
 	}
-	use := func(k Kind) Use { return Use{c.hits[k].Load(), c.misses[k].Load()} }
+	use := func(k Kind) Counts { return Counts{c.hits[k].Load(), c.misses[k].Load()} }
 	return Stats{Questions: use(Questions), Answers: use(Answers), Bytes: int64(c.values.WeightedSize()), MaxBytes: c.maxBytes,
 		Shared: c.shared.Load().stats()}
 }

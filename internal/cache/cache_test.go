@@ -20,7 +20,7 @@ const keep = 5 * time.Minute
 
 func open(t *testing.T, maxBytes int64) *Cache {
 	t.Helper()
-	c, err := New(Config{MaxBytes: maxBytes, Keep: keep})
+	c, err := New(Config{MaxBytes: maxBytes, TTL: keep})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func TestWhatWasAskedAMomentAgoIsNotComputed_D1(t *testing.T) {
 		if !ask(t, c, "acme", "how") {
 			t.Error("kept for longer than set")
 		}
-		if s := c.Stats().Questions; s != (Use{Hits: 1, Misses: 5}) {
+		if s := c.Stats().Questions; s != (Counts{Hits: 1, Misses: 5}) {
 			t.Errorf("%+v", s)
 		}
 		c.Close()

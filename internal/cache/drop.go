@@ -36,7 +36,7 @@ func (c *Cache) droppedSince(seq int, k entry) bool {
 		return true
 	}
 	for _, p := range d.recent[seq-d.trimmed:] {
-		if p.Names(k.location()) {
+		if p.Matches(k.location()) {
 			return true
 		}
 	}
@@ -64,7 +64,7 @@ func (c *Cache) Drop(p journal.CachePattern) (values int) {
 	}
 	c.shared.Load().waitForPuts()
 	for key, k := range c.values.All() {
-		if p.Names(k.location()) {
+		if p.Matches(k.location()) {
 			c.values.Invalidate(key)
 			values++
 		}

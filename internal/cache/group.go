@@ -90,8 +90,8 @@ func Find[V any](g *Group, valid func(V) bool, parts ...string) (v V, ok bool) {
 	return v, ok
 }
 
-// Keep caches a value under parts, unless the group has ended.
-func (g *Group) Keep(value any, bytes int, parts ...string) {
+// Put caches a value under parts, unless the group has ended.
+func (g *Group) Put(value any, bytes int, parts ...string) {
 	if g == nil {
 		return
 	}

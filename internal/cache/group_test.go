@@ -11,8 +11,8 @@ func TestAGroupIsForgottenTogether_D1(t *testing.T) {
 	c := open(t, 1<<20)
 	first, second := c.Group(Answers, "acme", "notes"), c.Group(Answers, "acme", "notes")
 	for _, g := range []*Group{first, second} {
-		g.Keep("to how", 100, "how", "ever")
-		g.Keep("to why", 100, "why")
+		g.Put("to how", 100, "how", "ever")
+		g.Put("to why", 100, "why")
 	}
 	if v, ok := Find(first, always, "how", "ever"); !ok || v != "to how" {
 		t.Errorf("%q, %t", v, ok)
@@ -24,7 +24,7 @@ func TestAGroupIsForgottenTogether_D1(t *testing.T) {
 		t.Error("what does not hold any more is found")
 	}
 	first.End()
-	first.Keep("too late", 100, "when") // by a search that was under way
+	first.Put("too late", 100, "when") // by a search that was under way
 	for _, asked := range [][]string{{"how", "ever"}, {"why"}, {"when"}} {
 		if v, ok := Find(first, always, asked...); ok {
 			t.Errorf("%q is still there", v)
@@ -33,7 +33,7 @@ func TestAGroupIsForgottenTogether_D1(t *testing.T) {
 	if _, ok := Find(second, always, "why"); !ok {
 		t.Error("the other group is forgotten, too")
 	}
-	if s := c.Stats().Answers; s != (Use{Hits: 2, Misses: 5}) {
+	if s := c.Stats().Answers; s != (Counts{Hits: 2, Misses: 5}) {
 		t.Errorf("%+v", s)
 	}
 	second.End()
@@ -46,7 +46,7 @@ func TestAGroupRemembersItsKeysInBounds(t *testing.T) {
 	c := open(t, 1<<30)
 	g := c.Group(Answers, "acme", "notes")
 	for i := range 3*maxGroup + 1 {
-		g.Keep("", 0, fmt.Sprint(i))
+		g.Put("", 0, fmt.Sprint(i))
 	}
 	if b, most := c.Stats().Bytes, int64(maxGroup*entryOverhead); len(g.keys) > maxGroup || b > most {
 		t.Errorf("%d keys, %d bytes", len(g.keys), b)
@@ -60,7 +60,7 @@ func TestAGroupRemembersItsKeysInBounds(t *testing.T) {
 func TestNoCacheHasNoGroups(t *testing.T) {
 	var none *Cache
 	g := none.Group(Answers, "acme", "notes")
-	g.Keep("to how", 100, "how")
+	g.Put("to how", 100, "how")
 	if _, ok := Find(g, always, "how"); ok {
 		t.Error("something is kept")
 	}

@@ -13,7 +13,7 @@ import (
 // Shared configures the cache level that nodes share.
 type Shared struct {
 	Store journal.SharedCache // must answer or fail quickly
-	Keep  time.Duration       // time to live
+	TTL   time.Duration       // time to live
 	// Basis is what values depend on besides their keys: the node's settings and version. Nodes
 	// with different bases share no values.
 	Basis string
@@ -67,14 +67,14 @@ func (s *sharedLevel) waitForPuts() {
 	}
 }
 
-func (s *sharedLevel) location(kind Kind, key Key) journal.CachePlace {
-	return journal.CachePlace{Kind: kindNames[kind], Tenant: key.tenant, KnowledgeBase: key.kb,
+func (s *sharedLevel) location(kind Kind, key Key) journal.CacheKey {
+	return journal.CacheKey{Kind: kindNames[kind], Tenant: key.tenant, KnowledgeBase: key.kb,
 		Key: sha256.Sum256(append([]byte(s.Basis), key.hash[:]...))}
 }
 
 // SharedStats are the counters of the shared level.
 type SharedStats struct {
-	Questions, Answers Use
+	Questions, Answers Counts
 	Failures           int64 // failed requests and unusable values
 }
 
@@ -82,28 +82,28 @@ func (s *sharedLevel) stats() SharedStats {
 	if s == nil {
 		return SharedStats{}
 	}
-	use := func(k Kind) Use { return Use{s.hits[k].Load(), s.misses[k].Load()} }
+	use := func(k Kind) Counts { return Counts{s.hits[k].Load(), s.misses[k].Load()} }
 	return SharedStats{Questions: use(Questions), Answers: use(Answers), Failures: s.failures.Load()}
 }
 
-// Form encodes and decodes values for the shared level.
-type Form[V any] struct {
-	Write func(V) ([]byte, error)
-	Read  func([]byte) (v V, bytes int, err error) // bytes is the size in memory
+// Codec encodes and decodes values for the shared level.
+type Codec[V any] struct {
+	Encode func(V) ([]byte, error)
+	Decode func([]byte) (v V, bytes int, err error) // bytes is the size in memory
 }
 
-// Asked is one lookup in the shared level, and the write that follows a miss. A nil one always misses.
-type Asked[V any] struct {
+// Lookup is one lookup in the shared level, and the write that follows a miss. A nil one always misses.
+type Lookup[V any] struct {
 	level *sharedLevel
 	cache *Cache
 	kind  Kind
 	key   Key
-	form  Form[V]
+	form  Codec[V]
 	since int // dropSeq when the lookup began
 }
 
-// Ask starts a lookup in the shared level. It returns nil if that level is disabled.
-func Ask[V any](c *Cache, kind Kind, key Key, form Form[V]) *Asked[V] {
+// NewLookup starts a lookup in the shared level. It returns nil if that level is disabled.
+func NewLookup[V any](c *Cache, kind Kind, key Key, form Codec[V]) *Lookup[V] {
 	if c == nil {
 		return nil
 	}
@@ -111,17 +111,17 @@ func Ask[V any](c *Cache, kind Kind, key Key, form Form[V]) *Asked[V] {
 	if s == nil {
 		return nil
 	}
-	return &Asked[V]{s, c, kind, key, form, c.dropSeq()}
+	return &Lookup[V]{s, c, kind, key, form, c.dropSeq()}
 }
 
-// Recall returns the shared value, if there is one.
-func (a *Asked[V]) Recall(ctx context.Context) (v V, bytes int, ok bool) {
+// Get returns the shared value, if there is one.
+func (a *Lookup[V]) Get(ctx context.Context) (v V, bytes int, ok bool) {
 	if a == nil {
 		return v, 0, false
 	}
 	b, err := a.level.Store.Recall(ctx, a.level.location(a.kind, a.key))
 	if err == nil && b != nil {
-		if v, bytes, err = a.form.Read(b); err == nil {
+		if v, bytes, err = a.form.Decode(b); err == nil {
 			a.level.hits[a.kind].Add(1)
 			return v, bytes, true
 		}
@@ -134,13 +134,13 @@ func (a *Asked[V]) Recall(ctx context.Context) (v V, bytes int, ok bool) {
 	return none, 0, false
 }
 
-// Remember writes the value to the shared level asynchronously, unless it was dropped since the
+// Put writes the value to the shared level asynchronously, unless it was dropped since the
 // lookup began.
-func (a *Asked[V]) Remember(v V) {
+func (a *Lookup[V]) Put(v V) {
 	if a == nil {
 		return
 	}
-	b, err := a.form.Write(v)
+	b, err := a.form.Encode(v)
 	if err != nil {
 		a.level.failures.Add(1)
 		return
@@ -163,22 +163,22 @@ func (a *Asked[V]) Remember(v V) {
 		if a.cache.droppedSince(a.since, entry{kind: a.kind, tenant: a.key.tenant, kb: a.key.kb}) {
 			return
 		}
-		if err := s.Store.Remember(s.ctx, s.location(a.kind, a.key), b, s.Keep); err != nil && s.ctx.Err() == nil {
+		if err := s.Store.Remember(s.ctx, s.location(a.kind, a.key), b, s.TTL); err != nil && s.ctx.Err() == nil {
 			s.failures.Add(1)
 		}
 	})
 }
 
 // GetShared is like [Get], but also reads and writes the shared level.
-func GetShared[V any](ctx context.Context, c *Cache, kind Kind, key Key, form Form[V], compute func(context.Context) (v V, bytes int, err error)) (V, error) {
+func GetShared[V any](ctx context.Context, c *Cache, kind Kind, key Key, form Codec[V], compute func(context.Context) (v V, bytes int, err error)) (V, error) {
 	return Get(ctx, c, kind, key, func(ctx context.Context) (V, int, error) {
-		asked := Ask(c, kind, key, form)
-		if v, bytes, ok := asked.Recall(ctx); ok {
+		asked := NewLookup(c, kind, key, form)
+		if v, bytes, ok := asked.Get(ctx); ok {
 			return v, bytes, nil
 		}
 		v, bytes, err := compute(ctx)
 		if err == nil {
-			asked.Remember(v)
+			asked.Put(v)
 		}
 		return v, bytes, err
 	})

@@ -13,9 +13,9 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-var texts = Form[string]{
-	Write: func(s string) ([]byte, error) { return []byte(s), nil },
-	Read: func(b []byte) (string, int, error) {
+var texts = Codec[string]{
+	Encode: func(s string) ([]byte, error) { return []byte(s), nil },
+	Decode: func(b []byte) (string, int, error) {
 		if strings.Contains(string(b), "garbage") {
 			return "", 0, errors.New("unreadable")
 		}
@@ -27,7 +27,7 @@ var texts = Form[string]{
 func node(t *testing.T, with journal.SharedCache, basis string) *Cache {
 	t.Helper()
 	c := open(t, 1<<20)
-	t.Cleanup(c.Share(Shared{Store: with, Keep: 30 * time.Minute, Basis: basis}))
+	t.Cleanup(c.Share(Shared{Store: with, TTL: 30 * time.Minute, Basis: basis}))
 	return c
 }
 
@@ -54,7 +54,7 @@ func TestNodesShareValues_D1(t *testing.T) {
 		if !get(t, a, "acme", "how") || get(t, b, "acme", "how") || get(t, b, "acme", "how") {
 			t.Error("not computed once")
 		}
-		if s := b.Stats(); s.Questions != (Use{1, 1}) || s.Shared.Questions != (Use{1, 0}) || a.Stats().Shared.Questions != (Use{0, 1}) {
+		if s := b.Stats(); s.Questions != (Counts{1, 1}) || s.Shared.Questions != (Counts{1, 0}) || a.Stats().Shared.Questions != (Counts{0, 1}) {
 			t.Errorf("%+v", s)
 		}
 		if !get(t, other, "acme", "how") || !get(t, b, "globex", "how") {
@@ -83,7 +83,7 @@ func TestASecondLevelThatFailsCostsNothingButItself_D1(t *testing.T) {
 		if !get(t, c, "acme", "how") || get(t, c, "acme", "how") || asked.Load() != 2 {
 			t.Errorf("asked %d times", asked.Load())
 		}
-		if s := c.Stats().Shared; s.Failures != 2 || s.Questions != (Use{0, 1}) {
+		if s := c.Stats().Shared; s.Failures != 2 || s.Questions != (Counts{0, 1}) {
 			t.Errorf("%+v", s)
 		}
 		between.Fail = nil
@@ -91,7 +91,7 @@ func TestASecondLevelThatFailsCostsNothingButItself_D1(t *testing.T) {
 		if !get(t, c, "acme", "garbage") || !get(t, node(t, &between, ""), "acme", "garbage") {
 			t.Error("something unreadable was taken")
 		}
-		end := c.Share(Shared{Store: &between, Keep: time.Hour})
+		end := c.Share(Shared{Store: &between, TTL: time.Hour})
 		end()
 		end()
 		if !get(t, c, "acme", "why") || c.Stats().Shared != (SharedStats{}) {
@@ -117,7 +117,7 @@ func TestWhatIsDroppedDoesNotComeBack_D2(t *testing.T) {
 		}()
 		<-begun
 		g := c.Group(Answers, "acme", "notes")
-		g.Keep("", 100, "x")
+		g.Put("", 100, "x")
 		p := journal.CachePattern{Tenant: "acme"}
 		if n := c.Drop(p); n != 2 {
 			t.Errorf("%d values dropped", n)
@@ -130,7 +130,7 @@ func TestWhatIsDroppedDoesNotComeBack_D2(t *testing.T) {
 		if !get(t, c, "acme", "slow") || !get(t, c, "acme", "how") || get(t, c, "globex", "how") {
 			t.Error("the wrong ones are dropped")
 		}
-		if g.Keep("", 100, "x"); !g.Dropped() || c.Group(Answers, "acme", "notes").Dropped() {
+		if g.Put("", 100, "x"); !g.Dropped() || c.Group(Answers, "acme", "notes").Dropped() {
 			t.Error("a group from before a drop goes on")
 		}
 		if _, ok := Find(g, always, "x"); ok {

@@ -69,9 +69,9 @@ type Space uint8
 
 // The built-in spaces. Remote models use SpaceModel.
 const (
-	SpaceModel  Space = 0 // the configured model (built-in: Universal Sentence Encoder Multilingual)
-	SpaceNGrams Space = 1 // hashed character n-grams, for languages that the model does not support
-	SpaceSecond Space = 2 // the rescoring model, applied to the top candidates
+	SpaceModel     Space = 0 // the configured model (built-in: Universal Sentence Encoder Multilingual)
+	SpaceNGrams    Space = 1 // hashed character n-grams, for languages that the model does not support
+	SpaceRescoring Space = 2 // the rescoring model, applied to the top candidates
 )
 
 // Embedding is what an embedder makes of one chunk: one unit-length vector per

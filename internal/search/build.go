@@ -94,8 +94,8 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 		return fmt.Errorf("%w: more than %d chunks", ErrInvalidDocument, MaxSegmentChunks)
 	case d.Embeddings != nil && len(d.Embeddings) != len(d.Chunks):
 		return fmt.Errorf("%w: %d embeddings for %d chunks", ErrInvalidVectors, len(d.Embeddings), len(d.Chunks))
-	case d.Second != nil && len(d.Second) != len(d.Chunks):
-		return fmt.Errorf("%w: %d second vectors for %d chunks", ErrInvalidVectors, len(d.Second), len(d.Chunks))
+	case d.RescoringVectors != nil && len(d.RescoringVectors) != len(d.Chunks):
+		return fmt.Errorf("%w: %d second vectors for %d chunks", ErrInvalidVectors, len(d.RescoringVectors), len(d.Chunks))
 	}
 	b.seg.docs = append(b.seg.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, mediaType: d.MediaType,
 		language: d.Language, created: nanos(d.Created)})
@@ -108,8 +108,8 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 				return err
 			}
 		}
-		if d.Second != nil && d.Second[i] != nil {
-			if err := b.vectors.add(b.chunk, &pipeline.Embedding{Space: pipeline.SpaceSecond, Vectors: d.Second[i : i+1]}); err != nil {
+		if d.RescoringVectors != nil && d.RescoringVectors[i] != nil {
+			if err := b.vectors.add(b.chunk, &pipeline.Embedding{Space: pipeline.SpaceRescoring, Vectors: d.RescoringVectors[i : i+1]}); err != nil {
 				return err
 			}
 		}

@@ -15,7 +15,7 @@ const (
 // would retain a trace of erased documents.
 func (v *vectorSet) buildCodes(stop func() bool) {
 	// Vectors of the rescoring model are never searched, only looked up for candidates.
-	if len(v.chunks) < minCodedVectors || v.dims < minCodedDims || v.space == pipeline.SpaceSecond {
+	if len(v.chunks) < minCodedVectors || v.dims < minCodedDims || v.space == pipeline.SpaceRescoring {
 		return
 	}
 	var buf []int8

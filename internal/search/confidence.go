@@ -19,7 +19,7 @@ const (
 // isLowConfidence reports whether no candidate seems to answer the query. It returns false for
 // models other than the built-in one, whose cosines have an unknown scale.
 func (r *searchRun) isLowConfidence() bool {
-	if r.result.Plan.Mode != ModeKeyword && !r.query.Scaled {
+	if r.result.Plan.Mode != ModeKeyword && !r.query.Calibrated {
 		return false
 	}
 	// A query in another language matches no keywords, even in a chunk that answers it.

@@ -27,11 +27,11 @@ func TestAnAnswerSaysWhenNothingSeemsToAnswer_C5(t *testing.T) {
 		{"by meaning alone", search.Query{Text: "parental leave", Mode: search.ModeVector, Vectors: meaning}, false},
 		{"far, by meaning alone", search.Query{Text: "parental leave", Mode: search.ModeVector, Vectors: far}, true},
 	} {
-		c.q.Scaled = true
-		if got := find(t, v, c.q).Doubtful; got != c.want {
+		c.q.Calibrated = true
+		if got := find(t, v, c.q).LowConfidence; got != c.want {
 			t.Errorf("%s: doubtful is %v", c.name, got)
 		}
-		if c.q.Scaled = false; c.q.Mode != search.ModeKeyword && find(t, v, c.q).Doubtful {
+		if c.q.Calibrated = false; c.q.Mode != search.ModeKeyword && find(t, v, c.q).LowConfidence {
 			t.Errorf("%s: a doubt by cosines of unknown scale", c.name)
 		}
 	}

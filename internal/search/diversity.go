@@ -54,9 +54,9 @@ func diversify[T any](v *View, diversity float64, n int, items []T, read func(T)
 	}
 }
 
-// Spread demotes chunks that resemble better chunks of the same document. It is for hits of this
+// Diversify demotes chunks that resemble better chunks of the same document. It is for hits of this
 // result that were reranked, and are sorted by their new scores.
-func (r *Result) Spread(hits []Hit, diversity float64) {
+func (r *Result) Diversify(hits []Hit, diversity float64) {
 	diversify(r.view, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
 }
 

@@ -5,11 +5,11 @@ import "granary.dev/granary/internal/pipeline"
 // Chunks returns the approximate number of chunks that a search covers.
 func (v *View) Chunks() int { return v.chunks }
 
-// Seconds counts the vectors of the rescoring model.
-func (v *View) Seconds() (n int) {
+// RescoringVectorCount counts the vectors of the rescoring model.
+func (v *View) RescoringVectorCount() (n int) {
 	for i := range v.segs {
 		for j := range v.segs[i].seg.vectors {
-			if set := &v.segs[i].seg.vectors[j]; set.space == pipeline.SpaceSecond {
+			if set := &v.segs[i].seg.vectors[j]; set.space == pipeline.SpaceRescoring {
 				n += len(set.chunks)
 			}
 		}

@@ -8,51 +8,51 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// Outside searches vectors that are kept in an external vector store.
-type Outside func(ctx context.Context, ask Ask) (Answer, error)
+// ExternalVectorSearch searches vectors that are kept in an external vector store.
+type ExternalVectorSearch func(ctx context.Context, ask ExternalRequest) (ExternalResponse, error)
 
-// Place identifies a chunk of an index attempt.
-type Place struct {
+// ChunkRef identifies a chunk of an index attempt.
+type ChunkRef struct {
 	DocumentID string
 	Attempt    string
 	Ordinal    int
 }
 
-// Ask is a request to the external vector store.
-type Ask struct {
+// ExternalRequest is a request to the external vector store.
+type ExternalRequest struct {
 	Vectors []pipeline.QueryVector
 	Limit   int // nearest chunks to return per space
 	// Attempts restricts the search to these attempts or, with Except, excludes them. Empty means
 	// no restriction.
 	Attempts []string
 	Except   bool
-	Score    []Place // chunks whose cosine is needed regardless of their rank
+	Score    []ChunkRef // chunks whose cosine is needed regardless of their rank
 }
 
-// Answer is the response of the external vector store. It may include chunks that the index does
+// ExternalResponse is the response of the external vector store. It may include chunks that the index does
 // not have, which the search ignores.
-type Answer struct {
-	Near []Near // the nearest chunks of each space
-	More bool   // the limit truncated the result
+type ExternalResponse struct {
+	Near []ExternalMatch // the nearest chunks of each space
+	More bool            // the limit truncated the result
 	// Scored holds the chunks that were to be scored, except those without a vector.
-	Scored []Near
+	Scored []ExternalMatch
 }
 
-// Near is a chunk with the cosine of its best window.
-type Near struct {
-	Place
+// ExternalMatch is a chunk with the cosine of its best window.
+type ExternalMatch struct {
+	ChunkRef
 	Space  pipeline.Space
 	Cosine float32
 }
 
-// OutsideError reports that the external vector search failed. A keyword search may still work.
-type OutsideError struct{ Err error }
+// ExternalSearchError reports that the external vector search failed. A keyword search may still work.
+type ExternalSearchError struct{ Err error }
 
 // Error implements error.
-func (e *OutsideError) Error() string { return "external vector search: " + e.Err.Error() }
+func (e *ExternalSearchError) Error() string { return "external vector search: " + e.Err.Error() }
 
 // Unwrap returns the cause.
-func (e *OutsideError) Unwrap() error { return e.Err }
+func (e *ExternalSearchError) Unwrap() error { return e.Err }
 
 const (
 	// maxListedAttempts is how many attempts an external request may list. A filter that both
@@ -65,7 +65,7 @@ const (
 
 // searchExternal requests the nearest allowed chunks, and the cosines of the keyword candidates.
 func (r *searchRun) searchExternal(ctx context.Context, allowed []bitmap, words []scoredChunk, narrowed bool) ([]neighbor, error) {
-	ask := Ask{Vectors: r.query.Vectors, Limit: r.query.Candidates}
+	ask := ExternalRequest{Vectors: r.query.Vectors, Limit: r.query.Candidates}
 	if narrowed {
 		var some bool
 		if ask.Attempts, ask.Except, some = r.view.attempts(allowed); !some {
@@ -82,14 +82,14 @@ func (r *searchRun) searchExternal(ctx context.Context, allowed []bitmap, words 
 	}
 	plan := &r.result.Plan
 	for {
-		answer, err := r.query.Outside(ctx, ask)
+		answer, err := r.query.External(ctx, ask)
 		if err != nil {
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
-			return nil, &OutsideError{err}
+			return nil, &ExternalSearchError{err}
 		}
-		plan.Asked++
+		plan.ExternalRequests++
 		plan.Vectors += len(answer.Near) + len(answer.Scored)
 		r.acceptExternal(answer.Scored, nil)
 		near := r.acceptExternal(answer.Near, allowed)
@@ -102,10 +102,10 @@ func (r *searchRun) searchExternal(ctx context.Context, allowed []bitmap, words 
 
 // acceptExternal records the cosines of the chunks that are in the index, and returns the allowed
 // ones, nearest first. It ignores chunks of any attempt but the committed one (INV8).
-func (r *searchRun) acceptExternal(list []Near, allowed []bitmap) []neighbor {
+func (r *searchRun) acceptExternal(list []ExternalMatch, allowed []bitmap) []neighbor {
 	out := make([]neighbor, 0, len(list))
 	for _, n := range list {
-		at, chunk, ok := r.view.find(n.Place)
+		at, chunk, ok := r.view.find(n.ChunkRef)
 		if !ok {
 			continue
 		}
@@ -122,7 +122,7 @@ func (r *searchRun) acceptExternal(list []Near, allowed []bitmap) []neighbor {
 }
 
 // find returns the live chunk that p identifies, and its segment.
-func (v *View) find(p Place) (at int, chunk uint32, ok bool) {
+func (v *View) find(p ChunkRef) (at int, chunk uint32, ok bool) {
 	at, doc, ok := v.live(p.DocumentID)
 	if !ok {
 		return 0, 0, false
@@ -136,10 +136,10 @@ func (v *View) find(p Place) (at int, chunk uint32, ok bool) {
 }
 
 // chunkRef returns the reference to a chunk of the view.
-func (r *searchRun) chunkRef(chunk uint32) Place {
+func (r *searchRun) chunkRef(chunk uint32) ChunkRef {
 	c := candidate{chunk: chunk}
 	r.locate(&c)
-	return Place{DocumentID: c.doc.id, Attempt: c.doc.attempt, Ordinal: c.ordinal}
+	return ChunkRef{DocumentID: c.doc.id, Attempt: c.doc.attempt, Ordinal: c.ordinal}
 }
 
 // attempts lists the attempts of the documents that have an allowed chunk. If these are too many,

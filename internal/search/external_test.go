@@ -16,25 +16,25 @@ import (
 
 // elsewhere has the vectors of documents outside of the index.
 type elsewhere struct {
-	points []search.Near
+	points []search.ExternalMatch
 	rows   [][][]float32
-	asks   []search.Ask
+	asks   []search.ExternalRequest
 	err    error
 }
 
 func (e *elsewhere) add(d *search.SegmentDoc) {
 	for i, v := range d.Embeddings {
 		if len(v.Vectors) > 0 {
-			e.points = append(e.points, search.Near{Place: search.Place{DocumentID: d.ID, Attempt: d.Attempt, Ordinal: i}, Space: v.Space})
+			e.points = append(e.points, search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: d.ID, Attempt: d.Attempt, Ordinal: i}, Space: v.Space})
 			e.rows = append(e.rows, v.Vectors)
 		}
 	}
 }
 
-func (e *elsewhere) find(_ context.Context, ask search.Ask) (out search.Answer, err error) {
+func (e *elsewhere) find(_ context.Context, ask search.ExternalRequest) (out search.ExternalResponse, err error) {
 	e.asks = append(e.asks, ask)
 	for _, v := range ask.Vectors {
-		var near []search.Near
+		var near []search.ExternalMatch
 		for i, p := range e.points {
 			if p.Space != v.Space {
 				continue
@@ -47,14 +47,14 @@ func (e *elsewhere) find(_ context.Context, ask search.Ask) (out search.Answer, 
 				}
 				p.Cosine = max(p.Cosine, sum)
 			}
-			if slices.Contains(ask.Score, p.Place) {
+			if slices.Contains(ask.Score, p.ChunkRef) {
 				out.Scored = append(out.Scored, p)
 			}
 			if len(ask.Attempts) == 0 || slices.Contains(ask.Attempts, p.Attempt) != ask.Except {
 				near = append(near, p)
 			}
 		}
-		slices.SortFunc(near, func(a, b search.Near) int { return cmp.Compare(b.Cosine, a.Cosine) })
+		slices.SortFunc(near, func(a, b search.ExternalMatch) int { return cmp.Compare(b.Cosine, a.Cosine) })
 		out.More = out.More || len(near) > ask.Limit
 		out.Near = append(out.Near, near[:min(len(near), ask.Limit)]...)
 	}
@@ -129,7 +129,7 @@ func TestVectorsElsewhereFindTheSame_C5_INV8(t *testing.T) {
 				q.Filter = filterOf(t, filter)
 			}
 			want := find(t, with, q)
-			q.Outside = outside.find
+			q.External = outside.find
 			got := find(t, without, q)
 			if !slices.Equal(ids(got.Hits), ids(want.Hits)) {
 				t.Errorf("%q, mode %d: found %v, want %v", filter, mode, ids(got.Hits), ids(want.Hits))
@@ -149,7 +149,7 @@ func TestVectorsElsewhereFindTheSame_C5_INV8(t *testing.T) {
 // asked for again.
 func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 	_, without, outside := both(t, 300)
-	q := search.Query{Mode: search.ModeVector, TopN: 5, Candidates: 10, Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0, 0, 0, 0, 0, 0, 0}}}, Outside: outside.find}
+	q := search.Query{Mode: search.ModeVector, TopN: 5, Candidates: 10, Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0, 0, 0, 0, 0, 0, 0}}}, External: outside.find}
 	q.Filter = filterOf(t, `document IN ["d001", "d002"]`)
 	find(t, without, q)
 	if len(outside.asks) != 1 || !slices.Equal(outside.asks[0].Attempts, []string{"attempt1", "attempt2"}) {
@@ -157,7 +157,7 @@ func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 	}
 	outside.asks, q.Filter = nil, nil
 	r := find(t, without, q) // 300 strays are nearer than anything
-	if len(r.Hits) != 5 || len(outside.asks) < 2 || r.Plan.Asked != len(outside.asks) {
+	if len(r.Hits) != 5 || len(outside.asks) < 2 || r.Plan.ExternalRequests != len(outside.asks) {
 		t.Errorf("found %v after %d questions", ids(r.Hits), len(outside.asks))
 	}
 	outside.asks, q.Filter = nil, filterOf(t, `document = "none"`)
@@ -170,15 +170,15 @@ func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 func TestAFailureElsewhereIsTold_E3(t *testing.T) {
 	_, without, outside := both(t, 5)
 	outside.err = errors.New("away")
-	q := search.Query{Text: "wheat", Vectors: []pipeline.QueryVector{{Vector: make([]float32, 8)}}, Outside: outside.find}
+	q := search.Query{Text: "wheat", Vectors: []pipeline.QueryVector{{Vector: make([]float32, 8)}}, External: outside.find}
 	_, err := without.Search(t.Context(), q)
-	if e, ok := errors.AsType[*search.OutsideError](err); !ok || !errors.Is(e, outside.err) {
+	if e, ok := errors.AsType[*search.ExternalSearchError](err); !ok || !errors.Is(e, outside.err) {
 		t.Errorf("%v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	q.Outside = func(context.Context, search.Ask) (search.Answer, error) {
+	q.External = func(context.Context, search.ExternalRequest) (search.ExternalResponse, error) {
 		cancel()
-		return search.Answer{}, outside.err
+		return search.ExternalResponse{}, outside.err
 	}
 	if _, err = without.Search(ctx, q); !errors.Is(err, context.Canceled) {
 		t.Errorf("of a caller who gave up: %v", err)

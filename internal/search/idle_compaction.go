@@ -33,14 +33,14 @@ func (x *Index) tick() {
 	x.startMerging()
 }
 
-// Untidy reports whether idle compaction has segments to merge.
-func (x *Index) Untidy() bool {
+// NeedsCompaction reports whether idle compaction has segments to merge.
+func (x *Index) NeedsCompaction() bool {
 	return pickIdleMerge(x.View().segs, x.options.Memory.mergeBudget()) != nil
 }
 
-// Tidy waits for a running merge and then performs idle compaction immediately, for instance
+// CompactIdle waits for a running merge and then performs idle compaction immediately, for instance
 // before a snapshot. Errors are those of [Index.Compact].
-func (x *Index) Tidy(ctx context.Context) error {
+func (x *Index) CompactIdle(ctx context.Context) error {
 	return x.runExclusive(ctx, func() error {
 		if picked := pickIdleMerge(x.View().segs, x.options.Memory.mergeBudget()); picked != nil {
 			return x.mergeOnce(ctx, picked)

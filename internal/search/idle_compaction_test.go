@@ -55,7 +55,7 @@ func TestN2_AnIndexAtRestIsTidiedAndAnswersAsBefore(t *testing.T) {
 		t.Fatalf("%d segments, and %d while documents come", many, after(0))
 	}
 	before := answer()
-	if n := after(1); n != 1 || x.Untidy() || !slices.Equal(answer(), before) {
+	if n := after(1); n != 1 || x.NeedsCompaction() || !slices.Equal(answer(), before) {
 		t.Fatalf("%d segments at rest give %v, want %v", n, answer(), before)
 	}
 	if addOneByOne(t, x, r, 3); after(2) != 2 {
@@ -73,7 +73,7 @@ func TestN2_TidyingKeepsToTheBudgetOfMerges(t *testing.T) {
 	if len(picked.segs) < 2 || picked.bytes() > budget || len(pickIdleMerge(segs, math.MaxInt64)) != len(segs) {
 		t.Errorf("%d of %d segments with %d bytes, in a budget of %d", len(picked.segs), len(segs), picked.bytes(), budget)
 	}
-	if err := x.Tidy(t.Context()); err != nil || len(x.View().segs) != 1 {
+	if err := x.CompactIdle(t.Context()); err != nil || len(x.View().segs) != 1 {
 		t.Errorf("%d segments, %v", len(x.View().segs), err)
 	}
 }

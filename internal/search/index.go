@@ -19,10 +19,10 @@ type Options struct {
 	// Memory is the node's memory limit, against which the index counts until it is closed. Nil
 	// means no limit.
 	Memory *Memory
-	// GiveWay asks the owner to evict the index by closing it, because other indexes need the
+	// Evict asks the owner to evict the index by closing it, because other indexes need the
 	// memory. It must not block, and the owner may decline. If it is nil, the index is never
 	// evicted.
-	GiveWay func(*Index)
+	Evict func(*Index)
 	// Authentic tells [Load] that the snapshot cannot have been forged. The checksum then replaces
 	// the validation of every posting.
 	Authentic bool
@@ -102,9 +102,9 @@ func (x *Index) Apply(b Batch) error {
 	return nil
 }
 
-// Renew atomically replaces the contents of x with those of by, and closes by. A running merge has
+// ReplaceWith atomically replaces the contents of x with those of by, and closes by. A running merge has
 // no effect, because none of its sources remain.
-func (x *Index) Renew(by *Index) error {
+func (x *Index) ReplaceWith(by *Index) error {
 	by.mu.Lock()
 	by.closed = true
 	by.stop()

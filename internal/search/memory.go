@@ -45,11 +45,11 @@ func NewMemory(limit int64, dir string, log *slog.Logger) *Memory {
 
 // MemoryStats are the counters of a [Memory].
 type MemoryStats struct {
-	Limit   int64 // bytes
-	Held    int64 // bytes in memory
-	OnDisk  int64 // bytes of vectors in files
-	Indexes int64
-	GaveWay int64 // indexes evicted to free memory
+	Limit     int64 // bytes
+	Held      int64 // bytes in memory
+	OnDisk    int64 // bytes of vectors in files
+	Indexes   int64
+	Evictions int64 // indexes evicted to free memory
 }
 
 // Stats reads the counters.
@@ -58,7 +58,7 @@ func (m *Memory) Stats() MemoryStats {
 		return MemoryStats{}
 	}
 	indexes := len(m.residents())
-	return MemoryStats{Limit: m.limit, Held: m.held.Load(), OnDisk: m.disk.bytes(), Indexes: int64(indexes), GaveWay: m.evictions.Load()}
+	return MemoryStats{Limit: m.limit, Held: m.held.Load(), OnDisk: m.disk.bytes(), Indexes: int64(indexes), Evictions: m.evictions.Load()}
 }
 
 // smallMerge is the size in bytes up to which a merge does not wait for others.
@@ -96,7 +96,7 @@ func (m *Memory) register(x *Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.usage = &indexUsage{index: weak.Make(x)}
-	x.Use()
+	x.Touch()
 	m.mu.Lock()
 	m.indexes[x.usage] = struct{}{}
 	m.mu.Unlock()
@@ -113,8 +113,8 @@ func (m *Memory) unregister(a *indexUsage) {
 	m.add(-a.held.Swap(0))
 }
 
-// Use marks the index as recently used, so that others are evicted first.
-func (x *Index) Use() {
+// Touch marks the index as recently used, so that others are evicted first.
+func (x *Index) Touch() {
 	if x.usage != nil {
 		x.usage.lastUsed.Store(time.Now().UnixNano())
 	}

@@ -70,8 +70,8 @@ func (m *Memory) freeOSMemory(ctx context.Context, shrink func(context.Context))
 	debug.FreeOSMemory()
 }
 
-// Passed records bytes that were allocated temporarily, such as those of a snapshot.
-func (m *Memory) Passed(bytes int64) {
+// AddGarbage records bytes that were allocated temporarily, such as those of a snapshot.
+func (m *Memory) AddGarbage(bytes int64) {
 	if m != nil {
 		m.garbage.Add(bytes)
 	}
@@ -106,7 +106,7 @@ func (m *Memory) fits(bytes int64) bool {
 		return true
 	}
 	for _, r := range m.residents() {
-		if r.idle >= coldAfter && r.options.GiveWay != nil && r.sinceEvictRequest() >= evictionRetry {
+		if r.idle >= coldAfter && r.options.Evict != nil && r.sinceEvictRequest() >= evictionRetry {
 			bytes -= r.usage.held.Load()
 		}
 	}
@@ -159,9 +159,9 @@ func (m *Memory) requestEvictions(oldestFirst []resident, idle time.Duration) (p
 		if r.idle < idle || m.excess() <= pending {
 			break
 		}
-		if r.options.GiveWay != nil && r.sinceEvictRequest() >= evictionRetry {
+		if r.options.Evict != nil && r.sinceEvictRequest() >= evictionRetry {
 			r.usage.evictRequested.Store(time.Now().UnixNano())
-			r.options.GiveWay(r.Index)
+			r.options.Evict(r.Index)
 		}
 		if r.sinceEvictRequest() < evictionTimeout {
 			pending += r.usage.held.Load()
@@ -195,7 +195,7 @@ func (v *View) planes(scanned bool) (out []*plane, bytes int64) {
 		for j := range v.segs[i].seg.vectors {
 			set := &v.segs[i].seg.vectors[j]
 			for _, p := range []*plane{set.high, set.low} {
-				if p != nil && scanned == (p == set.high && set.space != pipeline.SpaceSecond) {
+				if p != nil && scanned == (p == set.high && set.space != pipeline.SpaceRescoring) {
 					out, bytes = append(out, p), bytes+int64(len(set.chunks)*p.stride)
 				}
 			}

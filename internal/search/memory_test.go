@@ -160,16 +160,16 @@ func TestN2_WithoutADiskVectorsStayInMemory(t *testing.T) {
 
 func TestN2_TheColdestGivesWayBeforeVectorsGoToDisk(t *testing.T) {
 	m := capped(t, 1<<30)
-	opt := Options{Memory: m, GiveWay: (*Index).Close}
+	opt := Options{Memory: m, Evict: (*Index).Close}
 	cold, coldest, hot := grown(t, opt), grown(t, opt), grown(t, opt)
 	cold.usage.lastUsed.Add(-int64(time.Hour))
 	coldest.usage.lastUsed.Add(-int64(2 * time.Hour))
 	each := hot.View().bytes()
 	for i, limit := range []int64{2 * each, each * 3 / 4} {
-		hot.Use()
+		hot.Touch()
 		m.limit = limit
 		m.reclaim(t.Context())
-		if s := m.Stats(); s.Held > limit || s.GaveWay != int64(i+1) || (s.OnDisk > 0) != (i == 1) || !coldest.closed || hot.closed {
+		if s := m.Stats(); s.Held > limit || s.Evictions != int64(i+1) || (s.OnDisk > 0) != (i == 1) || !coldest.closed || hot.closed {
 			t.Errorf("%+v", s)
 		}
 	}

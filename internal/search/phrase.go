@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Texts reads the text of chunks, including their headings, for phrase matching. The results are
+// TextReader reads the text of chunks, including their headings, for phrase matching. The results are
 // in the order of chunks, and a chunk that no longer exists has empty text. A nil result means
 // that texts are unavailable, and phrases are then not matched.
-type Texts func(ctx context.Context, chunks []Hit) ([]string, error)
+type TextReader func(ctx context.Context, chunks []Hit) ([]string, error)
 
 // maxPhraseTexts limits the texts read for the phrases of one search. Candidates contain all words
 // of a phrase, and those with the best keyword scores are read.

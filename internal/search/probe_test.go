@@ -104,7 +104,7 @@ func repeated(id string, n int, space pipeline.Space, windows ...[]float32) sear
 func TestN2_CodesWorkBesideNewSegmentsAndOtherSpaces(t *testing.T) {
 	x, questions := topical(t)
 	fresh := repeated("fresh", 1, pipeline.SpaceModel, append(slices.Repeat(questions[9:10], 17), questions[0])...)
-	fresh.Second = [][]float32{questions[0]}
+	fresh.RescoringVectors = [][]float32{questions[0]}
 	apply(t, x, search.Batch{Add: []*search.Segment{
 		segment(t, fresh),
 		segment(t, repeated("grams", 600, pipeline.SpaceNGrams, questions[1])),
@@ -112,12 +112,12 @@ func TestN2_CodesWorkBesideNewSegmentsAndOtherSpaces(t *testing.T) {
 	}})
 	search.WaitForMerges(x)
 	first, grams := nearestTo(t, questions[0], ""), nearestTo(t, questions[3], "")
-	first.Second = questions[0]
+	first.RescoringVector = questions[0]
 	grams.Vectors = append(grams.Vectors, pipeline.QueryVector{Space: pipeline.SpaceNGrams, Vector: questions[1]})
 	for want, q := range map[string]search.Query{"fresh 0 17": first, "grams 0 0": grams, "crowd 0 0": nearestTo(t, questions[2], "")} {
 		r := find(t, x.View(), q)
 		got := fmt.Sprint(r.Hits[0].DocumentID, " ", r.Hits[0].Ordinal, r.Hits[0].Parts.Window)
-		if p := r.Plan; got != want || p.Codes == 0 || p.VectorCandidates != search.DefaultCandidates || (p.Second > 0) != (q.Second != nil) {
+		if p := r.Plan; got != want || p.Codes == 0 || p.VectorCandidates != search.DefaultCandidates || (p.RescoringModelChunks > 0) != (q.RescoringVector != nil) {
 			t.Errorf("document, chunk and window are %s, want %s: %+v", got, want, p)
 		}
 	}

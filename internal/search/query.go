@@ -45,22 +45,22 @@ var ErrInvalidQuery = errors.New("search: invalid query")
 
 // Query is a search request.
 type Query struct {
-	Text          string                 // at most MaxQueryBytes are read
-	Language      string                 // ISO 639-1 of Text, "" when unknown
-	Vectors       []pipeline.QueryVector // the query's embeddings, one per space
-	Second        []float32              // the query's embedding by the rescoring model; nil: no rescoring
-	Scaled        bool                   // Vectors come from the built-in model, whose cosines are calibrated
-	Mode          Mode
-	Fusion        Fusion
-	TopN          int      // hits wanted, 0 = DefaultTopN
-	Candidates    int      // taken from each list before fusion, 0 = DefaultCandidates
-	KeywordWeight *float64 // w, 0..1; nil: chosen per query in convex fusion, else DefaultKeywordWeight
-	MinScore      float64  // hits below are dropped
-	Diversity     float64  // penalty for further similar chunks of a document, 0..1
-	Filter        *Filter  // nil: everything
-	Explain       bool     // fill Plan.Terms
-	Texts         Texts    // reads chunks for phrase matching; nil: quotation marks are ignored
-	Outside       Outside  // searches an external vector store; nil: the index has the vectors
+	Text            string                 // at most MaxQueryBytes are read
+	Language        string                 // ISO 639-1 of Text, "" when unknown
+	Vectors         []pipeline.QueryVector // the query's embeddings, one per space
+	RescoringVector []float32              // the query's embedding by the rescoring model; nil: no rescoring
+	Calibrated      bool                   // Vectors come from the built-in model, whose cosines are calibrated
+	Mode            Mode
+	Fusion          Fusion
+	TopN            int                  // hits wanted, 0 = DefaultTopN
+	Candidates      int                  // taken from each list before fusion, 0 = DefaultCandidates
+	KeywordWeight   *float64             // w, 0..1; nil: chosen per query in convex fusion, else DefaultKeywordWeight
+	MinScore        float64              // hits below are dropped
+	Diversity       float64              // penalty for further similar chunks of a document, 0..1
+	Filter          *Filter              // nil: everything
+	Explain         bool                 // fill Plan.Terms
+	Texts           TextReader           // reads chunks for phrase matching; nil: quotation marks are ignored
+	External        ExternalVectorSearch // searches an external vector store; nil: the index has the vectors
 }
 
 // complete checks q and fills the defaults; errors wrap [ErrInvalidQuery].
@@ -113,15 +113,15 @@ func (q Query) complete() (Query, error) {
 
 // Result answers a [Query].
 type Result struct {
-	Hits       []Hit              // best first
-	Doubtful   bool               // low confidence: no chunk seems to answer the query
-	Candidates int                // chunks that were scored by both lists
-	Revision   uint64             // of the view that answered
-	Weights    map[string]float64 // of the query words, for a [Highlighter]
-	Plan       Plan
-	view       *View       // the view that was searched
-	words      []queryTerm // the analysed query
-	languages  []string    // in which words were analysed; nil: no analysis
+	Hits          []Hit              // best first
+	LowConfidence bool               // low confidence: no chunk seems to answer the query
+	Candidates    int                // chunks that were scored by both lists
+	Revision      uint64             // of the view that answered
+	Weights       map[string]float64 // of the query words, for a [Highlighter]
+	Plan          Plan
+	view          *View       // the view that was searched
+	words         []queryTerm // the analysed query
+	languages     []string    // in which words were analysed; nil: no analysis
 }
 
 // Hit refers to one chunk.
@@ -155,26 +155,26 @@ const (
 
 // Plan describes how a search was executed.
 type Plan struct {
-	Mode              Mode   // the mode actually used
-	Reason            string // why Mode differs from the requested one; "" if it does not
-	Exact             bool   // the vector list's first TopN are proven to be the nearest
-	Why               string // human-readable strategy
-	Kernel            string // "avx2", "neon" or "go"
-	Segments          int
-	Chunks            int     // live
-	Allowed           int     // live chunks that match the filter
-	Postings          int     // read
-	Vectors           int     // scanned
-	Codes             int     // 1-bit codes read instead of vectors
-	Rescored          int     // chunks scored with both planes
-	Goroutines        int     // that scanned
-	Asked             int     // requests to the external vector store
-	KeywordWeight     float64 // in convex fusion
-	KeywordCandidates int
-	VectorCandidates  int
-	NoPhrase          bool // the query has phrases, and no chunk contains one
-	Pending           int  // keyword candidates that have no vector in a space of the query
-	Second            int  // candidates scored by the rescoring model
+	Mode                 Mode   // the mode actually used
+	Reason               string // why Mode differs from the requested one; "" if it does not
+	Exact                bool   // the vector list's first TopN are proven to be the nearest
+	Why                  string // human-readable strategy
+	Kernel               string // "avx2", "neon" or "go"
+	Segments             int
+	Chunks               int     // live
+	Allowed              int     // live chunks that match the filter
+	Postings             int     // read
+	Vectors              int     // scanned
+	Codes                int     // 1-bit codes read instead of vectors
+	Rescored             int     // chunks scored with both planes
+	Goroutines           int     // that scanned
+	ExternalRequests     int     // requests to the external vector store
+	KeywordWeight        float64 // in convex fusion
+	KeywordCandidates    int
+	VectorCandidates     int
+	NoPhrase             bool // the query has phrases, and no chunk contains one
+	Pending              int  // keyword candidates that have no vector in a space of the query
+	RescoringModelChunks int  // candidates scored by the rescoring model
 
 	AnalyzeTime, FilterTime, KeywordTime, VectorTime, FuseTime time.Duration
 

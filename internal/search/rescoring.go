@@ -6,15 +6,15 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// HasSecond reports whether a live document has a vector of the rescoring model.
-func (v *View) HasSecond(id string) bool {
+// HasRescoringVectors reports whether a live document has a vector of the rescoring model.
+func (v *View) HasRescoringVectors(id string) bool {
 	set, _, from, to := v.rescoringRows(id)
 	return set != nil && from < to
 }
 
-// SecondOf returns the rescoring vectors of an attempt of a live document, in the form of
+// RescoringVectors returns the rescoring vectors of an attempt of a live document, in the form of
 // [SegmentDoc]. It returns nil if the rescoring model has not embedded the attempt.
-func (v *View) SecondOf(id, attempt string) [][]float32 {
+func (v *View) RescoringVectors(id, attempt string) [][]float32 {
 	set, chunks, from, to := v.rescoringRows(id)
 	if _, live, _ := v.Live(id); set == nil || from == to || live != attempt {
 		return nil
@@ -41,7 +41,7 @@ func (v *View) rescoringRows(id string) (set *vectorSet, chunks chunkRange, from
 	s := v.segs[at].seg
 	chunks = chunkRange{s.docStart[doc], s.docStart[doc+1]}
 	for i := range s.vectors {
-		if set := &s.vectors[i]; set.space == pipeline.SpaceSecond {
+		if set := &s.vectors[i]; set.space == pipeline.SpaceRescoring {
 			from, _ = slices.BinarySearch(set.chunks, chunks.from)
 			to, _ = slices.BinarySearch(set.chunks, chunks.to)
 			return set, chunks, from, to
@@ -62,12 +62,12 @@ func (v *vectorSet) vector(i int) []float32 {
 	return out
 }
 
-// Second reports whether any chunk has a vector of the rescoring model. If none has, queries need
+// UsesRescoringModel reports whether any chunk has a vector of the rescoring model. If none has, queries need
 // not be embedded with that model.
-func (v *View) Second() bool {
+func (v *View) UsesRescoringModel() bool {
 	for i := range v.segs {
 		for j := range v.segs[i].seg.vectors {
-			if v.segs[i].seg.vectors[j].space == pipeline.SpaceSecond {
+			if v.segs[i].seg.vectors[j].space == pipeline.SpaceRescoring {
 				return true
 			}
 		}
@@ -83,17 +83,17 @@ const rescoringWeight = 0.65
 // candidate without a rescoring vector is adjusted by the mean difference between the models, so
 // that having such a vector is neither an advantage nor a disadvantage.
 func (r *searchRun) applyRescoringModel() {
-	if len(r.query.Second) == 0 {
+	if len(r.query.RescoringVector) == 0 {
 		return
 	}
-	q := quantizeQuery(r.query.Second)
+	q := quantizeQuery(r.query.RescoringVector)
 	differences, n := make([]float32, len(r.found)), 0
 	known := make([]bool, len(r.found))
 	mean := float32(0)
 	for i := range r.found {
 		c := &r.found[i]
 		s := r.view.segmentOf(c.chunk)
-		set := findVectors(s.seg.vectors, pipeline.SpaceSecond, len(r.query.Second))
+		set := findVectors(s.seg.vectors, pipeline.SpaceRescoring, len(r.query.RescoringVector))
 		if set == nil || !c.embedded {
 			continue
 		}
@@ -116,7 +116,7 @@ func (r *searchRun) applyRescoringModel() {
 			r.found[i].near.cosine += d * rescoringWeight
 		}
 	}
-	r.result.Plan.Second = n
+	r.result.Plan.RescoringModelChunks = n
 	if r.query.KeywordWeight == nil && r.query.Fusion == FusionConvex {
 		// Rescored cosines are more reliable, so keywords must not outweigh them.
 		w := min(r.keywordWeight(), 1-0.5*float64(n)/float64(len(r.found)))

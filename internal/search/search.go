@@ -9,7 +9,7 @@ import (
 )
 
 // Search executes q on this view. It returns only these errors: ctx's error, errors that wrap
-// [ErrInvalidQuery] or [ErrUnreadable], those of [Query.Texts], and [*OutsideError].
+// [ErrInvalidQuery] or [ErrUnreadable], those of [Query.Texts], and [*ExternalSearchError].
 func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	q, err := q.complete()
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *searchRun) execute(ctx context.Context) error {
 	}
 	r.resolveMode()
 	r.mergeCandidates(found, near)
-	r.result.Doubtful = r.isLowConfidence()
+	r.result.LowConfidence = r.isLowConfidence()
 	r.applyRescoringModel()
 	r.fuse()
 	r.buildHits()
@@ -197,7 +197,7 @@ func (r *searchRun) searchVectors(ctx context.Context, words []scoredChunk) ([]n
 	if r.query.Mode == ModeKeyword || len(r.query.Vectors) == 0 {
 		return nil, nil
 	}
-	if r.query.Outside != nil {
+	if r.query.External != nil {
 		plan.Exact, plan.Why = false, "vectors searched outside of the index, hits of committed versions kept"
 		r.external = make(map[uint32]neighbor)
 		return r.searchExternal(ctx, r.allowed, words, plan.Allowed < plan.Chunks)

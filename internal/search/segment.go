@@ -39,9 +39,9 @@ type SegmentDoc struct {
 	// Embeddings is nil, or has one entry per chunk; an entry without vectors
 	// stands for a chunk not embedded yet.
 	Embeddings []pipeline.Embedding
-	// Second is nil, or has one vector of the rescoring model per chunk. An entry is nil for a
+	// RescoringVectors is nil, or has one vector of the rescoring model per chunk. An entry is nil for a
 	// chunk that the model does not support.
-	Second [][]float32
+	RescoringVectors [][]float32
 }
 
 // docMeta holds what filters and hits need of a document, besides its description.

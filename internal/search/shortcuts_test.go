@@ -175,7 +175,7 @@ func TestC5_FewCandidatesByWordsGiveTheHitsOfAll(t *testing.T) {
 		few, err := v.Search(t.Context(), q)
 		q.Explain = true
 		all, errAll := v.Search(t.Context(), q)
-		if err != nil || errAll != nil || !slices.Equal(few.Hits, all.Hits) || few.Doubtful != all.Doubtful {
+		if err != nil || errAll != nil || !slices.Equal(few.Hits, all.Hits) || few.LowConfidence != all.LowConfidence {
 			t.Fatalf("%q: %v, %v; want %v, %v", q.Text, few.Hits, err, all.Hits, errAll)
 		}
 		if few.Candidates < all.Candidates {

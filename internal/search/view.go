@@ -38,9 +38,9 @@ type viewShared struct {
 // Revision returns the revision of the batch that produced this view.
 func (v *View) Revision() uint64 { return v.revision }
 
-// Dated reports whether the terms were indexed by the rules of an earlier version of this package.
-// Searches work, but miss some spellings until the index is rebuilt; see [Index.Renew].
-func (v *View) Dated() bool { return v.legacyTerms }
+// HasLegacyTerms reports whether the terms were indexed by the rules of an earlier version of this package.
+// Searches work, but miss some spellings until the index is rebuilt; see [Index.ReplaceWith].
+func (v *View) HasLegacyTerms() bool { return v.legacyTerms }
 
 // live finds the segment and the index of the live document with that id.
 func (v *View) live(id string) (at int, doc uint32, ok bool) {

@@ -7,9 +7,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Logs returns a handler that adds trace_id to records logged within a trace, even if only the
+// LogHandler returns a handler that adds trace_id to records logged within a trace, even if only the
 // client records that trace.
-func Logs(next slog.Handler) slog.Handler { return logHandler{next} }
+func LogHandler(next slog.Handler) slog.Handler { return logHandler{next} }
 
 type logHandler struct{ slog.Handler }
 

@@ -71,9 +71,9 @@ func (t *Tracer) Resume(ctx context.Context, parent, name string, since time.Tim
 	return keepIfRecording(ctx, next, s)
 }
 
-// Apart may start a separate trace for one of many tasks of a call or of the server, so that no
+// StartLinked may start a separate trace for one of many tasks of a call or of the server, so that no
 // trace has thousands of spans. The new trace links to the span of ctx.
-func (t *Tracer) Apart(ctx context.Context, name string) (context.Context, Span) {
+func (t *Tracer) StartLinked(ctx context.Context, name string) (context.Context, Span) {
 	if t == nil {
 		return ctx, Span{}
 	}
@@ -159,8 +159,8 @@ func ID(ctx context.Context) string {
 // Span is one step of a trace. The zero value is not recorded, and its methods do nothing.
 type Span struct{ span trace.Span }
 
-// Of returns the span of ctx, for work that belongs to it but does not run under ctx.
-func Of(ctx context.Context) Span {
+// FromContext returns the span of ctx, for work that belongs to it but does not run under ctx.
+func FromContext(ctx context.Context) Span {
 	if s := trace.SpanFromContext(ctx); s.IsRecording() {
 		return Span{s}
 	}
@@ -178,23 +178,23 @@ func (s Span) In(ctx context.Context) context.Context {
 // Recorded reports whether the span is recorded, so callers can skip computing attributes.
 func (s Span) Recorded() bool { return s.span != nil }
 
-// Text sets a string attribute. The value must be a constant from our code or an id that also
+// SetString sets a string attribute. The value must be a constant from our code or an id that also
 // appears in logs. An empty value is omitted.
-func (s Span) Text(key, word string) {
+func (s Span) SetString(key, word string) {
 	if s.span != nil && word != "" {
 		s.span.SetAttributes(attribute.String(key, word))
 	}
 }
 
-// Number sets an integer attribute.
-func (s Span) Number(key string, n int) {
+// SetInt sets an integer attribute.
+func (s Span) SetInt(key string, n int) {
 	if s.span != nil {
 		s.span.SetAttributes(attribute.Int(key, n))
 	}
 }
 
-// Seconds sets a duration attribute, in seconds.
-func (s Span) Seconds(key string, d time.Duration) {
+// SetSeconds sets a duration attribute, in seconds.
+func (s Span) SetSeconds(key string, d time.Duration) {
 	if s.span != nil {
 		s.span.SetAttributes(attribute.Float64(key, d.Seconds()))
 	}

@@ -32,9 +32,9 @@ func TestF3_WhatIsNotRecordedCostsNothing(t *testing.T) {
 			if within != ctx || span.Recorded() || tracing.Parent(within) != "" {
 				t.Errorf("%s: recorded", name)
 			}
-			span.Text("a", "b")
-			span.Number("a", 1)
-			span.Seconds("a", time.Second)
+			span.SetString("a", "b")
+			span.SetInt("a", 1)
+			span.SetSeconds("a", time.Second)
 			span.Event("a")
 			span.Step("a", time.Second)
 			span.End("failed")
@@ -48,7 +48,7 @@ func TestF3_OneOfManyHasATraceOfItsOwn(t *testing.T) {
 	recorded := tracetest.NewInMemoryExporter()
 	tracer := tracing.New(sdk.NewTracerProvider(sdk.WithSyncer(recorded)), 1)
 	ctx, all := tracer.Serve(t.Context(), parent, "all")
-	within, one := tracer.Apart(ctx, "one")
+	within, one := tracer.StartLinked(ctx, "one")
 	if tracing.ID(within) == tracing.ID(ctx) || tracing.ID(within) == "" {
 		t.Errorf("the traces are %s and %s", tracing.ID(ctx), tracing.ID(within))
 	}
@@ -58,7 +58,7 @@ func TestF3_OneOfManyHasATraceOfItsOwn(t *testing.T) {
 	if len(spans) != 2 || len(spans[0].Links) != 1 || spans[0].Links[0].SpanContext.TraceID() != spans[1].SpanContext.TraceID() {
 		t.Errorf("%+v", spans)
 	}
-	if within, _ := tracing.New(sdk.NewTracerProvider(), 0).Apart(ctx, "one"); tracing.Parent(within) != "" {
+	if within, _ := tracing.New(sdk.NewTracerProvider(), 0).StartLinked(ctx, "one"); tracing.Parent(within) != "" {
 		t.Error("one that is not recorded is in the trace of all")
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// PutShelf implements journal.Shelf.
-func (s *Store) PutShelf(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
+// PutEntry implements journal.TTLStore.
+func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
 	}
@@ -27,8 +27,8 @@ func (s *Store) PutShelf(ctx context.Context, tenant, key string, value []byte, 
 	})
 }
 
-// GetShelf implements journal.Shelf.
-func (s *Store) GetShelf(ctx context.Context, tenant, key string) (value []byte, err error) {
+// GetEntry implements journal.TTLStore.
+func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte, err error) {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return nil, err
 	}
@@ -40,8 +40,8 @@ func (s *Store) GetShelf(ctx context.Context, tenant, key string) (value []byte,
 	return value, err
 }
 
-// DropShelf implements journal.Shelf.
-func (s *Store) DropShelf(ctx context.Context, tenant, key string) error {
+// DeleteEntry implements journal.TTLStore.
+func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
 	}
@@ -50,8 +50,8 @@ func (s *Store) DropShelf(ctx context.Context, tenant, key string) error {
 	})
 }
 
-// ClearShelf implements journal.Shelf.
-func (s *Store) ClearShelf(ctx context.Context, tenant string) error {
+// ClearEntries implements journal.TTLStore.
+func (s *Store) ClearEntries(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}

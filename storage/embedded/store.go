@@ -58,7 +58,7 @@ var (
 	_ journal.SealedStore  = (*Store)(nil)
 	_ journal.AuditStore   = (*Store)(nil)
 	_ journal.Directory    = (*Store)(nil)
-	_ journal.Shelf        = (*Store)(nil)
+	_ journal.TTLStore     = (*Store)(nil)
 )
 
 // Open takes the folder for this process and brings its schema up to date.

@@ -122,7 +122,7 @@ func (s *Store) EndUsage(ctx context.Context, f journal.Fence, at time.Time) err
 }
 
 // PutLife implements journal.UsageStore.
-func (s *Store) PutLife(ctx context.Context, l journal.LifeDay) error {
+func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
 	if err := checkKeys("life", l.Life); err != nil {
 		return err
 	}
@@ -138,14 +138,14 @@ func (s *Store) PutLife(ctx context.Context, l journal.LifeDay) error {
 }
 
 // Lives implements journal.UsageStore.
-func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal.LifeDay, first journal.Day, err error) {
+func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal.NodeDay, first journal.Day, err error) {
 	if err := s.read.row(ctx, `SELECT coalesce(min(day), ?1) FROM usage_lives`, []any{int64(to)}, &first); err != nil {
 		return nil, 0, err
 	}
 	err = s.read.each(ctx, `
 		SELECT day, life, up, searches, relevance FROM usage_lives WHERE day BETWEEN ?1 AND ?2 ORDER BY day, life`,
 		[]any{int64(from), int64(to)}, func(rows *sql.Rows) error {
-			var l journal.LifeDay
+			var l journal.NodeDay
 			err := rows.Scan(&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance)
 			list = append(list, l)
 			return classify(err)

@@ -93,7 +93,7 @@ func (w *writer) submit(ctx context.Context, tenant string, cost int, run func(*
 		return err
 	}
 	o := &op{tenant: tenant, run: run, cost: cost, done: make(chan error, 1)}
-	if journal.IsUnhurried(ctx) {
+	if journal.IsBatchable(ctx) {
 		o.due = time.Now().Add(lingers)
 	}
 	if !w.queue.put(o) {

@@ -19,15 +19,15 @@ const slowRead = 2 * time.Second
 // waits between its tries by itself.
 func (s *Store) guard(set *breaker.Set) {
 	for name, p := range map[string]*tenantPools{"commits": &s.commits, "bulk": &s.bulk} {
-		rules := breaker.Rules{Fails: down, Kind: downKind}
+		rules := breaker.Rules{IsFailure: down, Kind: downKind}
 		if p == &s.commits {
 			rules.Slow = slowRead
 		}
-		p.breaker = set.For(breaker.Database, name).By(rules)
+		p.breaker = set.For(breaker.Database, name).WithRules(rules)
 		rules.Always = true
-		p.always = set.For(breaker.Database, name).By(rules)
+		p.always = set.For(breaker.Database, name).WithRules(rules)
 		// On the same connections: a server that answers is no help while all of them are taken.
-		p.breaker.Probe(p.pool.ping)
+		p.breaker.SetProbe(p.pool.ping)
 	}
 }
 

@@ -39,11 +39,11 @@ func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
 		}
 		before := commits.State()
 		for what, err := range map[string]error{"a write": s.Append(t.Context(), f, journal.Batch{Head: int64(round), Events: event(round + 1)}), "a read": s.Verify(t.Context(), f)} {
-			if !errors.Is(err, journal.ErrUnavailable) || !breaker.Refused(err) {
+			if !errors.Is(err, journal.ErrUnavailable) || !breaker.IsRejected(err) {
 				t.Errorf("%s is not refused at once: %v", what, err)
 			}
 		}
-		if after := commits.State(); after.Refused != before.Refused+2 || after.Kind == "" {
+		if after := commits.State(); after.RejectedOpen != before.RejectedOpen+2 || after.Kind == "" {
 			t.Errorf("%+v", after)
 		}
 		if state := bulk.State(); state.Phase != breaker.Closed {
@@ -52,7 +52,7 @@ func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
 		_, _, renewed := s.Renew(t.Context(), renewal("n"))
 		_, _, acquired := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
 		for what, err := range map[string]error{"renew": renewed, "acquire": acquired, "release": s.Release(t.Context(), f)} {
-			if err == nil || breaker.Refused(err) {
+			if err == nil || breaker.IsRejected(err) {
 				t.Errorf("%s is held back: %v", what, err)
 			}
 		}

@@ -68,7 +68,7 @@ func (t tenantPool) transact(ctx context.Context, run func(context.Context, quer
 
 func (t tenantPool) guarded(ctx context.Context, do func(context.Context) error) error {
 	err := t.breaker.Run(ctx, do)
-	if breaker.Refused(err) {
+	if breaker.IsRejected(err) {
 		return fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
 	}
 	return err

@@ -8,9 +8,9 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// PutShelf implements journal.Shelf. The database's clock says when the time is over, so
+// PutEntry implements journal.TTLStore. The database's clock says when the time is over, so
 // that it is for all nodes at once.
-func (s *Store) PutShelf(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
+func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
 	}
@@ -26,8 +26,8 @@ func (s *Store) PutShelf(ctx context.Context, tenant, key string, value []byte, 
 	})
 }
 
-// GetShelf implements journal.Shelf.
-func (s *Store) GetShelf(ctx context.Context, tenant, key string) (value []byte, err error) {
+// GetEntry implements journal.TTLStore.
+func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte, err error) {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return nil, err
 	}
@@ -38,8 +38,8 @@ func (s *Store) GetShelf(ctx context.Context, tenant, key string) (value []byte,
 	return value, err
 }
 
-// DropShelf implements journal.Shelf.
-func (s *Store) DropShelf(ctx context.Context, tenant, key string) error {
+// DeleteEntry implements journal.TTLStore.
+func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
 	}
@@ -49,8 +49,8 @@ func (s *Store) DropShelf(ctx context.Context, tenant, key string) error {
 	})
 }
 
-// ClearShelf implements journal.Shelf.
-func (s *Store) ClearShelf(ctx context.Context, tenant string) error {
+// ClearEntries implements journal.TTLStore.
+func (s *Store) ClearEntries(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}

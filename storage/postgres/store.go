@@ -42,7 +42,7 @@ var (
 	_ journal.SealedStore  = (*Store)(nil)
 	_ journal.AuditStore   = (*Store)(nil)
 	_ journal.Directory    = (*Store)(nil)
-	_ journal.Shelf        = (*Store)(nil)
+	_ journal.TTLStore     = (*Store)(nil)
 )
 
 // Open connects, brings the schema up to date and starts the collector.

@@ -209,7 +209,7 @@ func (s *Store) EndUsage(ctx context.Context, f journal.Fence, at time.Time) err
 }
 
 // PutLife implements journal.UsageStore.
-func (s *Store) PutLife(ctx context.Context, l journal.LifeDay) error {
+func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
 	if err := checkKeys("life", l.Life); err != nil {
 		return err
 	}
@@ -222,13 +222,13 @@ func (s *Store) PutLife(ctx context.Context, l journal.LifeDay) error {
 }
 
 // Lives implements journal.UsageStore.
-func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal.LifeDay, first journal.Day, err error) {
+func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal.NodeDay, first journal.Day, err error) {
 	var begun int32
 	if err := rowOf(ctx, s.across(forUsage), `SELECT coalesce(min(day), $1) FROM usage_lives`, []any{int32(to)}, &begun); err != nil {
 		return nil, 0, err
 	}
 	list, err = collect(ctx, s.across(forUsage), `SELECT day, life, up, searches, relevance FROM usage_lives
-		WHERE day BETWEEN $1 AND $2 ORDER BY day, life`, []any{int32(from), int32(to)}, func(r pgx.CollectableRow) (l journal.LifeDay, err error) {
+		WHERE day BETWEEN $1 AND $2 ORDER BY day, life`, []any{int32(from), int32(to)}, func(r pgx.CollectableRow) (l journal.NodeDay, err error) {
 		var day int32
 		err = r.Scan(&day, &l.Life, &l.Up, &l.Searches, &l.Relevance)
 		l.Day = journal.Day(day)

@@ -31,16 +31,16 @@ type guard struct {
 const slowWrite = journal.VectorWriteTime * 9 / 10
 
 func (s *Store) guarded(set *breaker.Set) {
-	rules := breaker.Rules{Fails: down, Kind: func(err error) string { return status.Code(err).String() }, Slow: slowWrite}
-	s.guard.writes = set.For(breaker.VectorStore, "write").By(rules)
+	rules := breaker.Rules{IsFailure: down, Kind: func(err error) string { return status.Code(err).String() }, Slow: slowWrite}
+	s.guard.writes = set.For(breaker.VectorStore, "write").WithRules(rules)
 	rules.Slow = s.cfg.Timeout * 9 / 10
-	s.guard.searches = set.For(breaker.VectorStore, "search").By(rules)
+	s.guard.searches = set.For(breaker.VectorStore, "search").WithRules(rules)
 	probe := func(ctx context.Context) error {
 		_, err := s.collections.List(context.WithValue(ctx, probing{}, true), &qd.ListCollectionsRequest{})
 		return err
 	}
-	s.guard.searches.Probe(probe)
-	s.guard.writes.Probe(probe)
+	s.guard.searches.SetProbe(probe)
+	s.guard.writes.SetProbe(probe)
 }
 
 // probing marks requests that find out whether the server is back.
@@ -71,7 +71,7 @@ func (g *guard) intercept(ctx context.Context, method string, req, reply any, cc
 		b = g.searches
 	}
 	err := b.Run(ctx, call)
-	if breaker.Refused(err) {
+	if breaker.IsRejected(err) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if g.away != nil {
@@ -101,9 +101,9 @@ func (s *Store) Outage() journal.VectorOutage {
 	state := s.guard.writes.State()
 	s.guard.mu.Lock()
 	defer s.guard.mu.Unlock()
-	out := journal.VectorOutage{Back: s.guard.back}
+	out := journal.VectorOutage{RecoveredAt: s.guard.back}
 	if state.Phase == breaker.Open && s.guard.away != nil {
-		out.Err, out.Again = failure(context.Background(), s.guard.away), state.Again
+		out.Err, out.RetryAt = failure(context.Background(), s.guard.away), state.RetryAt
 	}
 	return out
 }

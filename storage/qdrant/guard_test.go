@@ -14,7 +14,7 @@ import (
 // nobody but the breaker, which finds out that it is back.
 func TestAServerThatIsAwayIsLeftAlone_E1(t *testing.T) {
 	server := qdranttest.New(t, "")
-	set := breaker.New(breaker.Config{Numbers: map[string]breaker.Numbers{breaker.VectorStore: {Pause: time.Hour}}})
+	set := breaker.New(breaker.Config{Settings: map[string]breaker.Settings{breaker.VectorStore: {Pause: time.Hour}}})
 	defer set.Close()
 	s, a := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Breakers: set}), attempt()
 	if err := s.PutPoints(t.Context(), a, "m", twoPoints); err != nil {
@@ -29,7 +29,7 @@ func TestAServerThatIsAwayIsLeftAlone_E1(t *testing.T) {
 	}
 	wantReason(t, s.Outage().Err, journal.ReasonVectorsUnavailable)
 	for _, is := range set.States() {
-		if is.Operation == "write" && (is.Phase != breaker.Open || is.Refused == 0) {
+		if is.Operation == "write" && (is.Phase != breaker.Open || is.RejectedOpen == 0) {
 			t.Errorf("while it is away: %+v", is)
 		}
 	}
@@ -38,7 +38,7 @@ func TestAServerThatIsAwayIsLeftAlone_E1(t *testing.T) {
 	for s.Outage().Err != nil {
 		time.Sleep(10 * time.Millisecond)
 	}
-	if back := s.Outage().Back; back.Before(before) {
+	if back := s.Outage().RecoveredAt; back.Before(before) {
 		t.Errorf("back at %v, it was not before %v", back, before)
 	}
 	for s.PutPoints(t.Context(), a, "m", twoPoints) != nil { // half open lets a few through

@@ -107,12 +107,12 @@ func (c *Client) hint(err error) string {
 }
 
 // key is where a cached value is: PREFIXcache:KIND:TENANT:KNOWLEDGE-BASE:HASH.
-func (c *Client) key(at journal.CachePlace) string {
+func (c *Client) key(at journal.CacheKey) string {
 	return c.config.Prefix + ":cache:" + at.Kind + ":" + at.Tenant + ":" + at.KnowledgeBase + ":" + base64.RawURLEncoding.EncodeToString(at.Key[:])
 }
 
 // Recall implements journal.SharedCache.
-func (c *Client) Recall(ctx context.Context, at journal.CachePlace) (value []byte, err error) {
+func (c *Client) Recall(ctx context.Context, at journal.CacheKey) (value []byte, err error) {
 	err = c.call(ctx, "get", func(ctx context.Context) error {
 		value, err = c.db.Get(ctx, c.key(at)).Bytes()
 		if errors.Is(err, driver.Nil) {
@@ -124,7 +124,7 @@ func (c *Client) Recall(ctx context.Context, at journal.CachePlace) (value []byt
 }
 
 // Remember implements journal.SharedCache.
-func (c *Client) Remember(ctx context.Context, at journal.CachePlace, value []byte, keep time.Duration) error {
+func (c *Client) Remember(ctx context.Context, at journal.CacheKey, value []byte, keep time.Duration) error {
 	return c.call(ctx, "set", func(ctx context.Context) error { return c.db.Set(ctx, c.key(at), value, keep).Err() })
 }
 

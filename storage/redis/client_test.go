@@ -43,12 +43,12 @@ func login(s *redistest.Server) func() (string, string) {
 	return func() (string, string) { return "", s.Password }
 }
 
-func at(kind, tenant, kb, key string) journal.CachePlace {
-	return journal.CachePlace{Kind: kind, Tenant: tenant, KnowledgeBase: kb, Key: sha256.Sum256([]byte(key))}
+func at(kind, tenant, kb, key string) journal.CacheKey {
+	return journal.CacheKey{Kind: kind, Tenant: tenant, KnowledgeBase: kb, Key: sha256.Sum256([]byte(key))}
 }
 
 // there tells which of some places have a value.
-func there(t *testing.T, c *Client, places []journal.CachePlace) string {
+func there(t *testing.T, c *Client, places []journal.CacheKey) string {
 	t.Helper()
 	var out strings.Builder
 	for i, p := range places {
@@ -83,7 +83,7 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := open(t, config(t))
-			places := []journal.CachePlace{
+			places := []journal.CacheKey{
 				at("questions", "acme", "", "how"), at("answers", "acme", "notes", "how"), at("answers", "acme", "news", "how"),
 				at("questions", "acme-2", "", "how"), at("answers", "acme-2", "notes", "how"),
 			}
@@ -113,7 +113,7 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 					t.Errorf("after %+v there are %s, want %s; %v", drop.p, there(t, c, places), drop.left, err)
 				}
 				for i, p := range places { // what is the same in memory
-					if left := strings.Contains(drop.left, fmt.Sprint(i)); drop.p.Names(p) == left {
+					if left := strings.Contains(drop.left, fmt.Sprint(i)); drop.p.Matches(p) == left {
 						t.Errorf("%+v names %+v: %t", drop.p, p, !left)
 					}
 				}

@@ -21,7 +21,7 @@ type cache struct {
 }
 
 // keysFor gives the tenant's keys, and where its value is; no keys when it has none.
-func (c *cache) keysFor(ctx context.Context, at journal.CachePlace) (*keys, journal.CachePlace, error) {
+func (c *cache) keysFor(ctx context.Context, at journal.CacheKey) (*keys, journal.CacheKey, error) {
 	k, err := c.store.ring.of(ctx, at.Tenant)
 	if errors.Is(err, errNoKeys) || errors.Is(err, errDestroyed) {
 		return nil, at, nil
@@ -32,12 +32,12 @@ func (c *cache) keysFor(ctx context.Context, at journal.CachePlace) (*keys, jour
 	return k, at, err
 }
 
-func cachePlace(at journal.CachePlace) []byte {
+func cachePlace(at journal.CacheKey) []byte {
 	return place("cached", at.Tenant, at.Kind, at.KnowledgeBase, string(at.Key[:]))
 }
 
 // Recall implements journal.SharedCache.
-func (c *cache) Recall(ctx context.Context, at journal.CachePlace) ([]byte, error) {
+func (c *cache) Recall(ctx context.Context, at journal.CacheKey) ([]byte, error) {
 	k, at, err := c.keysFor(ctx, at)
 	if k == nil || err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (c *cache) Recall(ctx context.Context, at journal.CachePlace) ([]byte, erro
 }
 
 // Remember implements journal.SharedCache.
-func (c *cache) Remember(ctx context.Context, at journal.CachePlace, value []byte, keep time.Duration) error {
+func (c *cache) Remember(ctx context.Context, at journal.CacheKey, value []byte, keep time.Duration) error {
 	k, at, err := c.keysFor(ctx, at)
 	if k == nil || err != nil {
 		return err

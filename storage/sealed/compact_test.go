@@ -36,7 +36,7 @@ func passages(first, n int) (chunks []journal.Chunk, vectors []journal.Vectors) 
 		}
 		hash := fmt.Sprintf("%064x", first+i)
 		chunks = append(chunks, journal.Chunk{Ordinal: i, Text: text.String(), Headings: []string{"Ferries"}, Language: "en", Hash: hash, Model: "m"})
-		vectors = append(vectors, journal.Vectors{Hash: hash, Data: journal.Rounded([][]float32{v})})
+		vectors = append(vectors, journal.Vectors{Hash: hash, Data: journal.Quantize([][]float32{v})})
 	}
 	return chunks, vectors
 }

@@ -29,7 +29,7 @@ type Inner interface {
 	journal.AuditStore
 	journal.UsageStore
 	journal.Directory
-	journal.Shelf
+	journal.TTLStore
 	journal.FileStore
 	Close() error
 }
@@ -75,7 +75,7 @@ var (
 	_ journal.Store      = (*Store)(nil)
 	_ journal.BlobStore  = (*Store)(nil)
 	_ journal.ChunkStore = (*Store)(nil)
-	_ journal.Shelf      = (*Store)(nil)
+	_ journal.TTLStore   = (*Store)(nil)
 	_ journal.FileStore  = (*Store)(nil)
 )
 

@@ -113,7 +113,7 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 	for _, b := range p.blobs {
 		p.secrets["sha256 "+b.ID] = []byte(b.SHA256)
 	}
-	check(t, s.PutShelf(ctx, tenant, "draft/"+kb, say("shelf"), time.Hour))
+	check(t, s.PutEntry(ctx, tenant, "draft/"+kb, say("shelf"), time.Hour))
 	owner, head, err := s.Acquire(ctx, journal.Identity{Kind: "tenant", Tenant: tenant, ID: tenant}, journal.Claim{Node: "n"})
 	check(t, err, s.Append(ctx, owner, journal.Batch{Head: head, SetFiles: []journal.File{{ID: "file-" + kb, Data: say("file")}}}))
 	return p
@@ -165,7 +165,7 @@ func (p *planted) reads(ctx context.Context, s *sealed.Store) map[string]func() 
 			return err
 		},
 		"shelf": func() error {
-			_, err := s.GetShelf(ctx, id.Tenant, "draft/"+id.ID)
+			_, err := s.GetEntry(ctx, id.Tenant, "draft/"+id.ID)
 			if errors.Is(err, journal.ErrNotFound) { // sealed with a key that is gone: as good as past its time
 				err = fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
 			}

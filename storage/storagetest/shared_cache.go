@@ -14,7 +14,7 @@ type SharedCache struct {
 	Fail func() error // decides over each call, if it is set
 
 	mu   sync.Mutex
-	kept map[journal.CachePlace]cached
+	kept map[journal.CacheKey]cached
 }
 
 type cached struct {
@@ -23,7 +23,7 @@ type cached struct {
 }
 
 // Recall implements journal.SharedCache.
-func (c *SharedCache) Recall(_ context.Context, at journal.CachePlace) ([]byte, error) {
+func (c *SharedCache) Recall(_ context.Context, at journal.CacheKey) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.Fail != nil {
@@ -38,7 +38,7 @@ func (c *SharedCache) Recall(_ context.Context, at journal.CachePlace) ([]byte, 
 }
 
 // Remember implements journal.SharedCache.
-func (c *SharedCache) Remember(_ context.Context, at journal.CachePlace, value []byte, keep time.Duration) error {
+func (c *SharedCache) Remember(_ context.Context, at journal.CacheKey, value []byte, keep time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.Fail != nil {
@@ -47,7 +47,7 @@ func (c *SharedCache) Remember(_ context.Context, at journal.CachePlace, value [
 		}
 	}
 	if c.kept == nil {
-		c.kept = make(map[journal.CachePlace]cached)
+		c.kept = make(map[journal.CacheKey]cached)
 	}
 	c.kept[at] = cached{bytes.Clone(value), time.Now().Add(keep)}
 	return nil
@@ -58,7 +58,7 @@ func (c *SharedCache) Forget(_ context.Context, p journal.CachePattern) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for at := range c.kept {
-		if p.Names(at) {
+		if p.Matches(at) {
 			delete(c.kept, at)
 		}
 	}
@@ -66,10 +66,10 @@ func (c *SharedCache) Forget(_ context.Context, p journal.CachePattern) error {
 }
 
 // Values gives all that is there, for tests that look into it.
-func (c *SharedCache) Values() map[journal.CachePlace][]byte {
+func (c *SharedCache) Values() map[journal.CacheKey][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := make(map[journal.CachePlace][]byte, len(c.kept))
+	out := make(map[journal.CacheKey][]byte, len(c.kept))
 	for at, k := range c.kept {
 		out[at] = k.value
 	}

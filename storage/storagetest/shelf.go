@@ -13,11 +13,11 @@ import (
 
 // RunShelf runs the promises of a shelf, which need not be part of a store. open is called
 // once for each test and gives an empty one.
-func RunShelf(t *testing.T, open func(t *testing.T) journal.Shelf) {
+func RunShelf(t *testing.T, open func(t *testing.T) journal.TTLStore) {
 	t.Helper()
 	for _, p := range []struct {
 		name string
-		keep func(context.Context, *testing.T, journal.Shelf)
+		keep func(context.Context, *testing.T, journal.TTLStore)
 	}{
 		{"C3_ValuesAreThereUntilTheyAreReplacedOrDropped", shelfKeeps},
 		{"C3_ValuesAreGoneWhenTheirTimeIsOver", shelfForgets},
@@ -32,9 +32,9 @@ func RunShelf(t *testing.T, open func(t *testing.T) journal.Shelf) {
 	}
 }
 
-func wantShelf(ctx context.Context, t *testing.T, s journal.Shelf, tenant, key string, want []byte) {
+func wantShelf(ctx context.Context, t *testing.T, s journal.TTLStore, tenant, key string, want []byte) {
 	t.Helper()
-	got, err := s.GetShelf(ctx, tenant, key)
+	got, err := s.GetEntry(ctx, tenant, key)
 	if want == nil {
 		wantErr(t, tenant+"'s "+key, err, journal.ErrNotFound)
 		return
@@ -45,31 +45,31 @@ func wantShelf(ctx context.Context, t *testing.T, s journal.Shelf, tenant, key s
 	}
 }
 
-func shelfKeeps(ctx context.Context, t *testing.T, s journal.Shelf) {
+func shelfKeeps(ctx context.Context, t *testing.T, s journal.TTLStore) {
 	wantShelf(ctx, t, s, "acme", "k", nil)
 	large := noise(1, 1<<20)
-	must(t, s.PutShelf(ctx, "acme", "k", []byte("one"), time.Hour))
-	must(t, s.PutShelf(ctx, "acme", "draft/żółć 1", large, time.Hour))
-	must(t, s.PutShelf(ctx, "acme", "empty", nil, time.Hour))
+	must(t, s.PutEntry(ctx, "acme", "k", []byte("one"), time.Hour))
+	must(t, s.PutEntry(ctx, "acme", "draft/żółć 1", large, time.Hour))
+	must(t, s.PutEntry(ctx, "acme", "empty", nil, time.Hour))
 	wantShelf(ctx, t, s, "acme", "k", []byte("one"))
 	wantShelf(ctx, t, s, "acme", "draft/żółć 1", large)
 	wantShelf(ctx, t, s, "acme", "empty", []byte{})
-	must(t, s.PutShelf(ctx, "acme", "k", []byte("two"), 30*24*time.Hour))
+	must(t, s.PutEntry(ctx, "acme", "k", []byte("two"), 30*24*time.Hour))
 	wantShelf(ctx, t, s, "acme", "k", []byte("two"))
-	must(t, s.DropShelf(ctx, "acme", "k"))
-	must(t, s.DropShelf(ctx, "acme", "k"))
-	must(t, s.DropShelf(ctx, "acme", "unknown"))
+	must(t, s.DeleteEntry(ctx, "acme", "k"))
+	must(t, s.DeleteEntry(ctx, "acme", "k"))
+	must(t, s.DeleteEntry(ctx, "acme", "unknown"))
 	wantShelf(ctx, t, s, "acme", "k", nil)
 	wantShelf(ctx, t, s, "acme", "draft/żółć 1", large)
 }
 
-func shelfForgets(ctx context.Context, t *testing.T, s journal.Shelf) {
-	must(t, s.PutShelf(ctx, "acme", "short", []byte("v"), 20*time.Millisecond))
-	must(t, s.PutShelf(ctx, "acme", "renewed", []byte("v"), 20*time.Millisecond))
-	must(t, s.PutShelf(ctx, "acme", "renewed", []byte("w"), time.Hour))
-	must(t, s.PutShelf(ctx, "acme", "long", []byte("v"), time.Hour))
+func shelfForgets(ctx context.Context, t *testing.T, s journal.TTLStore) {
+	must(t, s.PutEntry(ctx, "acme", "short", []byte("v"), 20*time.Millisecond))
+	must(t, s.PutEntry(ctx, "acme", "renewed", []byte("v"), 20*time.Millisecond))
+	must(t, s.PutEntry(ctx, "acme", "renewed", []byte("w"), time.Hour))
+	must(t, s.PutEntry(ctx, "acme", "long", []byte("v"), time.Hour))
 	for {
-		_, err := s.GetShelf(ctx, "acme", "short")
+		_, err := s.GetEntry(ctx, "acme", "short")
 		if errors.Is(err, journal.ErrNotFound) {
 			break
 		}
@@ -80,28 +80,28 @@ func shelfForgets(ctx context.Context, t *testing.T, s journal.Shelf) {
 	wantShelf(ctx, t, s, "acme", "long", []byte("v"))
 }
 
-func shelfIsolation(ctx context.Context, t *testing.T, s journal.Shelf) {
+func shelfIsolation(ctx context.Context, t *testing.T, s journal.TTLStore) {
 	for _, tenant := range []string{"acme", "acme2", "other"} {
-		must(t, s.PutShelf(ctx, tenant, "k", []byte(tenant), time.Hour))
-		must(t, s.PutShelf(ctx, tenant, "k2", []byte(tenant), time.Hour))
+		must(t, s.PutEntry(ctx, tenant, "k", []byte(tenant), time.Hour))
+		must(t, s.PutEntry(ctx, tenant, "k2", []byte(tenant), time.Hour))
 	}
 	wantShelf(ctx, t, s, "acme", "k", []byte("acme"))
-	must(t, s.DropShelf(ctx, "acme2", "k"))
+	must(t, s.DeleteEntry(ctx, "acme2", "k"))
 	wantShelf(ctx, t, s, "acme", "k", []byte("acme"))
-	must(t, s.ClearShelf(ctx, "acme"))
-	must(t, s.ClearShelf(ctx, "nobody"))
+	must(t, s.ClearEntries(ctx, "acme"))
+	must(t, s.ClearEntries(ctx, "nobody"))
 	wantShelf(ctx, t, s, "acme", "k", nil)
 	wantShelf(ctx, t, s, "acme", "k2", nil)
 	wantShelf(ctx, t, s, "acme2", "k2", []byte("acme2"))
 	wantShelf(ctx, t, s, "other", "k", []byte("other"))
 }
 
-func shelfRefuses(ctx context.Context, t *testing.T, s journal.Shelf) {
+func shelfRefuses(ctx context.Context, t *testing.T, s journal.TTLStore) {
 	for what, err := range map[string]error{
-		"a value of nobody's":       s.PutShelf(ctx, "", "k", nil, time.Hour),
-		"a value without a key":     s.PutShelf(ctx, "acme", "", nil, time.Hour),
-		"a value for no time":       s.PutShelf(ctx, "acme", "k", nil, 0),
-		"clearing what is nobody's": s.ClearShelf(ctx, ""),
+		"a value of nobody's":       s.PutEntry(ctx, "", "k", nil, time.Hour),
+		"a value without a key":     s.PutEntry(ctx, "acme", "", nil, time.Hour),
+		"a value for no time":       s.PutEntry(ctx, "acme", "k", nil, 0),
+		"clearing what is nobody's": s.ClearEntries(ctx, ""),
 	} {
 		if err == nil {
 			t.Errorf("%s was taken", what)
@@ -121,15 +121,15 @@ func shelfIsCollected(t *testing.T, s *suite) {
 	if s.CollectAt == nil {
 		t.Skip("this adapter collects elsewhere")
 	}
-	must(t, s.Shelf.PutShelf(s.ctx, "acme", "an hour", []byte("v"), time.Hour))
-	must(t, s.Shelf.PutShelf(s.ctx, "acme", "a week", []byte("v"), 7*24*time.Hour))
+	must(t, s.Shelf.PutEntry(s.ctx, "acme", "an hour", []byte("v"), time.Hour))
+	must(t, s.Shelf.PutEntry(s.ctx, "acme", "a week", []byte("v"), 7*24*time.Hour))
 	s.CollectAt(t, time.Now().Add(2*time.Hour))
 	wantShelf(s.ctx, t, s.Shelf, "acme", "an hour", nil) // by the clock its time is not over: the row is gone
 	wantShelf(s.ctx, t, s.Shelf, "acme", "a week", []byte("v"))
 }
 
 func shelfOutlives(t *testing.T, s *suite) {
-	must(t, s.Shelf.PutShelf(s.ctx, "acme", "k", []byte("v"), time.Hour))
+	must(t, s.Shelf.PutEntry(s.ctx, "acme", "k", []byte("v"), time.Hour))
 	s.Stores = s.Reopen(t)
 	wantShelf(s.ctx, t, s.Shelf, "acme", "k", []byte("v"))
 }

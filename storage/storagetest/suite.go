@@ -32,7 +32,7 @@ type Stores struct {
 	Audit     journal.AuditStore
 	Usage     journal.UsageStore
 	Directory journal.Directory
-	Shelf     journal.Shelf
+	Shelf     journal.TTLStore
 	Files     journal.FileStore
 
 	// Reopen closes the store and opens it again over the same data.
@@ -91,7 +91,7 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 		{"Durability", durabilityPromises()}, {"Keys", keyPromises()}, {"Shelf", shelfPromises()}, {"Files", filePromises()},
 	}
 	if !detector {
-		RunShelf(t, func(t *testing.T) journal.Shelf { return open(t).Shelf })
+		RunShelf(t, func(t *testing.T) journal.TTLStore { return open(t).Shelf })
 	}
 	for _, g := range groups {
 		t.Run(g.name, func(t *testing.T) {

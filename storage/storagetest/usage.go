@@ -141,7 +141,7 @@ func usageEnds(t *testing.T, s *suite) {
 }
 
 func livesTell(t *testing.T, s *suite) {
-	want := func(from, to, first journal.Day, lives ...journal.LifeDay) {
+	want := func(from, to, first journal.Day, lives ...journal.NodeDay) {
 		t.Helper()
 		got, begun, err := s.Usage.Lives(s.ctx, from, to)
 		must(t, err)
@@ -150,17 +150,17 @@ func livesTell(t *testing.T, s *suite) {
 		}
 	}
 	want(5, 9, 9)
-	one := journal.LifeDay{Life: "n1#a", Day: 7, Up: []byte{1, 2}, Searches: 3, Relevance: 4}
-	two := journal.LifeDay{Life: "n2#b", Day: 7, Up: []byte{4}}
+	one := journal.NodeDay{Life: "n1#a", Day: 7, Up: []byte{1, 2}, Searches: 3, Relevance: 4}
+	two := journal.NodeDay{Life: "n2#b", Day: 7, Up: []byte{4}}
 	must(t, s.Usage.PutLife(s.ctx, one))
 	must(t, s.Usage.PutLife(s.ctx, two))
 	one.Up, one.Searches = []byte{1, 3}, 9
 	must(t, s.Usage.PutLife(s.ctx, one))
-	later := journal.LifeDay{Life: "n1#a", Day: 8, Up: []byte{0}}
+	later := journal.NodeDay{Life: "n1#a", Day: 8, Up: []byte{0}}
 	must(t, s.Usage.PutLife(s.ctx, later))
 	want(0, 7, 7, one, two)
 	want(8, 9, 7, later)
-	if err := s.Usage.PutLife(s.ctx, journal.LifeDay{}); err == nil {
+	if err := s.Usage.PutLife(s.ctx, journal.NodeDay{}); err == nil {
 		t.Fatal("a life without a name was taken")
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// Clip truncates s to at most limit bytes, at a rune boundary.
-func Clip(s string, limit int) string {
+// Truncate truncates s to at most limit bytes, at a rune boundary.
+func Truncate(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}
@@ -19,13 +19,13 @@ func Clip(s string, limit int) string {
 	return s[:limit]
 }
 
-// ClipAll keeps the first 20 strings and truncates each to 300 bytes, in place.
-func ClipAll(in []string) []string {
+// TruncateAll keeps the first 20 strings and truncates each to 300 bytes, in place.
+func TruncateAll(in []string) []string {
 	if len(in) > 20 {
 		in = in[:20]
 	}
 	for i := range in {
-		in[i] = Clip(in[i], 300)
+		in[i] = Truncate(in[i], 300)
 	}
 	return in
 }

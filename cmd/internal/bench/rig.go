@@ -99,7 +99,7 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 	if slots == nil {
 		slots = sched.NewScheduler(0)
 	}
-	r.grains = actors.New(actors.Config{Node: "bench", Store: r.store, Blobs: r.store, Chunks: r.store, Counters: r.store, Receipts: r.store, Directory: r.store, Shelf: r.store, Asker: ask,
+	r.grains = actors.New(actors.Config{Node: "bench", Store: r.store, Blobs: r.store, Chunks: r.store, Counters: r.store, Receipts: r.store, Directory: r.store, TTLStore: r.store, Asker: ask,
 		Parser: &parser{pool: r.pool}, Embedder: c.embedder, Slots: slots, Logger: logger, Tier: kb.TierEnterprise})
 	trim := c.trimAfter
 	if trim == 0 {

@@ -238,7 +238,7 @@ func (j *storedKB) putVectors(ctx context.Context, attempt string, chunks []pipe
 	rows := make([]journal.Vectors, len(chunks))
 	for i, c := range chunks {
 		hashes[i] = chunk.Hash(c, "")
-		rows[i] = journal.Vectors{Hash: hashes[i], Data: journal.Rounded(vectors[i].Vectors)}
+		rows[i] = journal.Vectors{Hash: hashes[i], Data: journal.Quantize(vectors[i].Vectors)}
 	}
 	if _, err := j.store.VectorsByHash(ctx, j.scope, "fixed-cost", hashes); err != nil {
 		return err

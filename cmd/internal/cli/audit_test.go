@@ -156,7 +156,7 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	if err := s.PutAccesses(t.Context(), []journal.Access{a}); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := (&trail.Maker{Store: s, Signer: signer}).Make(t.Context(), "acme"); err != nil {
+	if _, _, err := (&trail.Checkpointer{Store: s, Signer: signer}).Make(t.Context(), "acme"); err != nil {
 		t.Fatal(err)
 	}
 	var lines bytes.Buffer

@@ -20,7 +20,7 @@ import (
 
 const (
 	// maxUpload is the most bytes the API takes for one document of any tenant.
-	maxUpload = kb.MostFileBytes
+	maxUpload = kb.MaxFileBytes
 	// uploadPart is one message of a streamed upload, the most the API takes.
 	uploadPart = 1 << 20
 	// slowestUpload, in bytes a second, is what the time limit of an upload allows for.

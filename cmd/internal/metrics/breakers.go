@@ -31,11 +31,11 @@ func (r *Registry) Breakers(states func() []breaker.State) error {
 		metric("granary_breaker_opened_total", "Times the circuit breaker opened.", prometheus.CounterValue,
 			func(s breaker.State) float64 { return float64(s.Opened) }),
 		metric("granary_breaker_failed_checks", "Consecutive failed health probes of the database or vector store, or 0 while the circuit breaker is closed.", prometheus.GaugeValue,
-			func(s breaker.State) float64 { return float64(s.Unseen) }),
+			func(s breaker.State) float64 { return float64(s.FailedProbes) }),
 		metric("granary_breaker_retries_total", "Retried calls to the service.", prometheus.CounterValue,
 			func(s breaker.State) float64 { return float64(s.Retries) }),
 		metric("granary_breaker_calls_in_flight", "Calls to the service in flight.", prometheus.GaugeValue,
-			func(s breaker.State) float64 { return float64(s.Underway) }),
+			func(s breaker.State) float64 { return float64(s.InFlight) }),
 	}, prometheus.NewDesc("granary_breaker_calls_total",
 		"Calls to the service: answered, failed, refused (circuit breaker open), crowded (concurrency limit reached).",
 		append(labels, "outcome"), nil)})
@@ -55,7 +55,7 @@ func (b *breakers) Collect(ch chan<- prometheus.Metric) {
 		for _, m := range b.metrics {
 			ch <- prometheus.MustNewConstMetric(m.desc, m.kind, m.of(s), s.Service, s.Operation)
 		}
-		for outcome, n := range map[string]int64{"answered": s.Worked, "failed": s.Failures, "refused": s.Refused, "crowded": s.Crowded} {
+		for outcome, n := range map[string]int64{"answered": s.Successes, "failed": s.Failures, "refused": s.RejectedOpen, "crowded": s.RejectedFull} {
 			ch <- prometheus.MustNewConstMetric(b.calls, prometheus.CounterValue, float64(n), s.Service, s.Operation, outcome)
 		}
 	}

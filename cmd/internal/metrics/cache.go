@@ -12,21 +12,21 @@ import (
 func (r *Registry) Cache(stats func() cache.Stats, reads func() (had, got int64)) error {
 	type s struct {
 		cache.Stats
-		reads cache.Use
+		reads cache.Counts
 	}
 	both := func() s {
 		had, got := reads()
-		return s{stats(), cache.Use{Hits: had, Misses: got}}
+		return s{stats(), cache.Counts{Hits: had, Misses: got}}
 	}
 	uses := []struct {
 		level, kind string
-		of          func(s) cache.Use
+		of          func(s) cache.Counts
 	}{
-		{"memory", "questions", func(s s) cache.Use { return s.Questions }},
-		{"memory", "answers", func(s s) cache.Use { return s.Answers }},
-		{"redis", "questions", func(s s) cache.Use { return s.Shared.Questions }},
-		{"redis", "answers", func(s s) cache.Use { return s.Shared.Answers }},
-		{"http", "reads", func(s s) cache.Use { return s.reads }},
+		{"memory", "questions", func(s s) cache.Counts { return s.Questions }},
+		{"memory", "answers", func(s s) cache.Counts { return s.Answers }},
+		{"redis", "questions", func(s s) cache.Counts { return s.Shared.Questions }},
+		{"redis", "answers", func(s s) cache.Counts { return s.Shared.Answers }},
+		{"http", "reads", func(s s) cache.Counts { return s.reads }},
 	}
 	labels := []string{"level", "kind"}
 	hits := prometheus.NewDesc("granary_cache_hits_total", "Cache hits by level (memory, redis, http) and kind: answers (search results), questions (query embeddings), reads (conditional GETs).", labels, nil)

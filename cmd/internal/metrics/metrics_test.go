@@ -66,10 +66,10 @@ func whole(t *testing.T) *Registry {
 		r.Audit(log, 1<<30), r.Trail(func() trail.Stats { return trail.Stats{} }), r.Grains(func() actors.Stats { return actors.Stats{} }),
 		r.Cluster(func() cluster.Stats { return cluster.Stats{} }, true), r.Tokens(noTokens{}), r.Gateway(func() int64 { return 3 }, func() int64 { return 4 }),
 		r.Breakers(func() []breaker.State {
-			return []breaker.State{{Service: "external_api", Operation: "embedding", Phase: breaker.Open, Failures: 5, Refused: 7}, {Service: "cache", Operation: "get", Phase: breaker.Closed}}
+			return []breaker.State{{Service: "external_api", Operation: "embedding", Phase: breaker.Open, Failures: 5, RejectedOpen: 7}, {Service: "cache", Operation: "get", Phase: breaker.Closed}}
 		}),
 		r.Cache(func() cache.Stats {
-			return cache.Stats{Answers: cache.Use{Hits: 1, Misses: 2}, Shared: cache.SharedStats{Answers: cache.Use{Hits: 3, Misses: 4}}}
+			return cache.Stats{Answers: cache.Counts{Hits: 1, Misses: 2}, Shared: cache.SharedStats{Answers: cache.Counts{Hits: 3, Misses: 4}}}
 		}, func() (had, got int64) { return 5, 6 }), r.Redis((*redis.Client)(nil).Stats),
 		r.Database(func() postgres.Stats {
 			return postgres.Stats{Bulk: postgres.PoolStats{Waited: 7, WaitTime: 1500 * time.Millisecond}}

@@ -74,7 +74,7 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 		gauge("granary_index_memory_bytes", "Memory used by search indexes, including merges and loads.", func(s s) int64 { return s.Indexes.Held }),
 		gauge("granary_index_memory_limit_bytes", "Memory limit for search indexes (memory.indexes).", func(s s) int64 { return s.Indexes.Limit }),
 		gauge("granary_index_disk_bytes", "Size of the vectors that spilled to disk for lack of memory.", func(s s) int64 { return s.Indexes.OnDisk }),
-		counter("granary_index_evictions_total", "Search indexes evicted from memory to make room for others.", func(s s) int64 { return s.Indexes.GaveWay }),
+		counter("granary_index_evictions_total", "Search indexes evicted from memory to make room for others.", func(s s) int64 { return s.Indexes.Evictions }),
 		gauge("granary_embedding_away", "1 while the embedding service is unavailable. Documents wait, and searches fall back to keyword search.",
 			func(s s) float64 { return truth(s.EmbedderUnavailable) }),
 	}

@@ -34,7 +34,7 @@ func newSearches() *Searches {
 		"rerank": &s.rerank, "texts": &s.texts} {
 		*o = s.seconds.WithLabelValues(step)
 	}
-	for _, a := range retrieval.SearchAnswers() {
+	for _, a := range retrieval.Outcomes() {
 		s.answer[a] = s.answers.WithLabelValues(a)
 	}
 	return s
@@ -46,15 +46,15 @@ func (s *Searches) collectors() []prometheus.Collector {
 
 // Searched counts a search. A step that it did not need is not measured.
 func (s *Searches) Searched(t *retrieval.SearchStats) {
-	observe(s.all, t.All, t.Trace)
+	observe(s.all, t.Total, t.Trace)
 	ifAny(s.wait, t.Wait)
 	ifAny(s.embed, t.Embed)
-	ifAny(s.words, t.Words)
+	ifAny(s.words, t.Keyword)
 	ifAny(s.vectors, t.Vectors)
 	ifAny(s.rerank, t.Rerank)
 	ifAny(s.texts, t.Texts)
-	s.answer[t.Answer].Inc()
-	if t.Weaker {
+	s.answer[t.Outcome].Inc()
+	if t.Fallback {
 		s.weaker.Inc()
 	}
 }

@@ -131,7 +131,7 @@ type fetcher struct{ f *fetch.Fetcher }
 
 // Fetch implements ingest.Fetcher.
 func (a fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (ingest.Fetched, error) {
-	m, err := a.f.FetchChanged(ctx, from.URL, fetch.Known{ETag: from.ETag, LastModified: from.LastModified}, w)
+	m, err := a.f.FetchChanged(ctx, from.URL, fetch.Validators{ETag: from.ETag, LastModified: from.LastModified}, w)
 	if err != nil {
 		return ingest.Fetched{}, err
 	}

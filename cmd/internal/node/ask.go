@@ -49,7 +49,7 @@ const answerWait = 10 * time.Second
 func (c *Completed) defaultAnswers() {
 	a := &c.Answers
 	a.Timeout = cmp.Or(a.Timeout, answer.DefaultTimeout)
-	a.Silence = cmp.Or(a.Silence, answer.DefaultSilence)
+	a.Silence = cmp.Or(a.Silence, answer.DefaultIdleTimeout)
 	a.MaxTokens = cmp.Or(a.MaxTokens, answer.DefaultMaxTokens)
 	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, answer.DefaultMaxPrompt)
 	a.AtOnce = cmp.Or(a.AtOnce, 16)
@@ -83,11 +83,11 @@ func (c *Completed) checkAnswers() (err error) {
 func (c *Completed) answerer() answer.Config {
 	a := c.Answers
 	return answer.Config{Provider: answer.Provider(a.Provider), BaseURL: a.URL, Model: a.Model, APIKey: service.Secret(c.answerKey),
-		Timeout: a.Timeout, Silence: a.Silence, MaxTokens: a.MaxTokens, MaxPrompt: a.MaxPromptBytes}
+		Timeout: a.Timeout, IdleTimeout: a.Silence, MaxTokens: a.MaxTokens, MaxPrompt: a.MaxPromptBytes}
 }
 
 // numbers are those of the breaker for answers: what is set there wins.
-func (a AnswersConfig) numbers(set breaker.Numbers) breaker.Numbers {
+func (a AnswersConfig) numbers(set breaker.Settings) breaker.Settings {
 	set.AtOnce, set.Wait = cmp.Or(set.AtOnce, a.AtOnce), cmp.Or(set.Wait, answerWait)
 	return set
 }
@@ -133,7 +133,7 @@ func (a answers) Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit,
 		}
 		return nil, answerError(err)
 	}
-	out := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED, CutShort: end.Cut, Model: end.Model,
+	out := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED, CutShort: end.Truncated, Model: end.Model,
 		InputTokens: int64(end.Input), OutputTokens: int64(end.Output)}
 	outcome := metrics.AnswerCited
 	switch {
@@ -155,7 +155,7 @@ func answerError(err error) error {
 			return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
 		}
 		return kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "The language model failed repeatedly, so its circuit breaker is open. Retry later.").
-			With("cause", refused.Reason).After(max(time.Until(refused.Again), time.Second))
+			With("cause", refused.Reason).After(max(time.Until(refused.RetryAt), time.Second))
 	}
 	failed, ok := errors.AsType[*pipeline.Error](err)
 	if !ok {

@@ -95,12 +95,12 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 		History: []*granaryv1.Turn{{Question: "Where are cars parked?", Answer: "Behind the house."}}}); err != nil {
 		t.Fatal(err)
 	}
-	if last := model.Asked()[len(model.Asked())-1].Prompt(); !strings.Contains(last, "parked behind the house") || !strings.Contains(last, "Question: Where are cars parked?") {
+	if last := model.Requests()[len(model.Requests())-1].Prompt(); !strings.Contains(last, "parked behind the house") || !strings.Contains(last, "Question: Where are cars parked?") {
 		t.Errorf("the model was told %s", last)
 	}
 
 	// Neither what nothing seems to answer nor what is not there costs the model anything.
-	asked := len(model.Asked())
+	asked := len(model.Requests())
 	for _, req := range []*granaryv1.AskRequest{{Question: "Which enzyme splits lactose?"}, {Question: question, Filter: `metadata.team = "none"`}} {
 		req.KnowledgeBase = "handbook"
 		got, err := ask(t.Context(), s.Clients, req)
@@ -108,7 +108,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 			t.Errorf("%v: %v, %v", req, got, err)
 		}
 	}
-	if len(model.Asked()) != asked {
+	if len(model.Requests()) != asked {
 		t.Error("the model was asked without need")
 	}
 	for text, want := range map[string]granaryv1.AnswerOutcome{"NO_ANSWER": granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "At noon, I guess.": granaryv1.AnswerOutcome_ANSWER_OUTCOME_UNCITED} {
@@ -120,7 +120,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 
 	// A tenant has so many answers written at a time. One that is given up makes room.
 	begun := make(chan bool, 2)
-	model.Behave(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
+	model.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
 		answertest.Begin(w)
 		begun <- true
 		<-r.Context().Done()
@@ -146,7 +146,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 	}
 
 	// Clients hear what became of a model that fails, operators too, and nobody the key.
-	model.Behave(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
+	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
 		answertest.Begin(w)
 		answertest.Piece(w, "It opens at 8 [1]. And ")
 		answertest.Event(w, `{"error":{"message":"key `+answertest.Key+` is over"}}`)
@@ -266,7 +266,7 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 	if all, _ := stream(""); !strings.HasPrefix(all, "The retrieved passages do not answer the question. These are the closest passages.") || !strings.Contains(all, "- [1] [hours.md") {
 		t.Errorf("without an answer: %q", all)
 	}
-	model.Behave(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
+	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
 		answertest.Begin(w)
 		answertest.Piece(w, "It opens at 8 [1]. And ")
 	})

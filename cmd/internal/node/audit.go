@@ -45,7 +45,7 @@ func (n *Node) openAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.trail = &trail.Desk{Store: n.store, Signer: signer, Logger: n.log, Mine: n.signs, Keep: n.cfg.Audit.Keep}
+	n.trail = &trail.Service{Store: n.store, Signer: signer, Logger: n.log, Owns: n.signs, Retention: n.cfg.Audit.Keep}
 	if !n.cfg.is(roleGateway) {
 		return n.countAudit()
 	}

@@ -44,13 +44,13 @@ func (c *Completed) checkBreakers() error {
 
 // startBreakers makes what all who call other services share.
 func (n *Node) startBreakers(context.Context) error {
-	numbers := make(map[string]breaker.Numbers, len(n.cfg.Breakers)+1)
+	numbers := make(map[string]breaker.Settings, len(n.cfg.Breakers)+1)
 	for name, b := range n.cfg.Breakers {
-		numbers[name] = breaker.Numbers(b)
+		numbers[name] = breaker.Settings(b)
 	}
 	const answers = breaker.ExternalAPI + ":" + answer.Operation
 	numbers[answers] = n.cfg.Answers.numbers(numbers[answers])
-	n.breakers = breaker.New(breaker.Config{Numbers: numbers, Logger: n.log, Trace: traceCall})
+	n.breakers = breaker.New(breaker.Config{Settings: numbers, Logger: n.log, Trace: traceCall})
 	n.push("breakers", func(context.Context) error { n.breakers.Close(); return nil })
 	return n.metrics.Breakers(n.breakers.States)
 }
@@ -63,7 +63,7 @@ func (n *Node) openBreakers() []*nodev1.NodeBreaker {
 			continue
 		}
 		out = append(out, &nodev1.NodeBreaker{Service: s.Service, Operation: s.Operation, HalfOpen: s.Phase == breaker.HalfOpen,
-			Since: timestamppb.New(s.Since), Again: timestamppb.New(s.Again), Failure: s.Kind, Failed: timestamppb.New(s.Failed)})
+			Since: timestamppb.New(s.Since), Again: timestamppb.New(s.RetryAt), Failure: s.Kind, Failed: timestamppb.New(s.LastFailure)})
 	}
 	return out
 }

@@ -32,7 +32,7 @@ func (n *Node) startCache(context.Context) error {
 	if n.cfg.Cache.MaxBytes == noCache {
 		return nil
 	}
-	c, err := cache.New(cache.Config{MaxBytes: n.cfg.Cache.MaxBytes, Keep: n.cfg.Cache.Keep})
+	c, err := cache.New(cache.Config{MaxBytes: n.cfg.Cache.MaxBytes, TTL: n.cfg.Cache.Keep})
 	if err != nil {
 		return err
 	}

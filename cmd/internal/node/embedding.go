@@ -15,7 +15,7 @@ type EmbedderConfig struct {
 	// Provider: builtin (default) or the kind of an embedding service; openai is any that is
 	// compatible with it.
 	Provider string `yaml:"provider"`
-	// SecondModel scores the best candidates of searches in English anew: builtin (default), or
+	// RescoringModel scores the best candidates of searches in English anew: builtin (default), or
 	// none. With a service there is none.
 	SecondModel string `yaml:"second_model"`
 	// Vectors is where new knowledge bases have their vectors: embedded (default), with all

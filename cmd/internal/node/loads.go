@@ -22,10 +22,10 @@ type loads struct {
 	learned time.Time
 }
 
-// loadShelf is what loads need of a [journal.Shelf].
+// loadShelf is what loads need of a [journal.TTLStore].
 type loadShelf interface {
-	PutShelf(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
-	GetShelf(ctx context.Context, tenant, key string) ([]byte, error)
+	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
+	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
 }
 
 const (
@@ -49,7 +49,7 @@ func (l *loads) refresh(ctx context.Context, day int, now time.Time) error {
 	if known && (day < scaling.DayOf(now)-1 || now.Sub(was) < loadsFresh) {
 		return nil
 	}
-	raw, err := l.shelf.GetShelf(ctx, nobodys, loadKey(day))
+	raw, err := l.shelf.GetEntry(ctx, nobodys, loadKey(day))
 	switch {
 	case errors.Is(err, journal.ErrNotFound):
 		delete(l.history, day)
@@ -100,5 +100,5 @@ func (l *loads) put(ctx context.Context, at time.Time, samples map[scaling.Group
 	if l.history[day] == nil {
 		return nil
 	}
-	return l.shelf.PutShelf(ctx, nobodys, loadKey(day), l.history[day].Encode(), scaling.DaysKept*24*time.Hour)
+	return l.shelf.PutEntry(ctx, nobodys, loadKey(day), l.history[day].Encode(), scaling.DaysKept*24*time.Hour)
 }

@@ -18,12 +18,12 @@ type shelf struct {
 	away   error
 }
 
-func (s *shelf) PutShelf(_ context.Context, _, key string, value []byte, _ time.Duration) error {
+func (s *shelf) PutEntry(_ context.Context, _, key string, value []byte, _ time.Duration) error {
 	s.values[key] = value
 	return s.away
 }
 
-func (s *shelf) GetShelf(_ context.Context, _, key string) ([]byte, error) {
+func (s *shelf) GetEntry(_ context.Context, _, key string) ([]byte, error) {
 	s.reads++
 	v, ok := s.values[key]
 	if !ok {

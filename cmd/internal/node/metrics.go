@@ -143,7 +143,7 @@ type countedStore struct {
 func (s countedStore) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
 	start := time.Now()
 	ctx, span := tracing.Start(ctx, "journal_commit")
-	span.Number("events", len(b.Events))
+	span.SetInt("events", len(b.Events))
 	err := s.store.Append(ctx, f, b)
 	s.appends.Ended(err, time.Since(start))
 	span.End(commitFailure(err))

@@ -66,7 +66,7 @@ type Node struct {
 	auth     *auth.Authority // signs tokens; nil: only issuers do
 	tokens   *auth.Tokens
 	link     *signin.Link // into the console; nil: this is no development server
-	trail    *trail.Desk
+	trail    *trail.Service
 	uploads  gateway.Secret
 	pepper   gateway.Secret     // of API keys
 	receipts ed25519.PrivateKey // signs proofs of erasures
@@ -169,13 +169,13 @@ func (n *Node) startGrains(ctx context.Context) error {
 	n.asker, n.work = &asker{}, newWork()
 	own := &ownership{}
 	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
-	deps := actors.Config{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, Shelf: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
-		Parser: parse, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, Took: n.metrics.Steps.Took, Filled: n.metrics.Steps.Filled, Searched: n.searched, Usage: n.store}
+	deps := actors.Config{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, TTLStore: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
+		Parser: parse, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, OnStep: n.metrics.Steps.Took, OnInitialLoad: n.metrics.Steps.Filled, OnSearch: n.searched, Usage: n.store}
 	if err := n.openWebhookSender(ctx); err != nil {
 		return err
 	}
 	deps.WebhookSender = n.webhooks
-	deps.Growing = growing
+	deps.OnLongLoad = growing
 	if deps.Indexes, err = n.capIndexes(); err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 		deps.EmbedSlots, deps.Outage = sched.NewScheduler(0), remote.Outage
 	}
 	if e := n.cfg.Embedding; e.Provider == builtin && e.SecondModel == builtin {
-		deps.Rescorer = embed.NewSecond()
+		deps.Rescorer = embed.NewRescorer()
 	}
 	if n.cfg.shared() {
 		if err := n.openFormat(ctx); err != nil {
@@ -315,7 +315,7 @@ func (n *Node) newEmbedders() (embedder, former models.Embedder, err error) {
 		n.push("embedding service", func(context.Context) error { remote.Close(); return nil })
 		return remote, nil, nil
 	}
-	return cmp.Or(n.cfg.Doubles.Embedder, embed.NewBuiltin(0)), embed.NewFormer(0), nil
+	return cmp.Or(n.cfg.Doubles.Embedder, embed.NewBuiltin(0)), embed.NewLegacy(0), nil
 }
 
 // startGateway opens the door last, when everything behind it answers.

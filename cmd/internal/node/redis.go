@@ -130,9 +130,9 @@ func (n *Node) startRedis(ctx context.Context) error {
 			return err
 		}
 		for _, b := range calls {
-			b.Probe(n.redis.Ping)
+			b.SetProbe(n.redis.Ping)
 		}
-		end := n.cache.Share(cache.Shared{Store: n.sealed.Cache(n.redis), Keep: n.cfg.Redis.Keep, Basis: n.cfg.basis()})
+		end := n.cache.Share(cache.Shared{Store: n.sealed.Cache(n.redis), TTL: n.cfg.Redis.Keep, Basis: n.cfg.basis()})
 		asked := n.askFirst(ctx, n.redis.Reach, "Redis is unavailable; running without the shared cache until it recovers")
 		n.push("redis", func(context.Context) error {
 			asked()

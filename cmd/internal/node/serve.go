@@ -281,7 +281,7 @@ func newLogger(w io.Writer, format string, level slog.Level, traced bool) *slog.
 		h = slog.NewJSONHandler(w, opt)
 	}
 	if traced {
-		h = tracing.Logs(h)
+		h = tracing.LogHandler(h)
 	}
 	return slog.New(h)
 }

@@ -30,7 +30,7 @@ type store interface {
 	journal.AuditStore
 	journal.UsageStore
 	journal.Directory
-	journal.Shelf
+	journal.TTLStore
 	journal.FileStore
 	Close() error
 }
@@ -181,11 +181,11 @@ func (o *ownership) Claim(id journal.Identity) (journal.Claim, bool) {
 // Lease implements grain.Ownership.
 func (o *ownership) Lease() (uint64, bool) { return o.node.Lease() }
 
-// Lone implements grain.Ownership: a node that is alone has no ownership to ask.
-func (o *ownership) Lone() bool { return false }
+// IsSingleNode implements grain.Ownership: a node that is alone has no ownership to ask.
+func (o *ownership) IsSingleNode() bool { return false }
 
-// Outdated implements grain.Ownership.
-func (o *ownership) Outdated() { o.node.Outdated() }
+// RefreshView implements grain.Ownership.
+func (o *ownership) RefreshView() { o.node.RefreshView() }
 
 // Gone tells that a life of a node runs nothing any more.
 func (o *ownership) Gone(node string) bool {

@@ -138,7 +138,7 @@ func (n *Node) startTracing(ctx context.Context) error {
 
 // traceCall makes a span of a call of another service.
 func traceCall(ctx context.Context, service, operation string) (context.Context, func(string)) {
-	if !tracing.Of(ctx).Recorded() {
+	if !tracing.FromContext(ctx).Recorded() {
 		return ctx, func(string) {}
 	}
 	ctx, span := tracing.Call(ctx, service+" "+operation)

@@ -38,7 +38,7 @@ func start(t *testing.T, address string, p Protocol, h Headers, log io.Writer) *
 func record(ctx context.Context, t *tracing.Tracer) {
 	ctx, call := t.Serve(ctx, "", "call")
 	_, step := tracing.Start(ctx, "step")
-	step.Text("kb.id", "handbook")
+	step.SetString("kb.id", "handbook")
 	step.End("TIMEOUT")
 	call.End("")
 }

@@ -11,11 +11,11 @@ const (
 	maxQuantizedPeak = 0.5
 )
 
-// Rounded quantizes the window vectors of a chunk: each component becomes an integer multiple of a
+// Quantize quantizes the window vectors of a chunk: each component becomes an integer multiple of a
 // step, the largest being ±127. Stores and indexes hold such a component losslessly in one byte,
 // so scores do not depend on how an index was loaded. The norm is preserved. A vector that would
 // lose too much precision is left unchanged.
-func Rounded(windows [][]float32) [][]float32 {
+func Quantize(windows [][]float32) [][]float32 {
 	if len(windows) == 0 {
 		return windows
 	}

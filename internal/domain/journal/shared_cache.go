@@ -11,21 +11,21 @@ import (
 // disappear at any time.
 type SharedCache interface {
 	// Recall returns a cached value, or nil on a miss.
-	Recall(ctx context.Context, at CachePlace) ([]byte, error)
+	Recall(ctx context.Context, at CacheKey) ([]byte, error)
 	// Remember stores a value with the TTL keep, replacing any existing one.
-	Remember(ctx context.Context, at CachePlace, value []byte, keep time.Duration) error
+	Remember(ctx context.Context, at CacheKey, value []byte, keep time.Duration) error
 	// Forget deletes all values that match the pattern.
 	Forget(ctx context.Context, p CachePattern) error
 }
 
 // Kinds of cached values.
 const (
-	CachedQuestions = "questions" // query embeddings
-	CachedAnswers   = "answers"   // search results
+	CachedQueryVectors  = "questions" // query embeddings
+	CachedSearchResults = "answers"   // search results
 )
 
-// CachePlace is the key of a cached value.
-type CachePlace struct {
+// CacheKey is the key of a cached value.
+type CacheKey struct {
 	Kind, Tenant  string
 	KnowledgeBase string            // id; "" if the value belongs to no knowledge base
 	Key           [sha256.Size]byte // hash of all inputs of the value
@@ -37,8 +37,8 @@ type CachePattern struct {
 	KnowledgeBase string // * matches any characters
 }
 
-// Names reports whether the pattern matches a cache key.
-func (p CachePattern) Names(at CachePlace) bool {
+// Matches reports whether the pattern matches a cache key.
+func (p CachePattern) Matches(at CacheKey) bool {
 	if p.Kind != "" && p.Kind != at.Kind || p.Tenant != "" && p.Tenant != at.Tenant {
 		return false
 	}

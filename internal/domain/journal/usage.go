@@ -74,8 +74,8 @@ next:
 	return list
 }
 
-// LifeDay is one node incarnation's report for one day.
-type LifeDay struct {
+// NodeDay is one node incarnation's report for one day.
+type NodeDay struct {
 	Life string // name#boot
 	Day  Day
 	Up   []byte // uptime bitmap: minute m is bit 1<<(m%8) of byte m/8
@@ -93,8 +93,8 @@ type UsageStore interface {
 	// calls made before at that are recorded later. It is idempotent.
 	EndUsage(ctx context.Context, f Fence, at time.Time) error
 	// PutLife stores a node incarnation's report for a day, replacing its previous one.
-	PutLife(ctx context.Context, l LifeDay) error
+	PutLife(ctx context.Context, l NodeDay) error
 	// Lives lists the reports for the days in [from, to], ordered by day and incarnation. first is
 	// the earliest day ever reported.
-	Lives(ctx context.Context, from, to Day) (list []LifeDay, first Day, err error)
+	Lives(ctx context.Context, from, to Day) (list []NodeDay, first Day, err error)
 }

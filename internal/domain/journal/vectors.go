@@ -52,9 +52,9 @@ type NearestQuery struct {
 
 // VectorOutage is the availability of a [VectorStore].
 type VectorOutage struct {
-	Err   error     // cause of the outage; nil if available
-	Again time.Time // time of the next retry during an outage
-	Back  time.Time // time of the last recovery; zero if it never failed
+	Err         error     // cause of the outage; nil if available
+	RetryAt     time.Time // time of the next retry during an outage
+	RecoveredAt time.Time // time of the last recovery; zero if it never failed
 }
 
 // VectorStore stores vectors and runs nearest-neighbor searches. Its methods return a

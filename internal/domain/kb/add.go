@@ -42,8 +42,8 @@ type AddRequest struct {
 type Addition struct {
 	ID     string
 	Events []Event
-	// There reports that the document already existed with the same bytes, so nothing is processed.
-	There bool
+	// Exists reports that the document already existed with the same bytes, so nothing is processed.
+	Exists bool
 	// Updated reports that the existing document's name, metadata or expiry changed.
 	Updated bool
 }
@@ -238,7 +238,7 @@ func (r *AddRequest) checkExpiry() error {
 // updateDescription decides a metadata-only update of d. Fields that the request omits are kept.
 func (k *KB) updateDescription(r AddRequest, d *Document) Addition {
 	was, is := d.description(), k.mergedDescription(r, d)
-	a := Addition{ID: d.ID, There: true, Updated: !was.sameContent(is)}
+	a := Addition{ID: d.ID, Exists: true, Updated: !was.sameContent(is)}
 	if !was.same(is) {
 		a.Events = []Event{&DocumentUpdated{ID: d.ID, Description: is}}
 	}

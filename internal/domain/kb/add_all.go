@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// NotAdded reports which entry of a batch was rejected, and why.
-type NotAdded struct {
+// BatchAddError reports which entry of a batch was rejected, and why.
+type BatchAddError struct {
 	Index int // in the list
 	Err   error
 }
 
 // Error implements error.
-func (e *NotAdded) Error() string { return fmt.Sprintf("addition %d: %v", e.Index, e.Err) }
+func (e *BatchAddError) Error() string { return fmt.Sprintf("addition %d: %v", e.Index, e.Err) }
 
 // Unwrap returns the reason.
-func (e *NotAdded) Unwrap() error { return e.Err }
+func (e *BatchAddError) Unwrap() error { return e.Err }
 
 // AddAll decides a list of additions atomically, each as [KB.Add] would after the preceding ones.
-// The events must be applied together. The error is a *[NotAdded], or a *[StorageShort] with the
+// The events must be applied together. The error is a *[BatchAddError], or a *[AllotmentShortfall] with the
 // storage that the whole list needs beyond the allotment.
 func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
 	t := dryRun{k: k, revision: k.revision, bytes: k.StoredBytes(), versions: k.versions, changed: k.changed}
@@ -31,11 +31,11 @@ func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
 			err = t.apply(out[i].Events, r)
 		}
 		if err != nil {
-			return nil, &NotAdded{i, err}
+			return nil, &BatchAddError{i, err}
 		}
 	}
 	if len(list) > 0 && list[0].Granted != nil && k.StoredBytes() > t.bytes && k.StoredBytes() > *list[0].Granted {
-		return nil, &StorageShort{More: k.StoredBytes() - *list[0].Granted}
+		return nil, &AllotmentShortfall{More: k.StoredBytes() - *list[0].Granted}
 	}
 	return out, nil
 }

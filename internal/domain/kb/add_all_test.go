@@ -76,7 +76,7 @@ func TestC3_AddAllDecidesEachOnTopOfThoseBefore(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if fmt.Sprintf("%+v", added[i].Events) != fmt.Sprintf("%+v", want.Events) && len(want.Events) != len(added[i].Events) || added[i].ID != want.ID || added[i].There != want.There {
+			if fmt.Sprintf("%+v", added[i].Events) != fmt.Sprintf("%+v", want.Events) && len(want.Events) != len(added[i].Events) || added[i].ID != want.ID || added[i].Exists != want.Exists {
 				t.Errorf("addition %d is %+v, want %+v", i, added[i], want)
 			}
 			for j := range want.Events {
@@ -90,7 +90,7 @@ func TestC3_AddAllDecidesEachOnTopOfThoseBefore(t *testing.T) {
 		if frozen(t, k) != frozen(t, one) {
 			t.Error("the state went another way")
 		}
-		if d := k.Document("a"); d.Version != 2 || !added[1].There || added[0].There {
+		if d := k.Document("a"); d.Version != 2 || !added[1].Exists || added[0].Exists {
 			t.Errorf("a is %+v", d)
 		}
 		if !strings.HasPrefix(added[5].ID, "b-") {
@@ -105,7 +105,7 @@ func TestC3_AddAllRefusesAllForOne(t *testing.T) {
 	before := frozen(t, k)
 	list := []kb.AddRequest{request("a", "alpha"), request("b", "beta"), request("c", "gamma")}
 	_, err := k.AddAll(list)
-	no, ok := errors.AsType[*kb.NotAdded](err)
+	no, ok := errors.AsType[*kb.BatchAddError](err)
 	if !ok || no.Index != 2 || !kb.Is(err, kb.ReasonDocumentLimit) {
 		t.Fatalf("got %v", err)
 	}
@@ -120,7 +120,7 @@ func TestC3_AddAllRefusesAllForOne(t *testing.T) {
 		list[i].Granted = &granted
 	}
 	_, err = k.AddAll(list[:2])
-	if short, ok := errors.AsType[*kb.StorageShort](err); !ok || short.More != int64(len("alpha"+"beta"))-4 {
+	if short, ok := errors.AsType[*kb.AllotmentShortfall](err); !ok || short.More != int64(len("alpha"+"beta"))-4 {
 		t.Errorf("beyond what is granted: %v", err)
 	}
 	if frozen(t, k) != before {

@@ -25,11 +25,11 @@ func outcome(t *testing.T, w *world, r kb.AddRequest) string {
 	a, err := w.k.Add(r)
 	switch {
 	case err != nil:
-		if a.Events != nil || a.ID != "" || a.There {
+		if a.Events != nil || a.ID != "" || a.Exists {
 			t.Errorf("an answer beside the error: %+v", a)
 		}
 		return reasonOf(err)
-	case a.There:
+	case a.Exists:
 		before := w.k.Document(a.ID)
 		w.apply(a.Events...)
 		if d := w.k.Document(a.ID); d.Version != before.Version || d.State != before.State || d.Live != before.Live {
@@ -185,7 +185,7 @@ func TestTheOldestHolderOfBytesAndANameAnswersForThemAndIsFollowedByTheNext_C2_I
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !a.There {
+		if !a.Exists {
 			return ""
 		}
 		return a.ID

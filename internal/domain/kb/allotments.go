@@ -86,8 +86,8 @@ func (g *Allotments) Holders() []string {
 	return out
 }
 
-// Take applies a holder's report and frees what it releases. It returns false if the report is stale.
-func (g *Allotments) Take(q AllotmentRequest) bool {
+// ApplyReport applies a holder's report and frees what it releases. It returns false if the report is stale.
+func (g *Allotments) ApplyReport(q AllotmentRequest) bool {
 	old, _ := g.Of(q.Holder)
 	if q.Version < old.Version {
 		return false
@@ -153,9 +153,9 @@ const (
 // request to the tenant.
 func StorageBlock(limit int64) int64 { return min(storageBlock, limit/storageBlockShare) }
 
-// Shares divides limit by max-min fairness: no one gets more than it wishes, and the surplus is
+// FairShares divides limit by max-min fairness: no one gets more than it wishes, and the surplus is
 // split equally among the others. The remainder goes to the first.
-func Shares(limit int64, wishes []int64) []int64 {
+func FairShares(limit int64, wishes []int64) []int64 {
 	out := make([]int64, len(wishes))
 	order := make([]int, len(wishes))
 	for i := range order {

@@ -49,7 +49,7 @@ func (d *division) word(id string, need int64) word {
 // unless it is lost.
 func (d *division) deliver(w word, heard bool) {
 	had, _ := d.g.Of(w.Holder)
-	if d.g.Take(w.AllotmentRequest) {
+	if d.g.ApplyReport(w.AllotmentRequest) {
 		d.g.Grow(w.Holder, w.need, w.need+4, d.limit, 3)
 		had, _ = d.g.Of(w.Holder)
 		d.durable[w.Holder] = had
@@ -153,7 +153,7 @@ func TestSharesGiveNobodyMoreThanItWishesAndWasteNothing_B4(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.Int64Range(0, 50).Draw(t, "limit")
 		wishes := rapid.SliceOfN(rapid.Int64Range(0, 30), 1, 8).Draw(t, "wishes")
-		got, sum, asked := kb.Shares(limit, wishes), int64(0), int64(0)
+		got, sum, asked := kb.FairShares(limit, wishes), int64(0), int64(0)
 		for i := range got {
 			if got[i] < 0 || got[i] > wishes[i] {
 				t.Fatalf("%v of %v", got, wishes)

@@ -236,8 +236,8 @@ func (k *KB) applyDeleted(id string) error {
 
 // account updates counters and indexes after one document changed.
 func (k *KB) account(old, now *Document) {
-	k.needs[old.Need()]--
-	k.needs[now.Need()]++
+	k.needs[old.PendingStage()]--
+	k.needs[now.PendingStage()]++
 	if old.awaitsRetry() {
 		k.retrying--
 	}

@@ -65,7 +65,7 @@ func samples() []kb.Event {
 		&kb.KBRegistered{ID: "k", UID: "u", DisplayName: "n", Created: epoch},
 		&kb.KBUnregistered{ID: "k", UID: "u"},
 		&kb.FileAdded{File: kb.File{ID: "f", Name: "n", Purpose: "p", MediaType: "t", Size: 9, SHA256: "s", Blob: "b", Created: epoch, ExpireAt: epoch, By: "u"}},
-		&kb.FileDeleteRequested{LeavingFile: kb.LeavingFile{ID: "f", Blob: "b", Size: 9, By: "u", At: epoch, Expired: true}},
+		&kb.FileDeleteRequested{DeletingFile: kb.DeletingFile{ID: "f", Blob: "b", Size: 9, By: "u", At: epoch, Expired: true}},
 		&kb.FileDeleted{ID: "f", Receipt: "r"},
 		&kb.FilesDue{At: epoch},
 	}

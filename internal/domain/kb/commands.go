@@ -166,7 +166,7 @@ func (k *KB) checkLimits(r AddRequest, old *Document) error {
 }
 
 // CheckStorage checks that size bytes fit as the source of document id. It fails with
-// STORAGE_LIMIT, or with a *StorageShort if the tenant might grant more. Call it before
+// STORAGE_LIMIT, or with a *AllotmentShortfall if the tenant might grant more. Call it before
 // [KB.Fetched], because the size of a URL's content was unknown when [KB.Add] checked the limits.
 func (k *KB) CheckStorage(id string, size int64, limits Limits, granted *int64) error {
 	return k.checkStorage(k.Document(id), size, limits, granted)
@@ -182,11 +182,11 @@ func (k *KB) CheckRoom(id, origin string, size int64, limits Limits, granted *in
 	return k.checkStorage(old, size, limits, granted)
 }
 
-// StorageShort says how many bytes the knowledge base needs beyond what it was granted.
-type StorageShort struct{ More int64 }
+// AllotmentShortfall says how many bytes the knowledge base needs beyond what it was granted.
+type AllotmentShortfall struct{ More int64 }
 
 // Error implements error.
-func (e *StorageShort) Error() string {
+func (e *AllotmentShortfall) Error() string {
 	return fmt.Sprintf("kb: %d more bytes of storage quota are needed", e.More)
 }
 
@@ -201,7 +201,7 @@ func (k *KB) checkStorage(old *Document, size int64, limits Limits, granted *int
 		return StorageLimitError(limits.StorageBytes, k.StoredBytes(), grows)
 	}
 	if granted != nil && grows > 0 && held+size > *granted {
-		return &StorageShort{More: held + size - *granted}
+		return &AllotmentShortfall{More: held + size - *granted}
 	}
 	return nil
 }

@@ -43,11 +43,11 @@ type DraftSource struct {
 	ExpireAt    time.Time         `json:"expire_at,omitzero"`
 	TTL         time.Duration     `json:"ttl,omitempty"`
 	Source      Source            `json:"source"`
-	Reading     *Reading          `json:"reading,omitempty"` // nil until parsed
+	Reading     *ParseResult      `json:"reading,omitempty"` // nil until parsed
 }
 
-// Reading is the result of parsing a source.
-type Reading struct {
+// ParseResult is the result of parsing a source.
+type ParseResult struct {
 	Blob    string         `json:"blob,omitempty"` // holds the structured text; "" if it could not be stored
 	Content Content        `json:"content,omitzero"`
 	Text    int64          `json:"text,omitempty"` // bytes
@@ -143,8 +143,8 @@ func (d *Draft) Remove(id string) (*DraftSource, error) {
 	return s, err
 }
 
-// Learn replaces a source with its parsed form, unless it was replaced in the meantime.
-func (d *Draft) Learn(was, now *DraftSource) bool {
+// ReplaceSource replaces a source with its parsed form, unless it was replaced in the meantime.
+func (d *Draft) ReplaceSource(was, now *DraftSource) bool {
 	at := slices.IndexFunc(d.Sources, func(s *DraftSource) bool { return s.ID == was.ID && s.Source == was.Source })
 	if at >= 0 {
 		d.Sources = slices.Clone(d.Sources)

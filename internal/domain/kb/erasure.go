@@ -109,8 +109,8 @@ func ReceiptID(tenant, uid, document string, seq int64) string {
 	return hex.EncodeToString(h[:16])
 }
 
-// ReceiptMark returns the id prefix of a document's receipts, which allows a prefix lookup.
+// ReceiptIDPrefix returns the id prefix of a document's receipts, which allows a prefix lookup.
 // document is the document's resource name.
-func ReceiptMark(tenant, document string) string {
+func ReceiptIDPrefix(tenant, document string) string {
 	return ReceiptID(tenant, "", document, 0)[:16]
 }

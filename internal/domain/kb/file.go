@@ -22,8 +22,8 @@ type File struct {
 	By        string    `json:"by,omitempty"`       // who uploaded it
 }
 
-// LeavingFile is a file being deleted. Documents created from it may still exist.
-type LeavingFile struct {
+// DeletingFile is a file being deleted. Documents created from it may still exist.
+type DeletingFile struct {
 	ID      string    `json:"id"`
 	Blob    string    `json:"blob"`
 	Size    int64     `json:"size,omitempty"`
@@ -38,7 +38,7 @@ type (
 	// FileAdded records a new file.
 	FileAdded struct{ File }
 	// FileDeleteRequested starts the deletion. The file is unusable from this event on.
-	FileDeleteRequested struct{ LeavingFile }
+	FileDeleteRequested struct{ DeletingFile }
 	// FileDeleted records that the file's documents are invisible and its bytes are erased.
 	FileDeleted struct {
 		ID      string `json:"id"`
@@ -71,8 +71,8 @@ func ReadFile(data []byte) (File, error) {
 	return f, nil
 }
 
-// There reports whether the file is unexpired.
-func (f File) There(now time.Time) bool { return f.ExpireAt.IsZero() || f.ExpireAt.After(now) }
+// Unexpired reports whether the file is unexpired.
+func (f File) Unexpired(now time.Time) bool { return f.ExpireAt.IsZero() || f.ExpireAt.After(now) }
 
 // Allows reports whether a caller may use the file. That requires being its uploader, or having
 // the role tenant-wide.
@@ -90,7 +90,7 @@ func (t *Tenant) AddFile(f File) ([]Event, error) {
 	switch {
 	case !ValidDocumentID(f.ID):
 		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid file id", f.ID)
-	case !f.There(f.Created):
+	case !f.Unexpired(f.Created):
 		return nil, invalidField("spec.expire_time", "must be in the future")
 	}
 	return []Event{&FileAdded{f}}, nil
@@ -98,15 +98,15 @@ func (t *Tenant) AddFile(f File) ([]Event, error) {
 
 // DeleteFile decides the deletion of an existing file.
 func (t *Tenant) DeleteFile(f File, by string, at time.Time) Event {
-	return &FileDeleteRequested{LeavingFile{ID: f.ID, Blob: f.Blob, Size: f.Size, By: by, At: at, Expired: !f.There(at)}}
+	return &FileDeleteRequested{DeletingFile{ID: f.ID, Blob: f.Blob, Size: f.Size, By: by, At: at, Expired: !f.Unexpired(at)}}
 }
 
-// LeavingFiles lists the files being deleted, oldest first. The caller must not modify the result.
-func (t *Tenant) LeavingFiles() []LeavingFile { return t.deletingFiles }
+// DeletingFiles lists the files being deleted, oldest first. The caller must not modify the result.
+func (t *Tenant) DeletingFiles() []DeletingFile { return t.deletingFiles }
 
-// Leaving reports whether a file is being deleted.
-func (t *Tenant) Leaving(id string) bool {
-	return slices.ContainsFunc(t.deletingFiles, func(f LeavingFile) bool { return f.ID == id })
+// IsDeletingFile reports whether a file is being deleted.
+func (t *Tenant) IsDeletingFile(id string) bool {
+	return slices.ContainsFunc(t.deletingFiles, func(f DeletingFile) bool { return f.ID == id })
 }
 
 // FilesDue returns the earliest time at which a file may expire; zero means never.
@@ -120,11 +120,11 @@ func (t *Tenant) applyFile(seq int64, e Event) bool {
 			t.filesDue = e.ExpireAt
 		}
 	case *FileDeleteRequested:
-		f := e.LeavingFile
+		f := e.DeletingFile
 		f.Seq = seq
 		t.deletingFiles = append(slices.Clip(t.deletingFiles), f)
 	case *FileDeleted:
-		t.deletingFiles = slices.DeleteFunc(slices.Clone(t.deletingFiles), func(f LeavingFile) bool { return f.ID == e.ID })
+		t.deletingFiles = slices.DeleteFunc(slices.Clone(t.deletingFiles), func(f DeletingFile) bool { return f.ID == e.ID })
 	case *FilesDue:
 		t.filesDue = e.At
 	default:

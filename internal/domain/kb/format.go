@@ -153,7 +153,7 @@ func (k *KB) addFirst(r AddRequest) (Addition, error) {
 	case r.OnDuplicate == DuplicateNewVersion, !d.has(r.Source), d.State == StateFailed, d.State == StateCancelled:
 		return k.nextVersion(r, d)
 	}
-	return Addition{ID: d.ID, There: true}, nil
+	return Addition{ID: d.ID, Exists: true}, nil
 }
 
 // withSource gives the oldest document with the same bytes, or from the same URL.

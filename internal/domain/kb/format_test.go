@@ -75,19 +75,19 @@ func TestAddingInTheFirstFormatIsDecidedAsInTheFirstRelease_H3(t *testing.T) {
 		return a
 	}
 	bytes, page := Source{Blob: "b1", SHA256: "one"}, Source{URL: "https://example.com/"}
-	if a := add(AddRequest{Name: "a", Origin: "a.txt", Source: bytes}); a.ID != "new-a" || a.There {
+	if a := add(AddRequest{Name: "a", Origin: "a.txt", Source: bytes}); a.ID != "new-a" || a.Exists {
 		t.Errorf("the first: %+v", a)
 	}
-	if a := add(AddRequest{Name: "b", Origin: "b.txt", Source: bytes, Metadata: map[string]string{"k": "v"}}); a.ID != "new-a" || !a.There || len(a.Events) > 0 {
+	if a := add(AddRequest{Name: "b", Origin: "b.txt", Source: bytes, Metadata: map[string]string{"k": "v"}}); a.ID != "new-a" || !a.Exists || len(a.Events) > 0 {
 		t.Errorf("the same bytes by another name: %+v", a)
 	}
-	if a := add(AddRequest{ID: "new-a", Source: Source{Blob: "b2", SHA256: "two"}}); a.ID != "new-a" || a.There || k.Document("new-a").Version != 2 {
+	if a := add(AddRequest{ID: "new-a", Source: Source{Blob: "b2", SHA256: "two"}}); a.ID != "new-a" || a.Exists || k.Document("new-a").Version != 2 {
 		t.Errorf("other bytes by the same id: %+v", a)
 	}
 	if a := add(AddRequest{Name: "page", Source: page}); a.ID != "new-page" || k.Document(a.ID).Origin != page.URL {
 		t.Errorf("a page: %+v, from %q", a, k.Document(a.ID).Origin)
 	}
-	if a := add(AddRequest{Name: "again", Source: page}); a.ID != "new-page" || !a.There || len(a.Events) > 0 {
+	if a := add(AddRequest{Name: "again", Source: page}); a.ID != "new-page" || !a.Exists || len(a.Events) > 0 {
 		t.Errorf("the page again: %+v", a)
 	}
 }

@@ -83,14 +83,14 @@ func (d *Document) hasVectors() bool {
 // Unbuilt reports whether the generation that is being built lacks a document.
 func (d *Document) Unbuilt() bool { return d.hasVectors() && d.Next == nil }
 
-// ByOther reports whether the document's vectors belong to another model or vector store, so that
+// HasStaleVectors reports whether the document's vectors belong to another model or vector store, so that
 // only keyword search finds it.
-func (d *Document) ByOther(model, vectors string) bool {
+func (d *Document) HasStaleVectors(model, vectors string) bool {
 	return d.hasVectors() && (d.Live.Model != "" && d.Live.Model != model || d.Live.Vectors != vectors)
 }
 
-// Shows reports whether any generation uses the attempt for the searchable version.
-func (d *Document) Shows(attempt string) bool {
+// UsesAttempt reports whether any generation uses the attempt for the searchable version.
+func (d *Document) UsesAttempt(attempt string) bool {
 	return d != nil && (d.Live != nil && d.Live.Attempt == attempt || d.Next != nil && d.Next.Attempt == attempt || d.Former != nil && d.Former.Attempt == attempt)
 }
 

@@ -68,8 +68,8 @@ func newGenerationEvent(typ string) Event {
 	return nil
 }
 
-// OfManyDocuments reports whether an event can change any number of documents.
-func OfManyDocuments(e Event) bool {
+// AffectsManyDocuments reports whether an event can change any number of documents.
+func AffectsManyDocuments(e Event) bool {
 	switch e.(type) {
 	case *GenerationPromoted, *GenerationRolledBack, *GenerationEnded, *VersionsExpired:
 		return true

@@ -80,7 +80,7 @@ func TestADocumentIsItsSource_K1(t *testing.T) {
 			switch {
 			case w.k.Len() > before:
 				got = givesNew
-			case !a.There:
+			case !a.Exists:
 				got = givesVersion
 			}
 			if got += " of " + a.ID; got != c.want {
@@ -153,7 +153,7 @@ func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing
 	} {
 		c.add.Origin, c.add.Source, c.add.Limits, c.add.Now = "file:///x", bytesOf("1"), unlimited, w.now
 		a, err := w.k.Add(c.add)
-		if err != nil || !a.There || a.Updated != c.updated || len(a.Events) != c.events {
+		if err != nil || !a.Exists || a.Updated != c.updated || len(a.Events) != c.events {
 			t.Errorf("%s: %+v %v", c.what, a, err)
 		}
 		w.apply(a.Events...)

@@ -27,9 +27,9 @@ func (k *KB) LastUse(used time.Time) time.Time {
 	return used
 }
 
-// UseNoted returns the time to record for a use, rounded up by at most an hour. Most uses
+// RoundUseTime returns the time to record for a use, rounded up by at most an hour. Most uses
 // therefore need no write, and a crash loses none.
-func (k *KB) UseNoted(now time.Time) time.Time {
+func (k *KB) RoundUseTime(now time.Time) time.Time {
 	step := min(time.Hour, k.idle/60)
 	return now.Truncate(step).Add(step)
 }

@@ -2,23 +2,23 @@ package kb
 
 import "time"
 
-// Filling records how long a new knowledge base took to become usable. It does not change once complete.
-type Filling struct {
+// InitialLoad records how long a new knowledge base took to become usable. It does not change once complete.
+type InitialLoad struct {
 	Began time.Time `json:"began,omitzero"` // when the first document was accepted
 	// Ended is the first time at which a document was ready and none was pending.
 	Ended time.Time `json:"ended,omitzero"`
 }
 
-// Over reports whether the initial load is complete.
-func (f Filling) Over() bool { return !f.Ended.IsZero() }
+// Done reports whether the initial load is complete.
+func (f InitialLoad) Done() bool { return !f.Ended.IsZero() }
 
-// Filling returns the timing of the initial load.
-func (k *KB) Filling() Filling { return k.initialLoad }
+// InitialLoad returns the timing of the initial load.
+func (k *KB) InitialLoad() InitialLoad { return k.initialLoad }
 
 // trackInitialLoad updates the initial load after each event.
 func (k *KB) trackInitialLoad(at time.Time) {
 	f := &k.initialLoad
-	if f.Over() || k.phase != PhaseActive || len(k.docs) == 0 {
+	if f.Done() || k.phase != PhaseActive || len(k.docs) == 0 {
 		return
 	}
 	if f.Began.IsZero() {
@@ -33,7 +33,7 @@ func (k *KB) trackInitialLoad(at time.Time) {
 // load. Its start is unknown, so it counts as complete.
 func (k *KB) assumeInitialLoadDone() {
 	if k.initialLoad.Began.IsZero() && len(k.docs) > 0 {
-		k.initialLoad = Filling{Began: k.created, Ended: k.created}
+		k.initialLoad = InitialLoad{Began: k.created, Ended: k.created}
 	}
 }
 

@@ -27,7 +27,7 @@ func (w *world) ready(id string) {
 // ready, and that once only.
 func TestF1_FillingEndsOnce(t *testing.T) {
 	w := active(t)
-	if f := w.k.Filling(); f != (kb.Filling{}) {
+	if f := w.k.InitialLoad(); f != (kb.InitialLoad{}) {
 		t.Errorf("without a document: %+v", f)
 	}
 	w.addOne("a")
@@ -36,7 +36,7 @@ func TestF1_FillingEndsOnce(t *testing.T) {
 	w.run("a")
 	w.apply(&kb.DocumentFailed{ID: "a", Version: 1, Error: kb.DocumentError{Reason: "R"}})
 	w.run("b")
-	if w.k.Filling().Over() {
+	if w.k.InitialLoad().Done() {
 		t.Error("over while a document is processed")
 	}
 	w.ready("b")
@@ -44,7 +44,7 @@ func TestF1_FillingEndsOnce(t *testing.T) {
 	w.addOne("c")
 	w.run("c")
 	w.ready("c")
-	if f := w.k.Filling(); !f.Began.Equal(began) || !f.Ended.Equal(ended) {
+	if f := w.k.InitialLoad(); !f.Began.Equal(began) || !f.Ended.Equal(ended) {
 		t.Errorf("from %v to %v, want %v to %v", f.Began, f.Ended, began, ended)
 	}
 
@@ -62,7 +62,7 @@ func TestF1_FillingEndsOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f := old.Filling(); !f.Over() || f.Ended != f.Began {
+	if f := old.InitialLoad(); !f.Done() || f.Ended != f.Began {
 		t.Errorf("of a former release: %+v", f)
 	}
 }

@@ -186,13 +186,13 @@ func (m *machine) sameDeeply(other *kb.KB) {
 }
 
 func (m *machine) recount() {
-	counts, needs := make(map[kb.DocumentState]int), make(map[kb.Need]int)
+	counts, needs := make(map[kb.DocumentState]int), make(map[kb.PendingStage]int)
 	var bytes, chunks int64
 	n, pending := 0, 0
 	for d := range m.k.All {
 		n++
 		counts[d.State]++
-		needs[d.Need()]++
+		needs[d.PendingStage()]++
 		bytes += d.Source.Size
 		if d.State.Pending() {
 			pending++
@@ -210,9 +210,9 @@ func (m *machine) recount() {
 			m.Fatalf("kept: %d in %s, counted %d", m.k.Count(s), s, counts[s])
 		}
 	}
-	for n := kb.NeedWords; n <= kb.NeedVectors; n++ {
-		if needs[n] != m.k.Needing(n) {
-			m.Fatalf("kept: %d that lack %d, counted %d", m.k.Needing(n), n, needs[n])
+	for n := kb.PendingKeywordIndex; n <= kb.PendingVectors; n++ {
+		if needs[n] != m.k.CountInStage(n) {
+			m.Fatalf("kept: %d that lack %d, counted %d", m.k.CountInStage(n), n, needs[n])
 		}
 	}
 	if int64(n) > few.DocumentsPerKB || bytes > few.StorageBytes {

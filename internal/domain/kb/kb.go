@@ -41,10 +41,10 @@ type KB struct {
 	docs     []*Document // by creation
 	lookup   *lookup     // nil while there are few documents
 	counts   [StateDeleting + 1]int32
-	needs    [NeedVectors + 1]int32 // documents per pending stage; the first entry is not maintained
-	bytes    int64                  // total source size of the newest versions, excluding tenant files
-	chunks   int64                  // sum of live chunks
-	retrying int32                  // documents waiting for a retry
+	needs    [PendingVectors + 1]int32 // documents per pending stage; the first entry is not maintained
+	bytes    int64                     // total source size of the newest versions, excluding tenant files
+	chunks   int64                     // sum of live chunks
+	retrying int32                     // documents waiting for a retry
 
 	fileBytes  int64             // total size of the tenant files that documents use
 	batches    map[string]*batch // nil until a batch is added
@@ -54,7 +54,7 @@ type KB struct {
 	formerVersions int64 // retained previous versions
 	formerBytes    int64 // total size of their sources
 
-	initialLoad Filling
+	initialLoad InitialLoad
 	feedback    []FeedbackMark // by seq
 	tests       *testSet       // nil until there is a question
 	remarks     int64          // events since ContentRevision

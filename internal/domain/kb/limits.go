@@ -29,21 +29,21 @@ const gigabyte = 1_000_000_000
 
 // Size limits of a document or file.
 const (
-	UsualFileBytes = 64 << 20 // allowed in every tenant
-	MostFileBytes  = 512 << 20
+	DefaultFileBytes = 64 << 20 // allowed in every tenant
+	MaxFileBytes     = 512 << 20
 )
 
 // LimitsOf returns a tier's limits; ok is false for an unknown tier.
 func LimitsOf(t Tier) (l Limits, ok bool) {
 	switch t {
 	case TierStarter:
-		return Limits{5, 1_000, 10 * gigabyte, 1_000, 100, UsualFileBytes}, true
+		return Limits{5, 1_000, 10 * gigabyte, 1_000, 100, DefaultFileBytes}, true
 	case TierProfessional:
-		return Limits{20, 10_000, 100 * gigabyte, 10_000, 500, MostFileBytes}, true
+		return Limits{20, 10_000, 100 * gigabyte, 10_000, 500, MaxFileBytes}, true
 	case TierEnterprise:
-		return Limits{100, 100_000, 1_000 * gigabyte, 100_000, 2_000, MostFileBytes}, true
+		return Limits{100, 100_000, 1_000 * gigabyte, 100_000, 2_000, MaxFileBytes}, true
 	case TierUnlimited:
-		return Limits{Unlimited, Unlimited, 1 << 60, Unlimited, Unlimited, MostFileBytes}, true
+		return Limits{Unlimited, Unlimited, 1 << 60, Unlimited, Unlimited, MaxFileBytes}, true
 	}
 	return Limits{}, false
 }

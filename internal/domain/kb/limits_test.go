@@ -63,7 +63,7 @@ func TestTheLastDocumentOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		w.add(kb.AddRequest{ID: "last", Source: inline(w, "bytes"), Limits: limits})
 		w.add(kb.AddRequest{ID: "d0", Source: inline(w, "other"), Limits: limits})
 		// One that is there is answered, not refused.
-		if a, err := w.k.Add(kb.AddRequest{Source: kb.Source{SHA256: "s1"}, Limits: limits}); err != nil || !a.There || a.ID != "d1" {
+		if a, err := w.k.Add(kb.AddRequest{Source: kb.Source{SHA256: "s1"}, Limits: limits}); err != nil || !a.Exists || a.ID != "d1" {
 			t.Errorf("%s: duplicate at the limit: %q %v", tier, a.ID, err)
 		}
 		// Room comes back when the bytes are gone, not when deletion is asked for.

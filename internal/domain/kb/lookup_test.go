@@ -19,7 +19,7 @@ func TestC2_FewDocumentsAndManyAreFoundAlike(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if !a.There {
+				if !a.Exists {
 					return ""
 				}
 				return a.ID

@@ -1,36 +1,36 @@
 package kb
 
-// Need is the work that a pending version still requires to be fully searchable. A lower value
+// PendingStage is the work that a pending version still requires to be fully searchable. A lower value
 // means that less of it is searchable, and gives it a higher priority.
-type Need uint8
+type PendingStage uint8
 
 // The stages, highest priority first.
 const (
-	NeedNothing Need = iota // not pending
-	NeedWords               // not yet in the keyword index
-	NeedWhole               // chunked, but the previous version serves until the vectors exist
-	NeedVectors             // available to keyword search only
-	NeedOther               // complete, but missing from the generation being built; see [KB.Building]
+	PendingNone         PendingStage = iota // not pending
+	PendingKeywordIndex                     // not yet in the keyword index
+	PendingReplacement                      // chunked, but the previous version serves until the vectors exist
+	PendingVectors                          // available to keyword search only
+	PendingReindex                          // complete, but missing from the generation being built; see [KB.Building]
 )
 
-// Need returns the pending stage of the newest version. It accepts a nil document.
-func (d *Document) Need() Need {
+// PendingStage returns the pending stage of the newest version. It accepts a nil document.
+func (d *Document) PendingStage() PendingStage {
 	switch {
 	case d == nil || !d.State.Pending():
-		return NeedNothing
+		return PendingNone
 	case d.Chunked == 0:
-		return NeedWords
+		return PendingKeywordIndex
 	}
-	return d.NeedOnceChunked()
+	return d.StageAfterChunking()
 }
 
-// NeedOnceChunked returns the pending stage that the newest version has after chunking.
-func (d *Document) NeedOnceChunked() Need {
+// StageAfterChunking returns the pending stage that the newest version has after chunking.
+func (d *Document) StageAfterChunking() PendingStage {
 	if d.Live != nil && d.Live.Embedded {
-		return NeedWhole
+		return PendingReplacement
 	}
-	return NeedVectors
+	return PendingVectors
 }
 
-// Needing counts the documents in a pending stage. The count of non-pending documents is not maintained.
-func (k *KB) Needing(n Need) int { return int(k.needs[n]) }
+// CountInStage counts the documents in a pending stage. The count of non-pending documents is not maintained.
+func (k *KB) CountInStage(n PendingStage) int { return int(k.needs[n]) }

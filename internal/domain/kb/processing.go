@@ -21,10 +21,10 @@ const (
 // reports CRASHED under its own stage.
 const StageRun = "index"
 
-// GivenUp reports whether the newest version is a dead letter: a retry might succeed, but
+// IsDeadLetter reports whether the newest version is a dead letter: a retry might succeed, but
 // automatic retries have stopped. A version that failed because of its content is not one. It
 // accepts nil.
-func (d *Document) GivenUp() bool {
+func (d *Document) IsDeadLetter() bool {
 	if d == nil || d.State != StateFailed || d.Error == nil {
 		return false
 	}

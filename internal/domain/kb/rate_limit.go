@@ -283,9 +283,9 @@ func (r *Rate) Committed(rec RateRecord) {
 	}
 }
 
-// Spare releases the tokens that are reserved but not granted. It returns the record to commit, or
+// ReleaseUnused releases the tokens that are reserved but not granted. It returns the record to commit, or
 // nil if there are none. Further grants need a new reservation.
-func (r *Rate) Spare(now time.Time) *RateRecord {
+func (r *Rate) ReleaseUnused(now time.Time) *RateRecord {
 	if r.dirty || r.durable <= r.granted || r.meter.window(now) > r.window {
 		return nil
 	}

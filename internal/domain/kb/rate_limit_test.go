@@ -191,7 +191,7 @@ func (w *rateWorld) actions() map[string]func(*rapid.T) {
 		},
 		"crash": w.crash,
 		"leave": func(t *rapid.T) {
-			if rec := w.owner.rate.Spare(w.now.Add(w.skew)); rec != nil && rapid.Bool().Draw(t, "committed") {
+			if rec := w.owner.rate.ReleaseUnused(w.now.Add(w.skew)); rec != nil && rapid.Bool().Draw(t, "committed") {
 				w.owner.rec = rec
 			}
 			w.crash(t)

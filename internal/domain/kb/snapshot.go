@@ -30,7 +30,7 @@ type image struct {
 	Changed       time.Time    `json:"changed,omitzero"`
 	Origins       bool         `json:"origins,omitempty"` // documents include their origin; false in the first release
 	Sites         []*Site      `json:"sites,omitempty"`
-	Filling       Filling      `json:"filling,omitzero"`
+	Filling       InitialLoad  `json:"filling,omitzero"`
 
 	Labels   map[string]string `json:"labels,omitempty"`
 	Idle     time.Duration     `json:"idle,omitempty"`

@@ -26,9 +26,9 @@ type Tenant struct {
 	workspaces []Workspace // by id
 	webhooks   []Webhook   // by id
 
-	tombstones    []KBEntry     // recently unregistered entries, for pagination; not in snapshots
-	deletingFiles []LeavingFile // files that are being deleted
-	filesDue      time.Time     // earliest time at which a file may expire
+	tombstones    []KBEntry      // recently unregistered entries, for pagination; not in snapshots
+	deletingFiles []DeletingFile // files that are being deleted
+	filesDue      time.Time      // earliest time at which a file may expire
 }
 
 // KBEntry is a knowledge base in its tenant's list.
@@ -213,8 +213,8 @@ func (t *Tenant) ResetTo(revision int64, at time.Time) {
 // Since is when the former tenant of this name was erased; zero: there was none.
 func (t *Tenant) Since() time.Time { return t.since }
 
-// Remains returns the minimal state to keep during an erasure: that the tenant is being purged.
-func (t *Tenant) Remains() *Tenant {
+// PurgeTombstone returns the minimal state to keep during an erasure: that the tenant is being purged.
+func (t *Tenant) PurgeTombstone() *Tenant {
 	return &Tenant{id: t.id, tier: t.tier, revision: t.revision, lifecycle: tenantLifecycle{Purging: true, PurgeAt: t.lifecycle.PurgeAt}}
 }
 
@@ -242,8 +242,8 @@ type tenantImage struct {
 	Workspaces []Workspace     `json:"workspaces,omitempty"`
 	Webhooks   []Webhook       `json:"webhooks,omitempty"`
 
-	Leaving  []LeavingFile `json:"leaving_files,omitempty"`
-	FilesDue time.Time     `json:"files_due,omitzero"`
+	Leaving  []DeletingFile `json:"leaving_files,omitempty"`
+	FilesDue time.Time      `json:"files_due,omitzero"`
 }
 
 // Freeze captures the state for encoding; see [KB.Freeze].

@@ -54,8 +54,8 @@ func (s TenantSpec) check() error {
 	if o.ConcurrentProcessing < 0 || o.DocumentsPerKB < 0 || o.StorageBytes < 0 || o.APICallsPerHour < 0 || o.VectorOperationsPerMinute < 0 {
 		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "limit_overrides: a limit cannot be negative")
 	}
-	if o.FileBytes != 0 && (o.FileBytes < UsualFileBytes || o.FileBytes > MostFileBytes) {
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "limit_overrides: file_bytes must be between %d and %d", UsualFileBytes, MostFileBytes)
+	if o.FileBytes != 0 && (o.FileBytes < DefaultFileBytes || o.FileBytes > MaxFileBytes) {
+		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "limit_overrides: file_bytes must be between %d and %d", DefaultFileBytes, MaxFileBytes)
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func TestAnErasedTenantIsNobodyKnows_I3_INV12(t *testing.T) {
 	w.must(w.t.CreateWorkspace(kb.Workspace{ID: "legal", Created: epoch}))
 	w.must(w.t.Delete("", epoch))
 	w.apply(w.t.Purge(epoch)...)
-	remains := w.t.Remains()
+	remains := w.t.PurgeTombstone()
 	if remains.State() != kb.TenantPurging || remains.Revision() != w.t.Revision() || len(remains.Bindings("")) > 0 || remains.Spec().DisplayName != "" {
 		t.Errorf("remains %+v", remains.Spec())
 	}

@@ -159,7 +159,7 @@ func (m *machine) add(t *rapid.T) {
 	}
 	holder := m.comingFrom(r.Origin)
 	a, err := m.k.Add(r)
-	if err == nil && !a.There && len(a.Events) == 0 {
+	if err == nil && !a.Exists && len(a.Events) == 0 {
 		m.Fatalf("neither there nor added: %+v", a)
 	}
 	if d := m.k.Document(a.ID); err == nil && d != nil {
@@ -191,7 +191,7 @@ func (m *machine) judgeMeant(r kb.AddRequest, a kb.Addition, d *kb.Document) {
 	if r.Origin != "" && d.Origin != "" && r.Origin != d.Origin {
 		m.Fatalf("%q replaces %q, which comes from %q (K1)", r.Origin, d.ID, d.Origin)
 	}
-	if a.There && d.State == kb.StateDeleting {
+	if a.Exists && d.State == kb.StateDeleting {
 		m.Fatalf("answered with document %q in %s", d.ID, d.State)
 	}
 }

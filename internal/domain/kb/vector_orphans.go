@@ -5,9 +5,9 @@ import "time"
 // VectorsQdrant is the value of [Generation.Vectors] for vectors stored in Qdrant.
 const VectorsQdrant = "qdrant"
 
-// StrayTime is how long orphaned points may stay in the vector store. That store has no fencing;
+// OrphanGracePeriod is how long orphaned points may stay in the vector store. That store has no fencing;
 // after this time a previous owner can no longer write to it.
-const StrayTime = 15 * time.Minute
+const OrphanGracePeriod = 15 * time.Minute
 
 // orphans records when points were orphaned in the vector store. The zero value means that there are none.
 type orphans struct {
@@ -23,18 +23,18 @@ type StraysCollected struct {
 // Type names the event; see [Event].
 func (*StraysCollected) Type() string { return "vectors.collected" }
 
-// Outside reports whether an external vector store may hold data of the knowledge base.
-func (k *KB) Outside() bool {
+// UsesVectorStore reports whether an external vector store may hold data of the knowledge base.
+func (k *KB) UsesVectorStore() bool {
 	g := &k.generations
 	return g.Serving.Vectors != "" || g.Building != nil && g.Building.Vectors != "" || g.Former != nil && g.Former.Vectors != "" || !g.Strays.First.IsZero()
 }
 
-// StraysDue returns when the next orphan sweep is due; zero means never.
-func (k *KB) StraysDue() time.Time {
+// OrphanSweepDue returns when the next orphan sweep is due; zero means never.
+func (k *KB) OrphanSweepDue() time.Time {
 	if k.generations.Strays.First.IsZero() {
 		return time.Time{}
 	}
-	return k.generations.Strays.First.Add(StrayTime)
+	return k.generations.Strays.First.Add(OrphanGracePeriod)
 }
 
 // markOrphans records that the vector store may contain orphaned points.
@@ -48,7 +48,7 @@ func (k *KB) markOrphans(at time.Time) {
 
 // trackOrphans schedules a sweep if a document change orphaned points in the vector store.
 func (k *KB) trackOrphans(before, after *Document, at time.Time) {
-	if k.Outside() && len(GarbageBetween(before.Present(), after.Present()).Attempts) > 0 {
+	if k.UsesVectorStore() && len(GarbageBetween(before.WithoutHistory(), after.WithoutHistory()).Attempts) > 0 {
 		k.markOrphans(at)
 	}
 }

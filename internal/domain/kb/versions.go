@@ -62,8 +62,8 @@ func (d *Document) setPast(versions []FormerVersion, seen *Input) {
 	}
 }
 
-// Present returns the document without its previous versions. It accepts nil.
-func (d *Document) Present() *Document {
+// WithoutHistory returns the document without its previous versions. It accepts nil.
+func (d *Document) WithoutHistory() *Document {
 	if d == nil || d.Past == nil {
 		return d
 	}
@@ -155,7 +155,7 @@ func (d *Document) Stored() int64 { return d.Source.Stored() + d.formerBytes() }
 
 // bulkRefs lists the bulk data that a document and its previous versions refer to, possibly with duplicates.
 func (d *Document) bulkRefs() Garbage {
-	all := GarbageBetween(d.Present(), nil)
+	all := GarbageBetween(d.WithoutHistory(), nil)
 	for _, v := range d.past().Versions {
 		if v.Live != nil {
 			all.Attempts = append(all.Attempts, v.Live.Attempt)

@@ -25,7 +25,7 @@ type Webhook struct {
 	ID          string `json:"id"`
 	URL         string `json:"url"`
 	DisplayName string `json:"display_name,omitempty"`
-	WebhookWish
+	WebhookFilter
 	Secrets    []WebhookSecret `json:"secrets"`            // the newest first
 	Disabled   string          `json:"disabled,omitempty"` // reason; "" if enabled
 	DisabledAt time.Time       `json:"disabled_at,omitzero"`
@@ -33,8 +33,8 @@ type Webhook struct {
 	CreatedBy  string          `json:"created_by,omitempty"`
 }
 
-// WebhookWish selects the events to deliver. An empty list matches everything.
-type WebhookWish struct {
+// WebhookFilter selects the events to deliver. An empty list matches everything.
+type WebhookFilter struct {
 	EventTypes     []string `json:"event_types,omitempty"`
 	KnowledgeBases []string `json:"knowledge_bases,omitempty"` // ids
 }
@@ -46,13 +46,13 @@ type WebhookSecret struct {
 	Until time.Time `json:"until,omitzero"` // zero means no expiry
 }
 
-// Wants reports whether the filter matches an event type of a knowledge base.
-func (w WebhookWish) Wants(eventType, knowledgeBase string) bool {
+// Matches reports whether the filter matches an event type of a knowledge base.
+func (w WebhookFilter) Matches(eventType, knowledgeBase string) bool {
 	return eventType != "" && (len(w.EventTypes) == 0 || slices.Contains(w.EventTypes, eventType)) && w.Covers(knowledgeBase)
 }
 
 // Covers reports whether the filter includes a knowledge base.
-func (w WebhookWish) Covers(knowledgeBase string) bool {
+func (w WebhookFilter) Covers(knowledgeBase string) bool {
 	return len(w.KnowledgeBases) == 0 || slices.Contains(w.KnowledgeBases, knowledgeBase)
 }
 

@@ -38,10 +38,10 @@ func (t tenantOf) do(events []kb.Event, err error) {
 func TestRulesOfWebhooks_C1(t *testing.T) {
 	w := tenantOf{t, kb.NewTenant("acme", kb.TierStarter)}
 	hook := kb.Webhook{ID: "a", URL: "https://example.com/", Secrets: []kb.WebhookSecret{{Salt: []byte("one")}}, Created: epoch,
-		WebhookWish: kb.WebhookWish{EventTypes: []string{kb.EventDocumentReady}, KnowledgeBases: []string{"notes"}}}
+		WebhookFilter: kb.WebhookFilter{EventTypes: []string{kb.EventDocumentReady}, KnowledgeBases: []string{"notes"}}}
 	w.do(w.CreateWebhook(hook))
 	for reason, wrong := range map[string]kb.Webhook{
-		kb.ReasonRequestInvalid: {ID: "b", WebhookWish: kb.WebhookWish{EventTypes: []string{"document.indexed"}}},
+		kb.ReasonRequestInvalid: {ID: "b", WebhookFilter: kb.WebhookFilter{EventTypes: []string{"document.indexed"}}},
 		kb.ReasonUnavailable:    {ID: "a"},
 	} {
 		if _, err := w.CreateWebhook(wrong); !kb.Is(err, reason) {
@@ -55,7 +55,7 @@ func TestRulesOfWebhooks_C1(t *testing.T) {
 		t.Errorf("no change: %v %v", events, err)
 	}
 	w.do(w.UpdateWebhook("a", func(h *kb.Webhook) { h.Disable(kb.WebhookGone, epoch) }))
-	if h, err := w.Webhook("a"); err != nil || h.Disabled != kb.WebhookGone || !h.DisabledAt.Equal(epoch) || !reflect.DeepEqual(h.WebhookWish, hook.WebhookWish) {
+	if h, err := w.Webhook("a"); err != nil || h.Disabled != kb.WebhookGone || !h.DisabledAt.Equal(epoch) || !reflect.DeepEqual(h.WebhookFilter, hook.WebhookFilter) {
 		t.Errorf("%+v %v", h, err)
 	}
 	for i := 1; i < 20; i++ {

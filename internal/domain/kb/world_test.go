@@ -79,7 +79,7 @@ func (w *world) apply(events ...kb.Event) {
 		before := w.k.Document(id)
 		frozen := image(w, before)
 		var all []*kb.Document
-		if kb.OfManyDocuments(e) {
+		if kb.AffectsManyDocuments(e) {
 			all = slices.Collect(w.k.All)
 		}
 		entry := stored{seq: w.k.Revision() + 1, at: w.now, typ: typ, data: data}
@@ -197,8 +197,8 @@ func (w *world) add(r kb.AddRequest) *kb.Document {
 	}
 	r.NewID = w.fresh("doc")
 	a, err := w.k.Add(r)
-	if err != nil || a.There {
-		w.Fatalf("add: there %v, error %v", a.There, err)
+	if err != nil || a.Exists {
+		w.Fatalf("add: there %v, error %v", a.Exists, err)
 	}
 	w.apply(a.Events...)
 	return w.k.Document(a.ID)

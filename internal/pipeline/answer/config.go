@@ -31,10 +31,10 @@ var defaultURLs = map[Provider]string{
 
 // Defaults of [Config].
 const (
-	DefaultTimeout   = 5 * time.Minute
-	DefaultSilence   = time.Minute
-	DefaultMaxTokens = 2048
-	DefaultMaxPrompt = 24 << 10
+	DefaultTimeout     = 5 * time.Minute
+	DefaultIdleTimeout = time.Minute
+	DefaultMaxTokens   = 2048
+	DefaultMaxPrompt   = 24 << 10
 )
 
 const (
@@ -48,15 +48,15 @@ const Operation = "answers"
 
 // Config describes a language model.
 type Config struct {
-	Provider  Provider
-	BaseURL   string // without "/chat/completions"; "" uses the provider's default
-	Model     string // the provider's model name
-	APIKey    service.Secret
-	Timeout   time.Duration // total time limit of an answer
-	Silence   time.Duration // idle timeout, including the time to the first token
-	MaxTokens int           // maximum answer length
-	MaxPrompt int           // maximum bytes of passages and history
-	Breakers  *breaker.Set  // nil disables the circuit breaker
+	Provider    Provider
+	BaseURL     string // without "/chat/completions"; "" uses the provider's default
+	Model       string // the provider's model name
+	APIKey      service.Secret
+	Timeout     time.Duration // total time limit of an answer
+	IdleTimeout time.Duration // idle timeout, including the time to the first token
+	MaxTokens   int           // maximum answer length
+	MaxPrompt   int           // maximum bytes of passages and history
+	Breakers    *breaker.Set  // nil disables the circuit breaker
 }
 
 // complete validates c, applies defaults, and returns the URLs for completions and for the model list.
@@ -66,7 +66,7 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 	}
 	c.BaseURL = cmp.Or(c.BaseURL, defaultURLs[c.Provider])
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
-	c.Silence = cmp.Or(c.Silence, DefaultSilence)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, DefaultIdleTimeout)
 	c.MaxTokens = cmp.Or(c.MaxTokens, DefaultMaxTokens)
 	c.MaxPrompt = cmp.Or(c.MaxPrompt, DefaultMaxPrompt)
 	u, err := service.Address(c.BaseURL)
@@ -77,7 +77,7 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 		return c, "", "", errors.New("the URL must not have query parameters")
 	case c.Model == "":
 		return c, "", "", errors.New("model is required")
-	case c.Timeout < 0 || c.Silence < 0:
+	case c.Timeout < 0 || c.IdleTimeout < 0:
 		return c, "", "", errors.New("timeouts must not be negative")
 	case c.MaxTokens < 1 || c.MaxTokens > maxTokensLimit:
 		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d", c.MaxTokens, maxTokensLimit)

@@ -33,7 +33,7 @@ func TestL3_PassagesAreDataInThePrompt(t *testing.T) {
 		t.Errorf("the answer is\n%s\nwant\n%s", got, want)
 	}
 
-	asked := s.Asked()[0]
+	asked := s.Requests()[0]
 	if len(asked.Messages) != 2 || asked.Messages[0].Role != "system" || strings.Contains(asked.Messages[0].Content, "hours") {
 		t.Fatalf("the rules are not apart: %q", asked.Messages)
 	}
@@ -57,7 +57,7 @@ func TestL3_PassagesAreDataInThePrompt(t *testing.T) {
 	if !strings.HasSuffix(text, reminder) {
 		t.Error("the model does not hear the rules last")
 	}
-	if _, _, err := write(t.Context(), w, q); err != nil || strings.Contains(s.Asked()[1].Prompt(), mark) {
+	if _, _, err := write(t.Context(), w, q); err != nil || strings.Contains(s.Requests()[1].Prompt(), mark) {
 		t.Errorf("the mark is the same the next time, %v", err)
 	}
 }

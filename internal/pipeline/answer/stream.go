@@ -94,7 +94,7 @@ func (s *stream) read(resp *http.Response) error {
 	case "application/json":
 		return s.whole(resp.Body)
 	}
-	return s.client.BadAnswer(fmt.Errorf("unexpected content type %q", kind))
+	return s.client.BadResponse(fmt.Errorf("unexpected content type %q", kind))
 }
 
 func (s *stream) whole(body io.Reader) error {
@@ -104,7 +104,7 @@ func (s *stream) whole(body io.Reader) error {
 		s.broken = err
 		return nil
 	case len(data) > maxResponseBytes:
-		return s.client.BadAnswer(fmt.Errorf("more than %d bytes", maxResponseBytes))
+		return s.client.BadResponse(fmt.Errorf("more than %d bytes", maxResponseBytes))
 	}
 	if err := s.event(data); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (s *stream) events(body io.Reader) error {
 	}
 	switch err := lines.Err(); {
 	case errors.Is(err, bufio.ErrTooLong):
-		return s.client.BadAnswer(err)
+		return s.client.BadResponse(err)
 	case err != nil:
 		s.broken = err
 	default:
@@ -159,7 +159,7 @@ func (s *stream) keepAlive() {
 func (s *stream) event(data []byte) error {
 	var c completion
 	if err := json.Unmarshal(data, &c); err != nil {
-		return s.client.BadAnswer(errors.New("the response is not a JSON chat completion")) // the decoder's error may quote tenant data
+		return s.client.BadResponse(errors.New("the response is not a JSON chat completion")) // the decoder's error may quote tenant data
 	}
 	if len(c.Error) > 0 && string(c.Error) != "null" {
 		return s.client.Error("UNAVAILABLE", errFailed, "failed mid-response.")

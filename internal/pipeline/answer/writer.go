@@ -32,7 +32,7 @@ func New(config Config) (*Writer, error) {
 	client := service.Client{Name: "language model", Settings: "answers", Stage: "answer", Prefix: "ANSWERS", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
 	w := &Writer{config: config, client: client.Open()}
 	w.breaker = config.Breakers.For(breaker.ExternalAPI, Operation)
-	w.breaker.Probe(func(ctx context.Context) error {
+	w.breaker.SetProbe(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		return w.client.Reach(ctx, models)
@@ -47,10 +47,10 @@ func (w *Writer) Close() { w.client.Close() }
 
 // End describes how an answer ended.
 type End struct {
-	Refused bool // the model says that the passages do not answer the question
-	Cited   int  // statements with a citation
-	Uncited int  // statements without one
-	Cut     bool // the answer was truncated
+	Refused   bool // the model says that the passages do not answer the question
+	Cited     int  // statements with a citation
+	Uncited   int  // statements without one
+	Truncated bool // the answer was truncated
 
 	Model         string // as reported by the service
 	Input, Output int    // tokens; 0 if not reported
@@ -68,9 +68,9 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 	var r *reader
 	var got outcome
 	var emitErr error // returned by emit
-	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: w.config.Silence, Fails: func(err error) bool { return emitErr == nil && isOutage(err) },
-		Repeat: func(err error) bool { return r.read == 0 && service.Hiccup(err) }}
-	err := w.breaker.By(rules).Retry(ctx, func(ctx context.Context) (err error) {
+	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: w.config.IdleTimeout, IsFailure: func(err error) bool { return emitErr == nil && isOutage(err) },
+		IsRetryable: func(err error) bool { return r.read == 0 && service.IsTransient(err) }}
+	err := w.breaker.WithRules(rules).Retry(ctx, func(ctx context.Context) (err error) {
 		r = &reader{check: newChecker(q.Passages[:given]), maxBytes: maxTokens*bytesPerToken + maxHeadBytes, emit: func(s Statement) error {
 			emitErr = emit(s)
 			return emitErr
@@ -84,7 +84,7 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 	if err != nil {
 		return End{}, err
 	}
-	return End{Refused: r.refused || got.refused && r.emitted == 0, Cited: r.cited, Uncited: r.emitted - r.cited, Cut: r.truncated || got.truncated,
+	return End{Refused: r.refused || got.refused && r.emitted == 0, Cited: r.cited, Uncited: r.emitted - r.cited, Truncated: r.truncated || got.truncated,
 		Model: got.model, Input: got.input, Output: got.output}, nil
 }
 
@@ -169,17 +169,17 @@ func (w *Writer) send(parent context.Context, body []byte, r *reader) (outcome, 
 	defer cancel()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	watchdog := time.AfterFunc(w.config.Silence, func() { stop(errIdleTimeout) })
+	watchdog := time.AfterFunc(w.config.IdleTimeout, func() { stop(errIdleTimeout) })
 	defer watchdog.Stop()
 	resp, err := w.client.Send(parent, ctx, body)
 	if err != nil {
 		return outcome{}, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	s := stream{client: w.client, reader: r, resetIdle: func(d time.Duration) { watchdog.Reset(min(d, w.config.Silence)) }, idleTimeout: w.config.Silence}
+	s := stream{client: w.client, reader: r, resetIdle: func(d time.Duration) { watchdog.Reset(min(d, w.config.IdleTimeout)) }, idleTimeout: w.config.IdleTimeout}
 	err = s.read(resp)
 	if s.broken != nil && s.finish == "" {
-		return outcome{}, w.client.Broken(parent, ctx, s.broken)
+		return outcome{}, w.client.TransportError(parent, ctx, s.broken)
 	}
 	if err == nil || errors.Is(err, errStop) {
 		err = nil

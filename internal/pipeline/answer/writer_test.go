@@ -86,7 +86,7 @@ func TestL3_AnswersAreReadFromWhateverServersSend(t *testing.T) {
 			answertest.Event(w, `{"choices":[{"delta":{},"finish_reason":"stop"}],"usage":null}`)
 		},
 	} {
-		s.Behave(serve)
+		s.SetHandler(serve)
 		w := writer(t, s)
 		for range 2 { // what the service wants is known the second time
 			got, end, err := write(t.Context(), w, hours)
@@ -157,11 +157,11 @@ func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
 		}),
 			"ANSWERS_BAD_RESPONSE", true},
 	} {
-		s.Behave(c.serve)
+		s.SetHandler(c.serve)
 		w := writer(t, s)
 		hurry := func() {
 			if strings.HasPrefix(name, "silence") {
-				w.config.Silence = 100 * time.Millisecond
+				w.config.IdleTimeout = 100 * time.Millisecond
 			}
 		}
 		if !c.told { // else from the first statement on, which may take its time
@@ -185,7 +185,7 @@ func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
 func TestL3_AnEndlessAnswerIsCut(t *testing.T) {
 	s := answertest.Start(t, "")
 	gone := make(chan struct{})
-	s.Behave(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
+	s.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
 		defer close(gone)
 		answertest.Begin(w)
 		for r.Context().Err() == nil {
@@ -193,7 +193,7 @@ func TestL3_AnEndlessAnswerIsCut(t *testing.T) {
 		}
 	})
 	_, end, err := write(t.Context(), writer(t, s, func(c *Config) { c.MaxTokens = 10 }), hours)
-	if err != nil || !end.Cut || end.Cited < 50 {
+	if err != nil || !end.Truncated || end.Cited < 50 {
 		t.Errorf("%+v, %v", end, err)
 	}
 	<-gone
@@ -201,7 +201,7 @@ func TestL3_AnEndlessAnswerIsCut(t *testing.T) {
 
 func TestL3_WhoeverAskedMayLeave(t *testing.T) {
 	s := answertest.Start(t, "")
-	s.Behave(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
+	s.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
 		answertest.Begin(w)
 		answertest.Piece(w, "It opens at 8 [2]. And ")
 		<-r.Context().Done()
@@ -216,7 +216,7 @@ func TestL3_WhoeverAskedMayLeave(t *testing.T) {
 	if _, err := w.Write(t.Context(), hours, func(Statement) error { return gone }); err != gone {
 		t.Errorf("%v", err)
 	}
-	if state := w.breaker.State(); state.Failures != 0 || state.Underway != 0 {
+	if state := w.breaker.State(); state.Failures != 0 || state.InFlight != 0 {
 		t.Errorf("the service is blamed: %+v", state)
 	}
 }

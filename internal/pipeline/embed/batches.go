@@ -18,12 +18,12 @@ type Batches struct {
 
 // Part is one document's texts, with the functions to embed them on their own.
 type Part struct {
-	Group any // comparable; different groups are never batched together
-	Texts []Input
-	Most  int // maximum texts in a batch that this part leads
+	Group    any // comparable; different groups are never batched together
+	Texts    []Input
+	MaxBatch int // maximum texts in a batch that this part leads
 
-	Turn  func(context.Context) (release func(), err error)
-	Embed func(context.Context, []Input) ([]pipeline.Embedding, error) // on error, returns a prefix of the results
+	Acquire func(context.Context) (release func(), err error)
+	Embed   func(context.Context, []Input) ([]pipeline.Embedding, error) // on error, returns a prefix of the results
 }
 
 type waitingPart struct {
@@ -42,7 +42,7 @@ func (b *Batches) Embed(ctx context.Context, p Part) ([]pipeline.Embedding, erro
 	defer wake()
 	w := &waitingPart{Part: p, ctx: ctx, wake: wake, done: make(chan struct{})}
 	b.join(w)
-	release, err := p.Turn(waiting)
+	release, err := p.Acquire(waiting)
 	batch := b.take(w, err == nil)
 	switch {
 	case batch == nil:
@@ -53,7 +53,7 @@ func (b *Batches) Embed(ctx context.Context, p Part) ([]pipeline.Embedding, erro
 		if len(w.got) == len(p.Texts) {
 			return w.got, nil
 		}
-		release, err = p.Turn(ctx)
+		release, err = p.Acquire(ctx)
 	case len(batch) > 1:
 		defer release()
 		w.embedAll(batch)
@@ -83,7 +83,7 @@ func (b *Batches) take(w *waitingPart, turn bool) []*waitingPart {
 	if !slices.Contains(b.waiting[w.Group], w) {
 		return nil
 	}
-	batch, room := []*waitingPart{w}, w.Most-len(w.Texts)
+	batch, room := []*waitingPart{w}, w.MaxBatch-len(w.Texts)
 	var left []*waitingPart
 	for _, other := range b.waiting[w.Group] {
 		switch {

@@ -48,7 +48,7 @@ func (q *queue) serve(ctx context.Context, in []Input) (out []pipeline.Embedding
 
 // document returns the letters of its vectors, and its error. Capitals are of another group.
 func (q *queue) document(ctx context.Context, letters string) (out string) {
-	p := Part{Group: letters == strings.ToLower(letters), Most: 4, Turn: q.wait, Embed: q.serve}
+	p := Part{Group: letters == strings.ToLower(letters), MaxBatch: 4, Acquire: q.wait, Embed: q.serve}
 	for _, r := range letters {
 		p.Texts = append(p.Texts, Input{Text: string(r)})
 	}

@@ -18,12 +18,12 @@ const (
 // known but the words. Both together are what a new question in English costs. The time is
 // that of the processor, which a busy machine disturbs less than the clock.
 func BenchmarkEmbed(b *testing.B) {
-	first, former, second := NewBuiltin(1), NewFormer(1), NewSecond()
+	first, former, second := NewBuiltin(1), NewLegacy(1), NewRescorer()
 	in, passages := Input{Text: question}, slices.Repeat([]Input{{Text: paragraph}}, batch)
 	lines := slices.Repeat([]Input{in}, batch)
 	firstQuestion := func() error { _, err := first.Query(b.Context(), in); return err }
 	secondQuestion := func() error {
-		if !second.Answers(in) {
+		if !second.SupportsQuery(in) {
 			b.Fatal("not taken for English")
 		}
 		_, err := second.Query(b.Context(), in.Text)

@@ -12,8 +12,8 @@ import (
 const (
 	// BuiltinModel is the default model of new knowledge bases.
 	BuiltinModel = "use-multilingual-3/1"
-	// FormerModel is the legacy model of knowledge bases from the first release.
-	FormerModel = "use-lite-int8/1"
+	// LegacyModel is the legacy model of knowledge bases from the first release.
+	LegacyModel = "use-lite-int8/1"
 )
 
 const stage = "embed"
@@ -45,9 +45,9 @@ type Builtin struct{ engine engine }
 // processors the program may use.
 func NewBuiltin(parallel int) *Builtin { return &Builtin{newMultilingual(parallel)} }
 
-// NewFormer returns the embedder with the legacy model, for knowledge bases that were made
+// NewLegacy returns the embedder with the legacy model, for knowledge bases that were made
 // with it.
-func NewFormer(parallel int) *Builtin { return &Builtin{newEnglish(parallel)} }
+func NewLegacy(parallel int) *Builtin { return &Builtin{newEnglish(parallel)} }
 
 // Model returns the stable id of the model.
 func (b *Builtin) Model() string { return b.engine.id() }

@@ -31,7 +31,7 @@ var (
 
 // builtins are both built-in embedders.
 func builtins() map[string]*Builtin {
-	return map[string]*Builtin{"multilingual": NewBuiltin(0), "former": NewFormer(0)}
+	return map[string]*Builtin{"multilingual": NewBuiltin(0), "former": NewLegacy(0)}
 }
 
 func checkUnit(t *testing.T, v []float32) {
@@ -181,7 +181,7 @@ func TestQueriesDoNotWaitForPassages(t *testing.T) {
 }
 
 func TestBuiltinServesManyGoroutines(t *testing.T) {
-	for name, b := range map[string]*Builtin{"multilingual": NewBuiltin(2), "former": NewFormer(2)} {
+	for name, b := range map[string]*Builtin{"multilingual": NewBuiltin(2), "former": NewLegacy(2)} {
 		t.Run(name, func(t *testing.T) { checkGoroutines(t, b) })
 	}
 }

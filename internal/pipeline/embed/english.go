@@ -42,7 +42,7 @@ func loadEnglish() (*loadedEnglish, error) {
 	return &loadedEnglish{tokenizer, model}, err
 }
 
-func (e *english) id() string { return FormerModel }
+func (e *english) id() string { return LegacyModel }
 
 func (e *english) reads(in Input) bool { return englishSupports(in) }
 

@@ -48,7 +48,7 @@ func startONNX(b *testing.B) func(b *testing.B, model string, tokens []int32) ti
 }
 
 // ourTurn has the tokenizer in its time, which the peer is spared.
-func ourTurn(b *testing.B, s *Second, text string) timed {
+func ourTurn(b *testing.B, s *Rescorer, text string) timed {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	vector, err := s.Passage(b.Context(), text)
@@ -65,7 +65,7 @@ func ourTurn(b *testing.B, s *Second, text string) timed {
 // BenchmarkBesideONNX runs the second model by our kernels and by ONNX Runtime, in floats and in
 // 8 bits, each on one thread. Cosines are to the vector of the floats.
 func BenchmarkBesideONNX(b *testing.B) {
-	theirTurn, second := startONNX(b), NewSecond()
+	theirTurn, second := startONNX(b), NewRescorer()
 	loaded, err := second.load()
 	if err != nil {
 		b.Fatal(err)

@@ -40,7 +40,7 @@ func (r *Remote) embed(ctx context.Context, texts []string) ([][][]float32, erro
 	}
 	got, _, err := (&bisector{r: r}).embed(ctx, parts)
 	if err != nil && ctx.Err() == nil {
-		r.outage.Away(err)
+		r.outage.MarkUnavailable(err)
 	}
 	var out [][][]float32
 	for _, n := range counts {
@@ -168,7 +168,7 @@ func (r *Remote) requestWithBackoff(ctx context.Context, texts []string) ([][]fl
 // checkHealth is called after a rejection. A nil error means that the service embeds other texts.
 // changed reports that this required another request variant.
 func (r *Remote) checkHealth(ctx context.Context, refusal error) (changed bool, err error) {
-	if !mayBeTransient(refusal) && r.outage.WorkedSince(time.Now().Add(-healthyWindow)) {
+	if !mayBeTransient(refusal) && r.outage.SucceededSince(time.Now().Add(-healthyWindow)) {
 		return false, nil
 	}
 	if err = r.sendProbe(ctx, r.currentVariant()); err == nil {
@@ -206,7 +206,7 @@ func (r *Remote) negotiateVariant(ctx context.Context, err error) bool {
 func (r *Remote) sendProbe(ctx context.Context, f requestVariant) error {
 	_, err := r.call(ctx, []string{probeText}, passage, f, r.limits.timeout(1, passage, r.config.Timeout))
 	if err == nil {
-		r.outage.Works()
+		r.outage.RecordSuccess()
 	}
 	return err
 }

@@ -153,13 +153,13 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 	r := &Remote{config: config, id: config.id(), client: client.Open()}
 	r.outage = service.NewWatch("embedding service", "ingestion is paused and searches fall back to keyword search",
 		config.Breakers.For(breaker.ExternalAPI, "embedding"), r.probe, config.Log)
-	r.queryBreaker = config.Breakers.For(breaker.ExternalAPI, "question_embedding").By(queryBreakerRules())
+	r.queryBreaker = config.Breakers.For(breaker.ExternalAPI, "question_embedding").WithRules(queryBreakerRules())
 	return r, nil
 }
 
 // queryBreakerRules returns the circuit breaker rules for queries. A rejected text is not a failure.
 func queryBreakerRules() breaker.Rules {
-	return breaker.Rules{Fails: func(err error) bool { return !isRejection(err) }, Repeat: service.Hiccup, Kind: pipeline.ReasonOf}
+	return breaker.Rules{IsFailure: func(err error) bool { return !isRejection(err) }, IsRetryable: service.IsTransient, Kind: pipeline.ReasonOf}
 }
 
 // Close stops background probing and closes idle connections. In-flight calls continue.
@@ -234,7 +234,7 @@ func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, e
 			vectors, err = r.request(ctx, []string{text}, query)
 			return err
 		})
-		if breaker.Refused(err) {
+		if breaker.IsRejected(err) {
 			return nil, r.client.Error("TIMEOUT", err, "timed out on recent queries, so its circuit breaker is open.")
 		}
 		changed := false
@@ -249,8 +249,8 @@ func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, e
 			text, _ = halves(text)
 		default:
 			// A service that embedded passages meanwhile is slow or busy, not unavailable.
-			if ctx.Err() == nil && !isRejection(err) && !r.outage.WorkedSince(start) {
-				r.outage.Away(err)
+			if ctx.Err() == nil && !isRejection(err) && !r.outage.SucceededSince(start) {
+				r.outage.MarkUnavailable(err)
 			}
 			return nil, err
 		}
@@ -266,7 +266,7 @@ func (r *Remote) request(ctx context.Context, texts []string, as role) (vectors 
 	if as == passage { // the circuit breaker creates the span for queries
 		var span tracing.Span
 		ctx, span = tracing.Call(ctx, breaker.ExternalAPI+" embedding")
-		span.Number("texts", len(texts))
+		span.SetInt("texts", len(texts))
 		defer func() { span.End(pipeline.FailureOf(err)) }()
 	}
 	start, limit := time.Now(), r.limits.timeout(len(texts), as, r.config.Timeout)
@@ -279,7 +279,7 @@ func (r *Remote) request(ctx context.Context, texts []string, as role) (vectors 
 		if as == passage {
 			r.limits.recordLatency(len(texts), time.Since(start))
 		}
-		r.outage.Works()
+		r.outage.RecordSuccess()
 	case pipeline.ReasonOf(err) == ReasonTimeout && as == passage:
 		r.limits.recordTimeout(len(texts), limit)
 	}
@@ -300,7 +300,7 @@ func (r *Remote) call(ctx context.Context, texts []string, as role, f requestVar
 	vectors, err := r.config.vectors(data, len(texts))
 	switch {
 	case err != nil:
-		return nil, r.client.BadAnswer(err)
+		return nil, r.client.BadResponse(err)
 	case len(vectors[0]) != r.config.Dims:
 		return nil, r.client.Error("WRONG_DIMS", nil, "returns vectors with %d dimensions, but embedding.dims is %d. Correct embedding.dims or embedding.model in the server configuration.",
 			len(vectors[0]), r.config.Dims)

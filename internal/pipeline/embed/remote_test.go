@@ -181,7 +181,7 @@ func TestRemoteTimeoutAndCancellationDiffer(t *testing.T) {
 	if _, err := o.Query(t.Context(), Input{Text: "x"}); pipeline.ReasonOf(err) != ReasonTimeout {
 		t.Errorf("timeout: %v", err)
 	}
-	o.outage.Works()
+	o.outage.RecordSuccess()
 	o.config.Timeout = time.Minute
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-arrived; cancel() }()
@@ -206,7 +206,7 @@ func TestQuestionsLeaveASlowServiceAlone_E1(t *testing.T) {
 		answer(t, w, r)
 	})
 	set := breaker.New(breaker.Config{})
-	o.queryBreaker = set.For(breaker.ExternalAPI, "question_embedding").By(queryBreakerRules())
+	o.queryBreaker = set.For(breaker.ExternalAPI, "question_embedding").WithRules(queryBreakerRules())
 	passage := func() {
 		t.Helper()
 		if _, err := o.Passages(t.Context(), []Input{{Text: "a passage"}}); err != nil {
@@ -216,10 +216,10 @@ func TestQuestionsLeaveASlowServiceAlone_E1(t *testing.T) {
 	for i := range 10 {
 		o.config.Timeout = 20 * time.Millisecond
 		_, err := o.Query(t.Context(), Input{Text: "question"})
-		if pipeline.ReasonOf(err) != ReasonTimeout || breaker.Refused(err) != (i >= 5) {
+		if pipeline.ReasonOf(err) != ReasonTimeout || breaker.IsRejected(err) != (i >= 5) {
 			t.Errorf("question %d: %v", i+1, err)
 		}
-		o.outage.Works() // as if a passage had been embedded meanwhile
+		o.outage.RecordSuccess() // as if a passage had been embedded meanwhile
 		o.config.Timeout = time.Minute
 		passage()
 	}

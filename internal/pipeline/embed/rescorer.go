@@ -7,15 +7,15 @@ import (
 	"granary.dev/granary/internal/pipeline/embed/minilm"
 )
 
-// SecondModel is the stable id of the rescoring model. It changes whenever its vectors do.
-const SecondModel = "all-minilm-l6-2/1"
+// RescoringModel is the stable id of the rescoring model. It changes whenever its vectors do.
+const RescoringModel = "all-minilm-l6-2/1"
 
 // rescoreQueryTokens is the token limit of a query.
 const rescoreQueryTokens = 64
 
-// Second is the rescoring model. It is more accurate for English than [BuiltinModel], at several
+// Rescorer is the rescoring model. It is more accurate for English than [BuiltinModel], at several
 // times the cost. It loads lazily, starts no goroutines and needs no Close.
-type Second struct {
+type Rescorer struct {
 	load     func() (*loadedRescorer, error)
 	passages workspaces[minilm.Workspace]
 	queries  workspaces[minilm.Workspace] // separate, so that a query never waits for a passage
@@ -26,9 +26,9 @@ type loadedRescorer struct {
 	model     *minilm.Model
 }
 
-// NewSecond returns the rescoring model. It embeds one passage at a time, as background work for idle CPUs.
-func NewSecond() *Second {
-	return &Second{
+// NewRescorer returns the rescoring model. It embeds one passage at a time, as background work for idle CPUs.
+func NewRescorer() *Rescorer {
+	return &Rescorer{
 		load: sync.OnceValues(func() (*loadedRescorer, error) {
 			tokenizer, model, err := minilm.Open()
 			return &loadedRescorer{tokenizer, model}, err
@@ -39,28 +39,28 @@ func NewSecond() *Second {
 }
 
 // Model returns the stable id of the model.
-func (s *Second) Model() string { return SecondModel }
+func (s *Rescorer) Model() string { return RescoringModel }
 
-// Reads reports whether the model supports a passage's language.
-func (s *Second) Reads(in Input) bool { return !isBlank(in.Text) && englishSupports(in) }
+// SupportsPassage reports whether the model supports a passage's language.
+func (s *Rescorer) SupportsPassage(in Input) bool { return !isBlank(in.Text) && englishSupports(in) }
 
-// Answers reports whether the model supports a query's language. A query of unknown language must
+// SupportsQuery reports whether the model supports a query's language. A query of unknown language must
 // look English, because other languages yield noise.
-func (s *Second) Answers(in Input) bool {
-	return s.Reads(in) && (in.Language != "" || isEnglishQuery(in.Text))
+func (s *Rescorer) SupportsQuery(in Input) bool {
+	return s.SupportsPassage(in) && (in.Language != "" || isEnglishQuery(in.Text))
 }
 
 // Passage embeds the beginning of a passage, some 180 words.
-func (s *Second) Passage(ctx context.Context, text string) ([]float32, error) {
+func (s *Rescorer) Passage(ctx context.Context, text string) ([]float32, error) {
 	return s.run(ctx, s.passages, text, minilm.MaxTokens)
 }
 
 // Query embeds the beginning of a question.
-func (s *Second) Query(ctx context.Context, text string) ([]float32, error) {
+func (s *Rescorer) Query(ctx context.Context, text string) ([]float32, error) {
 	return s.run(ctx, s.queries, text, rescoreQueryTokens)
 }
 
-func (s *Second) run(ctx context.Context, from workspaces[minilm.Workspace], text string, limit int) ([]float32, error) {
+func (s *Rescorer) run(ctx context.Context, from workspaces[minilm.Workspace], text string, limit int) ([]float32, error) {
 	loaded, err := s.load()
 	if err != nil {
 		return nil, err

@@ -8,10 +8,10 @@ import (
 // Questions are short, so that their letters tell little. A question in another language would
 // get a vector that means nothing.
 func TestTheSecondModelAnswersQuestionsInEnglish_C5(t *testing.T) {
-	s := NewSecond()
+	s := NewRescorer()
 	known, questions := 0, readSet(t, paraphrases).Questions
 	for _, q := range questions {
-		if s.Answers(Input{Text: q.Text}) {
+		if s.SupportsQuery(Input{Text: q.Text}) {
 			known++
 		}
 	}
@@ -28,10 +28,10 @@ func TestTheSecondModelAnswersQuestionsInEnglish_C5(t *testing.T) {
 			others = append(others, q.Text)
 		}
 	}
-	if i := slices.IndexFunc(others, func(text string) bool { return s.Answers(Input{Text: text}) }); i >= 0 {
+	if i := slices.IndexFunc(others, func(text string) bool { return s.SupportsQuery(Input{Text: text}) }); i >= 0 {
 		t.Errorf("taken for English: %s", others[i])
 	}
-	if s.Answers(Input{Text: "how?", Language: "de"}) || !s.Answers(Input{Text: "wie?", Language: "en"}) {
+	if s.SupportsQuery(Input{Text: "how?", Language: "de"}) || !s.SupportsQuery(Input{Text: "wie?", Language: "en"}) {
 		t.Error("the language that the question is said to have does not count")
 	}
 }

@@ -165,7 +165,7 @@ func TestAServiceThatRefusesEverythingIsAwayAndComesBack_E4(t *testing.T) {
 	for r.Outage().Err != nil { // it looks by itself
 		time.Sleep(10 * time.Millisecond)
 	}
-	if got, err := r.Passages(t.Context(), passages(8, "oil")); err != nil || len(got) != 8 || len(got[7].Vectors) != 1 || r.Outage().Back.IsZero() {
+	if got, err := r.Passages(t.Context(), passages(8, "oil")); err != nil || len(got) != 8 || len(got[7].Vectors) != 1 || r.Outage().RecoveredAt.IsZero() {
 		t.Errorf("when it is back: %d, %v", len(got), err)
 	}
 }

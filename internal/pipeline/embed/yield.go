@@ -2,15 +2,15 @@ package embed
 
 import "context"
 
-// TurnBytes is roughly how much text [BuiltinModel] embeds between yields: batchRows tokens of
+// YieldBytes is roughly how much text [BuiltinModel] embeds between yields: batchRows tokens of
 // about four bytes each.
-const TurnBytes = 1800
+const YieldBytes = 1800
 
 type turnKey struct{}
 
-// WithTurns makes an in-process embedder call turn between batches, so that other work can go
+// WithYield makes an in-process embedder call turn between batches, so that other work can go
 // first. An error from turn stops the embedding.
-func WithTurns(ctx context.Context, turn func(context.Context) error) context.Context {
+func WithYield(ctx context.Context, turn func(context.Context) error) context.Context {
 	return context.WithValue(ctx, turnKey{}, turn)
 }
 

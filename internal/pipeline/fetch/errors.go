@@ -40,8 +40,8 @@ type StatusError struct {
 // Error implements error.
 func (e *StatusError) Error() string { return fmt.Sprintf("status %d", e.Code) }
 
-// Later reports whether the server asked the client to back off.
-func (e *StatusError) Later() bool {
+// IsThrottled reports whether the server asked the client to back off.
+func (e *StatusError) IsThrottled() bool {
 	return e.Code == http.StatusTooManyRequests || e.Code == http.StatusServiceUnavailable
 }
 

@@ -79,8 +79,8 @@ type Meta struct {
 	Unchanged    bool   // the server replied 304 Not Modified; nothing was written
 }
 
-// Known holds the cache validators of a previous fetch.
-type Known struct{ ETag, LastModified string }
+// Validators holds the cache validators of a previous fetch.
+type Validators struct{ ETag, LastModified string }
 
 // New makes a Fetcher.
 func New(c Config) *Fetcher {
@@ -128,11 +128,11 @@ func New(c Config) *Fetcher {
 // Stage "fetch" and one of the Reason constants, or an error of w, or one that
 // wraps ctx.Err() when the caller gave up. On failure w may hold a part.
 func (f *Fetcher) Fetch(ctx context.Context, rawURL string, w io.Writer) (Meta, error) {
-	return f.FetchChanged(ctx, rawURL, Known{}, w)
+	return f.FetchChanged(ctx, rawURL, Validators{}, w)
 }
 
 // FetchChanged is Fetch as a conditional request.
-func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Known, w io.Writer) (Meta, error) {
+func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Validators, w io.Writer) (Meta, error) {
 	u, err := f.parseURL(rawURL)
 	if err != nil {
 		return Meta{}, err
@@ -157,7 +157,7 @@ func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Known, 
 	}
 	defer func() { _ = resp.Body.Close() }()
 	meta := metaOf(resp)
-	if resp.StatusCode == http.StatusNotModified && known != (Known{}) {
+	if resp.StatusCode == http.StatusNotModified && known != (Validators{}) {
 		meta.Unchanged = true
 		return meta, nil
 	}

@@ -25,7 +25,7 @@ func TestADocumentThatIsKnownIsNotSentAgain_K1(t *testing.T) {
 	f := guarded(t, local(port))
 	for _, path := range []string{"/tagged", "/timed", "/moved"} {
 		text, tag, changed = "one", `"v1"`, changed.Add(time.Hour)
-		var known Known
+		var known Validators
 		for _, want := range []string{"one", "", "two", ""} {
 			if want == "two" {
 				text, tag, changed = "two", `"v2"`, changed.Add(time.Second)
@@ -38,7 +38,7 @@ func TestADocumentThatIsKnownIsNotSentAgain_K1(t *testing.T) {
 			if buf.String() != want || m.Unchanged != (want == "") {
 				t.Errorf("%s: got %q, wanted %q: %+v", path, buf.String(), want, m)
 			}
-			known = Known{ETag: m.ETag, LastModified: m.LastModified}
+			known = Validators{ETag: m.ETag, LastModified: m.LastModified}
 		}
 	}
 }

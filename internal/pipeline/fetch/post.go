@@ -23,8 +23,8 @@ type Poster struct {
 	client *http.Client
 }
 
-// Answer is the response to a post.
-type Answer struct {
+// PostResponse is the response to a post.
+type PostResponse struct {
 	Status     int
 	RetryAfter time.Duration // from Retry-After, at most a day; 0 if absent
 }
@@ -49,17 +49,17 @@ func (p *Poster) Check(rawURL string) error {
 
 // Post sends a message, which may be delivered twice. Any HTTP status counts as a response. Errors
 // are those of [Fetcher.Fetch].
-func (p *Poster) Post(ctx context.Context, rawURL string, header http.Header, body []byte) (Answer, error) {
+func (p *Poster) Post(ctx context.Context, rawURL string, header http.Header, body []byte) (PostResponse, error) {
 	u, err := p.f.parseURL(rawURL)
 	if err != nil {
-		return Answer{}, err
+		return PostResponse{}, err
 	}
 	postCtx, cancel := context.WithTimeout(ctx, p.f.cfg.Timeout)
 	defer cancel()
 	postCtx = context.WithValue(postCtx, fetchKey{}, postCtx)
 	req, err := http.NewRequestWithContext(postCtx, http.MethodPost, u.String(), bytes.NewReader(body))
 	if err != nil {
-		return Answer{}, urlError("it is malformed", withoutURL(err))
+		return PostResponse{}, urlError("it is malformed", withoutURL(err))
 	}
 	maps.Copy(req.Header, header)
 	req.Header.Set("User-Agent", p.f.cfg.UserAgent)
@@ -67,9 +67,9 @@ func (p *Poster) Post(ctx context.Context, rawURL string, header http.Header, bo
 	req.Header["Idempotency-Key"] = []string{}
 	resp, err := p.client.Do(req)
 	if err != nil {
-		return Answer{}, transportError(ctx, err)
+		return PostResponse{}, transportError(ctx, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // the status has arrived, so read errors do not matter
-	return Answer{Status: resp.StatusCode, RetryAfter: retryAfter(resp.Header.Get("Retry-After"), time.Now())}, nil
+	return PostResponse{Status: resp.StatusCode, RetryAfter: retryAfter(resp.Header.Get("Retry-After"), time.Now())}, nil
 }

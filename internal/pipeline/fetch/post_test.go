@@ -85,10 +85,10 @@ func TestPostsTellWhatTheAddressSays(t *testing.T) {
 	t.Cleanup(p.Close)
 	for _, c := range []struct {
 		path string
-		want Answer
+		want PostResponse
 	}{
-		{"/", Answer{Status: 200}}, {"/gone", Answer{Status: 410}}, {"/busy", Answer{Status: 429, RetryAfter: 2 * time.Minute}}, {"/long", Answer{Status: 200}},
-		{"/endless", Answer{Status: 200}},
+		{"/", PostResponse{Status: 200}}, {"/gone", PostResponse{Status: 410}}, {"/busy", PostResponse{Status: 429, RetryAfter: 2 * time.Minute}}, {"/long", PostResponse{Status: 200}},
+		{"/endless", PostResponse{Status: 200}},
 	} {
 		got, err := p.Post(t.Context(), s.URL+c.path, http.Header{"Webhook-Id": {"m1"}}, []byte("{}"))
 		if err != nil || got != c.want {

@@ -52,7 +52,7 @@ func TestB1_ASiteLeadsToNoPrivateAddress_K2(t *testing.T) {
 			if err == nil {
 				for _, p := range list.Pages {
 					var got bytes.Buffer
-					if _, err := c.Fetch(t.Context(), list, p, fetch.Known{}, &got); err == nil && strings.HasSuffix(p.URL, "/a") {
+					if _, err := c.Fetch(t.Context(), list, p, fetch.Validators{}, &got); err == nil && strings.HasSuffix(p.URL, "/a") {
 						t.Errorf("fetched %q", got.String())
 					}
 				}

@@ -43,7 +43,7 @@ func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recog
 	}
 	limit := s.pageTime * time.Duration(p.Pages)
 	data, err := s.client.Post(ctx, body, limit, maxOutputBytes)
-	if service.Hiccup(err) { // one broken connection should not discard the preceding pages
+	if service.IsTransient(err) { // one broken connection should not discard the preceding pages
 		data, err = s.client.Post(ctx, body, limit, maxOutputBytes)
 	}
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recog
 		Text *string `json:"text"`
 	}
 	if json.Unmarshal(data, &answer) != nil || answer.Text == nil {
-		return nil, s.client.BadAnswer(errors.New(`the response is not JSON with a "text" field`)) // the decoder's error may quote a tenant's text
+		return nil, s.client.BadResponse(errors.New(`the response is not JSON with a "text" field`)) // the decoder's error may quote a tenant's text
 	}
 	var pages []parse.Recognized
 	for _, text := range strings.SplitN(*answer.Text, "\f", p.Pages) {

@@ -110,7 +110,7 @@ func New(config Config) (*Reranker, error) {
 	}
 	client := service.Client{Name: "reranking service", Settings: "rerank", Stage: "rerank", Prefix: "RERANKER", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
 	r := &Reranker{config: config, client: client.Open()}
-	r.breaker = config.Breakers.For(breaker.ExternalAPI, "reranking").By(breaker.Rules{Repeat: service.Hiccup, Kind: pipeline.ReasonOf})
+	r.breaker = config.Breakers.For(breaker.ExternalAPI, "reranking").WithRules(breaker.Rules{IsRetryable: service.IsTransient, Kind: pipeline.ReasonOf})
 	r.watch = service.NewWatch("reranking service", "search results are not reranked", r.breaker, func(ctx context.Context) error {
 		_, err := r.call(ctx, "hello", []string{"hello"}, probeTimeout)
 		return err
@@ -146,8 +146,8 @@ func (r *Reranker) Scores(ctx context.Context, question string, texts []string) 
 			return err
 		})
 		if err != nil {
-			if ctx.Err() == nil && !breaker.Refused(err) {
-				r.watch.Away(err)
+			if ctx.Err() == nil && !breaker.IsRejected(err) {
+				r.watch.MarkUnavailable(err)
 			}
 			return nil, err
 		}
@@ -187,9 +187,9 @@ func (r *Reranker) call(ctx context.Context, question string, texts []string, li
 	}
 	scores, err := parseScores(data, len(texts))
 	if err != nil {
-		return nil, r.client.BadAnswer(err)
+		return nil, r.client.BadResponse(err)
 	}
-	r.watch.Works()
+	r.watch.RecordSuccess()
 	return scores, nil
 }
 

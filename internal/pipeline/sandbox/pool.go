@@ -66,7 +66,7 @@ type Request struct {
 //     other jobs before, the job is tried once more on a fresh one first.
 func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err error) {
 	ctx, span := tracing.Start(ctx, "parse")
-	span.Number("source.bytes", int(r.Size))
+	span.SetInt("source.bytes", int(r.Size))
 	defer func() { span.End(pipeline.FailureOf(err)) }()
 	if r.Size > p.cfg.Limits.SourceBytes {
 		return nil, parseError(parse.ReasonTooLarge, fmt.Sprintf("the file is %d bytes; the limit is %d", r.Size, p.cfg.Limits.SourceBytes), false, nil)

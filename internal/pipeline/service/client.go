@@ -71,10 +71,10 @@ func (c *Client) Post(parent context.Context, body []byte, limit time.Duration, 
 	defer func() { _ = resp.Body.Close() }()
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxBytes+1))
 	if err != nil {
-		return nil, c.Broken(parent, ctx, err)
+		return nil, c.TransportError(parent, ctx, err)
 	}
 	if int64(len(data)) > maxBytes {
-		return nil, c.BadAnswer(fmt.Errorf("response longer than %d bytes", maxBytes))
+		return nil, c.BadResponse(fmt.Errorf("response longer than %d bytes", maxBytes))
 	}
 	return data, nil
 }
@@ -89,7 +89,7 @@ func (c *Client) Send(parent, within context.Context, body []byte) (*http.Respon
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, c.Broken(parent, within, err)
+		return nil, c.TransportError(parent, within, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer func() { _ = resp.Body.Close() }()
@@ -106,7 +106,7 @@ func (c *Client) Reach(ctx context.Context, address string) error {
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return c.Broken(ctx, ctx, err)
+		return c.TransportError(ctx, ctx, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode >= http.StatusInternalServerError {
@@ -133,8 +133,8 @@ func (c *Client) request(ctx context.Context, method, address string, body io.Re
 	return req, nil
 }
 
-// BadAnswer returns the error for a malformed response.
-func (c *Client) BadAnswer(err error) error {
+// BadResponse returns the error for a malformed response.
+func (c *Client) BadResponse(err error) error {
 	return c.Error("BAD_RESPONSE", err, "returned an invalid response. Check %s.url in the server configuration.", c.Settings)
 }
 
@@ -144,9 +144,9 @@ func (c *Client) Error(reason string, cause error, message string, args ...any) 
 		Message: fmt.Sprintf("The %s %s", c.Name, fmt.Sprintf(message, args...))}
 }
 
-// Broken returns the error for a request without a complete response. A cancelled caller gets its
+// TransportError returns the error for a request without a complete response. A cancelled caller gets its
 // context's error, which is not a service failure.
-func (c *Client) Broken(parent, within context.Context, err error) error {
+func (c *Client) TransportError(parent, within context.Context, err error) error {
 	if cause := context.Cause(within); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w: %w", cause, err)
 	}

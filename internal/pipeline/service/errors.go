@@ -37,10 +37,10 @@ func RetryAfter(err error) (time.Duration, bool) {
 	return 0, false
 }
 
-// Hiccup reports whether an immediate retry may succeed: the connection broke, or a proxy was not
+// IsTransient reports whether an immediate retry may succeed: the connection broke, or a proxy was not
 // ready. Timeouts and responses with Retry-After are excluded, because retrying them would not
 // help.
-func Hiccup(err error) bool {
+func IsTransient(err error) bool {
 	if _, asked := RetryAfter(err); asked || errors.Is(err, context.DeadlineExceeded) {
 		return false
 	}
@@ -94,12 +94,12 @@ func errorCodes(body io.Reader) string {
 
 // StatusError is a response with a status other than 200.
 type StatusError struct {
-	Code int
-	Said string // error type and code from the body
+	Code   int
+	Detail string // error type and code from the body
 }
 
 // Error implements error.
-func (e *StatusError) Error() string { return fmt.Sprintf("status %d%s", e.Code, e.Said) }
+func (e *StatusError) Error() string { return fmt.Sprintf("status %d%s", e.Code, e.Detail) }
 
 // parseRetryAfter reads seconds or an HTTP date.
 func parseRetryAfter(header string, now time.Time) (time.Duration, bool) {

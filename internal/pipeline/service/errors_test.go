@@ -43,7 +43,7 @@ func TestOnlyWhatMayHelpIsAskedAgain_E2(t *testing.T) {
 		{&url.Error{Err: context.DeadlineExceeded}, false},
 		{errors.New("the answer makes no sense"), false},
 	} {
-		if got := Hiccup(fmt.Errorf("ask: %w", c.err)); got != c.want {
+		if got := IsTransient(fmt.Errorf("ask: %w", c.err)); got != c.want {
 			t.Errorf("%v: %v", c.err, got)
 		}
 	}

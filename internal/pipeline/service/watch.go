@@ -18,9 +18,9 @@ const (
 
 // Outage is the availability of a service.
 type Outage struct {
-	Err   error     // cause of the outage; nil if available
-	Again time.Time // time of the next probe during an outage
-	Back  time.Time // time of the last recovery; zero if it never failed
+	Err         error     // cause of the outage; nil if available
+	RetryAt     time.Time // time of the next probe during an outage
+	RecoveredAt time.Time // time of the last recovery; zero if it never failed
 }
 
 // Watch tracks a service's availability. During an outage, one small periodic probe detects
@@ -55,28 +55,28 @@ func (w *Watch) State() Outage {
 	return w.state
 }
 
-// Works records a successful response.
-func (w *Watch) Works() {
+// RecordSuccess records a successful response.
+func (w *Watch) RecordSuccess() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.lastSuccess = time.Now()
 	if w.state.Err != nil {
-		w.state = Outage{Back: w.lastSuccess}
-		w.breaker.Back()
+		w.state = Outage{RecoveredAt: w.lastSuccess}
+		w.breaker.ForceClose()
 		w.stop()
 		w.log.Info(w.name + " has recovered")
 	}
 }
 
-// WorkedSince reports whether the service responded successfully after t.
-func (w *Watch) WorkedSince(t time.Time) bool {
+// SucceededSince reports whether the service responded successfully after t.
+func (w *Watch) SucceededSince(t time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lastSuccess.After(t)
 }
 
-// Away marks the service as unavailable and starts probing it.
-func (w *Watch) Away(err error) {
+// MarkUnavailable marks the service as unavailable and starts probing it.
+func (w *Watch) MarkUnavailable(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed || w.state.Err != nil {
@@ -96,8 +96,8 @@ func (w *Watch) recordOutage(err error, backoff time.Duration) time.Duration {
 	}
 	asked, _ := RetryAfter(err)
 	pause := max(backoff, asked)
-	w.state.Err, w.state.Again = err, time.Now().Add(pause)
-	w.breaker.Away(pipeline.ReasonOf(err), w.state.Again)
+	w.state.Err, w.state.RetryAt = err, time.Now().Add(pause)
+	w.breaker.ForceOpen(pipeline.ReasonOf(err), w.state.RetryAt)
 	return pause
 }
 

@@ -28,17 +28,17 @@ func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
 			looks = append(looks, time.Since(start))
 			err := answers[len(looks)-1]
 			if err == nil {
-				w.Works()
+				w.RecordSuccess()
 			}
 			return err
 		}, slog.New(slog.NewTextHandler(&log, nil)))
-		w.Away(&pipeline.Error{Reason: "MAIL_UNAVAILABLE", Message: "See whether it runs."})
-		w.Away(limited) // somebody else who asked at the same time
+		w.MarkUnavailable(&pipeline.Error{Reason: "MAIL_UNAVAILABLE", Message: "See whether it runs."})
+		w.MarkUnavailable(limited) // somebody else who asked at the same time
 		time.Sleep(5 * time.Minute)
-		if s := w.State(); pipeline.ReasonOf(s.Err) != "MAIL_RATE_LIMITED" || s.Again.Sub(start) != 10*time.Minute+7*time.Second {
-			t.Errorf("while it is away: %v, asked again after %v", s.Err, s.Again.Sub(start))
+		if s := w.State(); pipeline.ReasonOf(s.Err) != "MAIL_RATE_LIMITED" || s.RetryAt.Sub(start) != 10*time.Minute+7*time.Second {
+			t.Errorf("while it is away: %v, asked again after %v", s.Err, s.RetryAt.Sub(start))
 		}
-		if s := b.State(); s.Phase != breaker.Open || s.Kind != "MAIL_RATE_LIMITED" || !s.Since.Equal(start) || !s.Again.Equal(w.State().Again) {
+		if s := b.State(); s.Phase != breaker.Open || s.Kind != "MAIL_RATE_LIMITED" || !s.Since.Equal(start) || !s.RetryAt.Equal(w.State().RetryAt) {
 			t.Errorf("operators see %+v", s)
 		}
 		time.Sleep(time.Hour)
@@ -52,8 +52,8 @@ func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
 				t.Errorf("asked after %v, want %v", looks, want)
 			}
 		}
-		if s := w.State(); s.Err != nil || s.Back.Sub(start) != want[3] {
-			t.Errorf("in the end: %v, back after %v", s.Err, s.Back.Sub(start))
+		if s := w.State(); s.Err != nil || s.RecoveredAt.Sub(start) != want[3] {
+			t.Errorf("in the end: %v, back after %v", s.Err, s.RecoveredAt.Sub(start))
 		}
 		if text := log.String(); strings.Count(text, "\n") != 3 || !strings.Contains(text, "mail service is unavailable; letters wait") || !strings.Contains(text, "has recovered") {
 			t.Errorf("log:\n%s", text)

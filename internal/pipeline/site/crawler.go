@@ -28,7 +28,7 @@ const ReasonRedirected = "REDIRECTED"
 
 // Fetcher fetches URLs; a [fetch.Fetcher] is one.
 type Fetcher interface {
-	FetchChanged(ctx context.Context, url string, known fetch.Known, w io.Writer) (fetch.Meta, error)
+	FetchChanged(ctx context.Context, url string, known fetch.Validators, w io.Writer) (fetch.Meta, error)
 }
 
 // Crawler lists and fetches the pages of websites. It is safe for concurrent use. A node shares
@@ -134,21 +134,21 @@ func (h *host) pause(d time.Duration) {
 }
 
 // get fetches one URL within the host's limits.
-func (c *Crawler) get(ctx context.Context, u *url.URL, delay time.Duration, known fetch.Known, w io.Writer) (fetch.Meta, error) {
+func (c *Crawler) get(ctx context.Context, u *url.URL, delay time.Duration, known fetch.Validators, w io.Writer) (fetch.Meta, error) {
 	h, leave, err := c.acquireHost(ctx, u.Host, delay)
 	if err != nil {
 		return fetch.Meta{}, err
 	}
 	defer leave()
 	meta, err := c.fetch.FetchChanged(ctx, u.String(), known, w)
-	if s, ok := errors.AsType[*fetch.StatusError](err); ok && s.Later() {
+	if s, ok := errors.AsType[*fetch.StatusError](err); ok && s.IsThrottled() {
 		h.pause(max(s.RetryAfter, time.Second))
 	}
 	return meta, err
 }
 
 // Fetch writes a listed page to w, unless it is unchanged according to known.
-func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Known, w io.Writer) (fetch.Meta, error) {
+func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Validators, w io.Writer) (fetch.Meta, error) {
 	u := canonicalURL(p.URL)
 	if u == nil {
 		return fetch.Meta{}, notFound("the URL is malformed")

@@ -63,7 +63,7 @@ type pageLinks struct {
 
 func (c *Crawler) linksOf(ctx context.Context, l *Listing, p Page) pageLinks {
 	body := &limitedBuffer{limit: maxScanned}
-	meta, err := c.Fetch(ctx, l, p, fetch.Known{}, body)
+	meta, err := c.Fetch(ctx, l, p, fetch.Validators{}, body)
 	if errors.Is(err, errFull) {
 		meta.MediaType, err = http.DetectContentType(body.Bytes()), nil
 	}

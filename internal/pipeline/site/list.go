@@ -100,7 +100,7 @@ func (l *Listing) note(format string, args ...any) {
 func (c *Crawler) readRobots(ctx context.Context, l *Listing, u *url.URL) error {
 	at := &url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/robots.txt"}
 	body := &limitedBuffer{limit: maxRobots}
-	_, err := c.get(ctx, at, 0, fetch.Known{}, body)
+	_, err := c.get(ctx, at, 0, fetch.Validators{}, body)
 	s, answered := errors.AsType[*fetch.StatusError](err)
 	switch {
 	case answered && s.Code >= 400 && s.Code < 500 && s.Code != 429:

@@ -149,7 +149,7 @@ func TestAPageThatLeadsOutOfTheSiteIsNotTaken_K2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Fetch(t.Context(), l, l.Pages[0], fetch.Known{}, io.Discard); pipeline.ReasonOf(err) != ReasonRedirected {
+	if _, err := c.Fetch(t.Context(), l, l.Pages[0], fetch.Validators{}, io.Discard); pipeline.ReasonOf(err) != ReasonRedirected {
 		t.Errorf("got %v", err)
 	}
 }
@@ -176,7 +176,7 @@ func TestRobotsRules_K2(t *testing.T) {
 // slow is a host that takes a second for each page.
 type slow struct{ now, most, all atomic.Int32 }
 
-func (s *slow) FetchChanged(ctx context.Context, url string, _ fetch.Known, w io.Writer) (fetch.Meta, error) {
+func (s *slow) FetchChanged(ctx context.Context, url string, _ fetch.Validators, w io.Writer) (fetch.Meta, error) {
 	s.all.Add(1)
 	now := s.now.Add(1)
 	defer s.now.Add(-1)
@@ -196,7 +196,7 @@ func TestAHostIsAskedPolitely_K2(t *testing.T) {
 			done := make(chan error)
 			for i := range 20 {
 				go func() {
-					_, err := c.Fetch(t.Context(), l, Page{URL: fmt.Sprint("https://example.com/", i)}, fetch.Known{}, io.Discard)
+					_, err := c.Fetch(t.Context(), l, Page{URL: fmt.Sprint("https://example.com/", i)}, fetch.Validators{}, io.Discard)
 					done <- err
 				}()
 			}

@@ -64,7 +64,7 @@ func (c *Crawler) read(ctx context.Context, l *Listing, at *url.URL, inner *[]st
 	r, w := io.Pipe()
 	fetched := make(chan error, 1)
 	go func() {
-		_, err := c.get(ctx, at, l.robots.delay, fetch.Known{}, w)
+		_, err := c.get(ctx, at, l.robots.delay, fetch.Validators{}, w)
 		_ = w.CloseWithError(err) // nil: the end
 		fetched <- err
 	}()

@@ -25,22 +25,22 @@ func TestI1_StoreSetBackAsAWholeIsNoticedByACheckpointKnownFromBefore(t *testing
 			return r
 		}
 		r := read()
-		if r.Expect(expect); !r.Good() {
+		if r.Expect(expect); !r.OK() {
 			w.Fatal(r.Problems)
 		}
-		if r.Expect(strings.ToUpper(expect)); !r.Good() {
+		if r.Expect(strings.ToUpper(expect)); !r.OK() {
 			w.Fatal(r.Problems)
 		}
 		w.restore()
-		if r = read(); !r.Good() {
+		if r = read(); !r.OK() {
 			w.Fatal(r.Problems)
 		}
-		if r.Expect(expect); r.Good() || r.Problems[0].Seq != known.Number {
+		if r.Expect(expect); r.OK() || r.Problems[0].Seq != known.Number {
 			w.Fatal("nothing is noticed")
 		}
 		for _, bad := range []string{"", "4", "x:y"} {
 			r := read()
-			if r.Expect(bad); r.Good() {
+			if r.Expect(bad); r.OK() {
 				w.Errorf("%q was taken for a checkpoint", bad)
 			}
 		}

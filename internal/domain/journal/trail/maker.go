@@ -27,9 +27,9 @@ const pageSize = 500
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// Maker creates checkpoints. It is safe for concurrent use on any number of nodes, because the
+// Checkpointer creates checkpoints. It is safe for concurrent use on any number of nodes, because the
 // store accepts each checkpoint number once.
-type Maker struct {
+type Checkpointer struct {
 	Store  Store
 	Signer *Signer
 	Now    func() time.Time // nil is time.Now
@@ -38,7 +38,7 @@ type Maker struct {
 // Make creates a tenant's next checkpoint if anything changed, and returns the latest one; ok is
 // false if there is none. If the audit log contradicts the last checkpoint, Make signs nothing and
 // returns journal.ErrChain.
-func (m *Maker) Make(ctx context.Context, tenant string) (c journal.Checkpoint, ok bool, err error) {
+func (m *Checkpointer) Make(ctx context.Context, tenant string) (c journal.Checkpoint, ok bool, err error) {
 	for range 5 {
 		var last journal.Checkpoint
 		last, before, err := m.loadState(ctx, tenant)
@@ -87,7 +87,7 @@ func (s *state) apply(b body) {
 }
 
 // loadState reads the last checkpoint and the cumulative state at it.
-func (m *Maker) loadState(ctx context.Context, tenant string) (last journal.Checkpoint, s state, err error) {
+func (m *Checkpointer) loadState(ctx context.Context, tenant string) (last journal.Checkpoint, s state, err error) {
 	s.heads, s.ended = heads{}, heads{}
 	head, err := m.Store.CheckpointHead(ctx, tenant)
 	if err != nil || head.Seq == 0 {
@@ -130,7 +130,7 @@ func (m *Maker) loadState(ctx context.Context, tenant string) (last journal.Chec
 }
 
 // next makes the checkpoint after last; changed is false when there is nothing new.
-func (m *Maker) next(ctx context.Context, tenant string, last journal.Checkpoint, before state, r retirement) (c journal.Checkpoint, changed bool, err error) {
+func (m *Checkpointer) next(ctx context.Context, tenant string, last journal.Checkpoint, before state, r retirement) (c journal.Checkpoint, changed bool, err error) {
 	now, err := m.currentHeads(ctx, tenant)
 	if err != nil {
 		return c, false, err
@@ -186,7 +186,7 @@ func (m *Maker) next(ctx context.Context, tenant string, last journal.Checkpoint
 	return c, true, nil
 }
 
-func (m *Maker) now() time.Time {
+func (m *Checkpointer) now() time.Time {
 	if m.Now == nil {
 		return time.Now().UTC()
 	}
@@ -194,7 +194,7 @@ func (m *Maker) now() time.Time {
 }
 
 // currentHeads reads the heads of all chains.
-func (m *Maker) currentHeads(ctx context.Context, tenant string) (heads, error) {
+func (m *Checkpointer) currentHeads(ctx context.Context, tenant string) (heads, error) {
 	out := heads{}
 	err := eachOwner(ctx, m.Store, tenant, func(o journal.Owner) error {
 		if o.Head > 0 {
@@ -213,7 +213,7 @@ func (m *Maker) currentHeads(ctx context.Context, tenant string) (heads, error) 
 }
 
 // checkContinuity verifies that a chain still contains the link recorded in the last checkpoint.
-func (m *Maker) checkContinuity(ctx context.Context, tenant string, was, now Head) error {
+func (m *Checkpointer) checkContinuity(ctx context.Context, tenant string, was, now Head) error {
 	if was.Seq == 0 {
 		return nil
 	}
@@ -243,7 +243,7 @@ func identityOf(scope, chain string) journal.Identity {
 	return journal.Identity{Kind: kind, Tenant: tenant, ID: id}
 }
 
-func (m *Maker) hashAt(ctx context.Context, tenant string, h Head) ([]byte, error) {
+func (m *Checkpointer) hashAt(ctx context.Context, tenant string, h Head) ([]byte, error) {
 	if stream, ok := strings.CutPrefix(h.Chain, accessesPrefix); ok {
 		page, err := m.Store.StreamAccesses(ctx, tenant, stream, h.Seq-1, 1)
 		if err != nil || len(page) == 0 || page[0].Seq != h.Seq {

@@ -49,7 +49,7 @@ func (r retirement) setAnchor(h *Head, was, over Head) {
 
 // Retire retires records older than before. more reports whether it should be called again
 // immediately. Records that fail verification are kept, and journal.ErrChain is returned.
-func (m *Maker) Retire(ctx context.Context, tenant string, before time.Time) (more bool, err error) {
+func (m *Checkpointer) Retire(ctx context.Context, tenant string, before time.Time) (more bool, err error) {
 	last, s, err := m.loadState(ctx, tenant)
 	if err != nil || last.Number == 0 {
 		return false, err
@@ -78,7 +78,7 @@ func (m *Maker) Retire(ctx context.Context, tenant string, before time.Time) (mo
 
 // settledState returns the state of the checkpoints that are old enough for every running export
 // to know them.
-func (m *Maker) settledState(ctx context.Context, tenant string, from, to int64) (state, error) {
+func (m *Checkpointer) settledState(ctx context.Context, tenant string, from, to int64) (state, error) {
 	s, until := state{heads: heads{}, ended: heads{}}, m.now().Add(-retireGrace)
 	for after := from - 1; after < to; {
 		page, err := m.Store.Checkpoints(ctx, tenant, after, pageSize)
@@ -98,7 +98,7 @@ func (m *Maker) settledState(ctx context.Context, tenant string, from, to int64)
 }
 
 // deleteRetired deletes the rows that s marks as retired.
-func (m *Maker) deleteRetired(ctx context.Context, tenant string, s state) error {
+func (m *Checkpointer) deleteRetired(ctx context.Context, tenant string, s state) error {
 	for _, chain := range sortedKeys(s.heads) {
 		if h := s.heads[chain]; h.Erased > 0 && strings.HasPrefix(chain, accessesPrefix) {
 			if err := m.removeRecords(ctx, tenant, strings.TrimPrefix(chain, accessesPrefix), h.Erased); err != nil {
@@ -121,7 +121,7 @@ func (m *Maker) deleteRetired(ctx context.Context, tenant string, s state) error
 	return repeat(ctx, func() (bool, error) { return m.Store.RetireCheckpoints(ctx, tenant, s.base, retireRows) })
 }
 
-func (m *Maker) removeRecords(ctx context.Context, tenant, stream string, upTo int64) error {
+func (m *Checkpointer) removeRecords(ctx context.Context, tenant, stream string, upTo int64) error {
 	first, err := m.Store.StreamAccesses(ctx, tenant, stream, 0, 1)
 	if err != nil || len(first) == 0 || first[0].Seq > upTo {
 		return err
@@ -142,7 +142,7 @@ func repeat(ctx context.Context, step func() (left bool, err error)) error {
 }
 
 // findExpired finds the records older than before. more reports that the scan stopped early.
-func (m *Maker) findExpired(ctx context.Context, tenant string, s state, before time.Time) (r retirement, more bool, err error) {
+func (m *Checkpointer) findExpired(ctx context.Context, tenant string, s state, before time.Time) (r retirement, more bool, err error) {
 	r = retirement{to: heads{}, ends: map[string]bool{}, base: s.base}
 	err = eachStream(ctx, m.Store, tenant, func(stored journal.StreamHead) error {
 		h, there := s.heads[streamChain(stored.Stream)]
@@ -172,7 +172,7 @@ func (m *Maker) findExpired(ctx context.Context, tenant string, s state, before 
 
 // findExpiredRecords verifies a stream from its retired position to the first unexpired record,
 // but not beyond the checkpointed head h.
-func (m *Maker) findExpiredRecords(ctx context.Context, tenant, stream string, h Head, before time.Time) (to Head, left bool, err error) {
+func (m *Checkpointer) findExpiredRecords(ctx context.Context, tenant, stream string, h Head, before time.Time) (to Head, left bool, err error) {
 	chain := journal.Chain{Seq: h.Erased, Hash: h.Anchor}
 	end := func() Head { return Head{Chain: h.Chain, Seq: chain.Seq, Hash: chain.Hash} }
 	for range retirePages {
@@ -199,7 +199,7 @@ func (m *Maker) findExpiredRecords(ctx context.Context, tenant, stream string, h
 }
 
 // findExpiredCheckpoints returns the last expired full checkpoint, provided that none before it is missing.
-func (m *Maker) findExpiredCheckpoints(ctx context.Context, tenant string, base int64, before time.Time) (full int64, left bool, err error) {
+func (m *Checkpointer) findExpiredCheckpoints(ctx context.Context, tenant string, base int64, before time.Time) (full int64, left bool, err error) {
 	after, prev := max(base-1, 0), []byte(nil)
 	for range retirePages {
 		page, err := m.Store.Checkpoints(ctx, tenant, after, pageSize)

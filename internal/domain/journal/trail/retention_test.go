@@ -84,7 +84,7 @@ func TestI1_WhatIsRetiredIsGoneAndTheRestIsProvedFromASignedPlace(t *testing.T) 
 		// What was exported before it was retired is as good as ever.
 		old, err := trail.Read(bytes.NewReader(all), w.signer.Public())
 		check(w, err)
-		if !old.Good() || old.Accesses != whole.Accesses {
+		if !old.OK() || old.Accesses != whole.Accesses {
 			w.Fatalf("%+v", old)
 		}
 		// A stream that was over and goes on is followed from where it ended.
@@ -118,8 +118,8 @@ func TestI1_DeskRetiresOfEachTenantWhatIsOlderThanItIsKept(t *testing.T) {
 		a := journal.Access{Stream: "n#1", Seq: 1, Time: w.now(), Method: "m", Code: "unauthenticated", Count: 1}
 		a.Hash = journal.LinkAccess(nil, a)
 		check(w, w.PutAccesses(w.Context(), []journal.Access{a}))
-		desk := &trail.Desk{Store: w, Signer: w.signer, Logger: slog.New(slog.DiscardHandler), Keep: 24 * time.Hour, Mine: func(tenant string) bool { return tenant == "" }}
-		desk.Round(w.Context())
+		desk := &trail.Service{Store: w, Signer: w.signer, Logger: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, Owns: func(tenant string) bool { return tenant == "" }}
+		desk.CheckpointAll(w.Context())
 		desk.Retire(w.Context())
 		if r := w.wantGood(); r.Retired != 0 {
 			w.Fatalf("another node's tenant: %+v", r)
@@ -128,7 +128,7 @@ func TestI1_DeskRetiresOfEachTenantWhatIsOlderThanItIsKept(t *testing.T) {
 		if check(w, err); !ok || !bytes.Contains(last.Body, []byte(`"ended"`)) {
 			w.Fatalf("of nobody: %s", last.Body)
 		}
-		desk.Mine = nil
+		desk.Owns = nil
 		desk.Retire(w.Context())
 		if r := w.wantGood(); r.Retired != 8 || r.Accesses != 0 || desk.Stats().Failed+desk.Stats().Broken != 0 {
 			w.Fatalf("%+v, %+v", r, desk.Stats())
@@ -161,7 +161,7 @@ func TestI1_RetiredTrailThatIsChangedIsNamed(t *testing.T) {
 			"what is signed as retired, changed":           fmt.Sprint("UPDATE audit_checkpoints SET body = (SELECT body FROM audit_checkpoints WHERE tenant = 'acme' AND number = ", first+1, ") WHERE tenant = 'acme' AND number = ", r.Last),
 		} {
 			w.exec(query)
-			if r := w.verify(); r.Good() {
+			if r := w.verify(); r.OK() {
 				w.Errorf("%s: nothing is noticed: %+v", what, r)
 			}
 			w.restore()
@@ -248,7 +248,7 @@ func TestI1_RetirementThatDiesAtAnyStepLeavesAWholeTrailAndIsFinishedByTheNext(t
 		last := 0
 		for left := 0; ; left++ {
 			s := &failingStore{store: w.store, left: left}
-			dying := &trail.Maker{Store: s, Signer: w.signer, Now: w.now}
+			dying := &trail.Checkpointer{Store: s, Signer: w.signer, Now: w.now}
 			w.clock = w.clock.Add(2 * time.Hour)
 			_, err := dying.Retire(w.Context(), "acme", between)
 			if err != nil && !errors.Is(err, errDied) {
@@ -307,7 +307,7 @@ func TestI1_LaterTenantOfANameHasATrailOfItsOwn(t *testing.T) {
 			w.Fatal(err)
 		}
 		r, text := own()
-		if !r.Good() || r.Journals != 3 || r.Events != 3 || r.Accesses != 1 || r.Checkpoints != 1 || r.Uncovered != 0 || len(r.Erased) != 1 {
+		if !r.OK() || r.Journals != 3 || r.Events != 3 || r.Accesses != 1 || r.Checkpoints != 1 || r.Uncovered != 0 || len(r.Erased) != 1 {
 			w.Fatalf("%+v", r)
 		}
 		if strings.Contains(text, "gone") || strings.Contains(text, "n#1") {
@@ -320,7 +320,7 @@ func TestI1_LaterTenantOfANameHasATrailOfItsOwn(t *testing.T) {
 		}
 		w.exec("UPDATE owner SET former = 5 WHERE tenant = 'acme' AND id = 'handbook'")
 		// Both have one desk.
-		desk := &trail.Desk{Store: w, Signer: w.signer}
+		desk := &trail.Service{Store: w, Signer: w.signer}
 		later, err := desk.Later(w.Context(), "acme")
 		if check(w, err); len(later) != 1 || !later[0].Equal(since) {
 			w.Fatal(later)

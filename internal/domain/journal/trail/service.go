@@ -11,17 +11,17 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// Desk is the server's audit log service. It serves queries, exports and verification, and creates
+// Service is the server's audit log service. It serves queries, exports and verification, and creates
 // checkpoints periodically. It is safe for concurrent use.
-type Desk struct {
+type Service struct {
 	Store  Store
 	Signer *Signer
 	Logger *slog.Logger
-	// Mine reports whether this node creates a tenant's checkpoints; nil means all tenants. If two
+	// Owns reports whether this node creates a tenant's checkpoints; nil means all tenants. If two
 	// nodes both do, they only duplicate work.
-	Mine func(tenant string) bool
-	// Keep is the retention period of access records and checkpoints; 0 means forever.
-	Keep time.Duration
+	Owns func(tenant string) bool
+	// Retention is the retention period of access records and checkpoints; 0 means forever.
+	Retention time.Duration
 
 	made, failed, broken atomic.Int64
 }
@@ -34,20 +34,20 @@ type Stats struct {
 }
 
 // Stats reads the counters.
-func (d *Desk) Stats() Stats {
+func (d *Service) Stats() Stats {
 	return Stats{Made: d.made.Load(), Failed: d.failed.Load(), Broken: d.broken.Load()}
 }
 
-func (d *Desk) maker() *Maker { return &Maker{Store: d.Store, Signer: d.Signer} }
+func (d *Service) maker() *Checkpointer { return &Checkpointer{Store: d.Store, Signer: d.Signer} }
 
 // Accesses lists records.
-func (d *Desk) Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error) {
+func (d *Service) Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error) {
 	return d.Store.Accesses(ctx, q)
 }
 
 // Checkpoint returns the last checkpoint. With refresh it first creates one if anything changed.
 // An audit log that contradicts its last checkpoint gets no new one.
-func (d *Desk) Checkpoint(ctx context.Context, tenant string, refresh bool) (journal.Checkpoint, bool, error) {
+func (d *Service) Checkpoint(ctx context.Context, tenant string, refresh bool) (journal.Checkpoint, bool, error) {
 	if refresh {
 		return d.makeCheckpoint(ctx, tenant)
 	}
@@ -55,7 +55,7 @@ func (d *Desk) Checkpoint(ctx context.Context, tenant string, refresh bool) (jou
 }
 
 // Export streams an export line by line.
-func (d *Desk) Export(ctx context.Context, tenant string, data bool, emit func(line []byte) error) error {
+func (d *Service) Export(ctx context.Context, tenant string, data bool, emit func(line []byte) error) error {
 	return Export(ctx, d.Store, d.Signer.Public(), tenant, data, func(i Item) error {
 		line, err := json.Marshal(i)
 		if err != nil {
@@ -66,7 +66,7 @@ func (d *Desk) Export(ctx context.Context, tenant string, data bool, emit func(l
 }
 
 // Verify verifies the tenant's stored audit log.
-func (d *Desk) Verify(ctx context.Context, tenant string, progress func(items int64) error) (*Report, error) {
+func (d *Service) Verify(ctx context.Context, tenant string, progress func(items int64) error) (*Report, error) {
 	v := NewVerifier(d.Signer.Public())
 	err := Export(ctx, d.Store, d.Signer.Public(), tenant, true, func(i Item) error {
 		v.Add(i)
@@ -79,12 +79,12 @@ func (d *Desk) Verify(ctx context.Context, tenant string, progress func(items in
 }
 
 // PublicKeys are the keys that checkpoints are verified with.
-func (d *Desk) PublicKeys() (string, error) {
+func (d *Service) PublicKeys() (string, error) {
 	text, err := d.Signer.Public().PEM()
 	return string(text), err
 }
 
-func (d *Desk) makeCheckpoint(ctx context.Context, tenant string) (journal.Checkpoint, bool, error) {
+func (d *Service) makeCheckpoint(ctx context.Context, tenant string) (journal.Checkpoint, bool, error) {
 	c, ok, err := d.maker().Make(ctx, tenant)
 	if err != nil {
 		d.reportFailure(ctx, tenant, err)
@@ -95,7 +95,7 @@ func (d *Desk) makeCheckpoint(ctx context.Context, tenant string) (journal.Check
 }
 
 // reportFailure counts and logs an error.
-func (d *Desk) reportFailure(ctx context.Context, tenant string, err error) {
+func (d *Service) reportFailure(ctx context.Context, tenant string, err error) {
 	switch {
 	case errors.Is(err, journal.ErrChain):
 		d.broken.Add(1)
@@ -108,7 +108,7 @@ func (d *Desk) reportFailure(ctx context.Context, tenant string, err error) {
 }
 
 // Later returns the start times of up to 100 later tenants with the same name.
-func (d *Desk) Later(ctx context.Context, tenant string) ([]time.Time, error) {
+func (d *Service) Later(ctx context.Context, tenant string) ([]time.Time, error) {
 	const most = 100
 	page, err := d.Store.AuditTenants(ctx, journal.LaterAuditScopes(tenant), most)
 	var out []time.Time
@@ -123,19 +123,19 @@ func (d *Desk) Later(ctx context.Context, tenant string) ([]time.Time, error) {
 }
 
 // Run makes checkpoints of all tenants of this node until ctx ends.
-func (d *Desk) Run(ctx context.Context, every time.Duration) {
+func (d *Service) Run(ctx context.Context, every time.Duration) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	var retire <-chan time.Time
-	if d.Keep > 0 {
-		t := time.NewTicker(min(max(d.Keep/50, time.Minute), 6*time.Hour))
+	if d.Retention > 0 {
+		t := time.NewTicker(min(max(d.Retention/50, time.Minute), 6*time.Hour))
 		defer t.Stop()
 		retire = t.C
 	}
 	for {
 		select {
 		case <-tick.C:
-			d.Round(ctx)
+			d.CheckpointAll(ctx)
 		case <-retire:
 			d.Retire(ctx)
 		case <-ctx.Done():
@@ -144,14 +144,14 @@ func (d *Desk) Run(ctx context.Context, every time.Duration) {
 	}
 }
 
-// Round creates the checkpoints that are due.
-func (d *Desk) Round(ctx context.Context) {
+// CheckpointAll creates the checkpoints that are due.
+func (d *Service) CheckpointAll(ctx context.Context) {
 	d.eachTenant(ctx, func(tenant string) { _, _, _ = d.makeCheckpoint(ctx, tenant) }) // counted and logged
 }
 
 // Retire removes records that are older than the retention period.
-func (d *Desk) Retire(ctx context.Context) {
-	maker, before := d.maker(), time.Now().Add(-d.Keep)
+func (d *Service) Retire(ctx context.Context) {
+	maker, before := d.maker(), time.Now().Add(-d.Retention)
 	d.eachTenant(ctx, func(tenant string) {
 		for more := true; more && ctx.Err() == nil; {
 			var err error
@@ -164,9 +164,9 @@ func (d *Desk) Retire(ctx context.Context) {
 }
 
 // eachTenant visits the tenants that this node is responsible for.
-func (d *Desk) eachTenant(ctx context.Context, do func(tenant string)) {
+func (d *Service) eachTenant(ctx context.Context, do func(tenant string)) {
 	visit := func(tenant string) {
-		if name, _ := journal.ParseAuditScope(tenant); d.Mine == nil || d.Mine(name) {
+		if name, _ := journal.ParseAuditScope(tenant); d.Owns == nil || d.Owns(name) {
 			do(tenant)
 		}
 	}

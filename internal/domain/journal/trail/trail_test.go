@@ -64,7 +64,7 @@ type world struct {
 	db     *sql.DB
 	lite   bool
 	signer *trail.Signer
-	maker  *trail.Maker
+	maker  *trail.Checkpointer
 	clock  time.Time
 	fences map[string]journal.Fence
 	chains map[string]*journal.Chain
@@ -100,7 +100,7 @@ func newWorld(t *testing.T, s store, db *sql.DB, lite bool) *world {
 	check(t, err)
 	w := &world{store: s, T: t, db: db, lite: lite, signer: signer, clock: time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC),
 		fences: map[string]journal.Fence{}, chains: map[string]*journal.Chain{}}
-	w.maker = &trail.Maker{Store: s, Signer: signer, Now: w.now}
+	w.maker = &trail.Checkpointer{Store: s, Signer: signer, Now: w.now}
 	return w
 }
 
@@ -210,7 +210,7 @@ func (w *world) verify() *trail.Report {
 func (w *world) wantGood() *trail.Report {
 	w.Helper()
 	r := w.verify()
-	if !r.Good() {
+	if !r.OK() {
 		w.Fatalf("problems: %v", r.Problems)
 	}
 	return r
@@ -235,7 +235,7 @@ func TestI1_WholeAuditIsVerifiedFromAnExport(t *testing.T) {
 		}
 		again, err := trail.Read(bytes.NewReader(bare), w.signer.Public())
 		check(w, err)
-		if !again.Good() {
+		if !again.OK() {
 			w.Fatal(again.Problems)
 		}
 		// Who has another key is told so.
@@ -245,7 +245,7 @@ func TestI1_WholeAuditIsVerifiedFromAnExport(t *testing.T) {
 		check(w, err)
 		foreign, err := trail.Read(bytes.NewReader(bare), other.Public())
 		check(w, err)
-		if foreign.Good() || !strings.Contains(foreign.Problems[0].What, "unknown key") {
+		if foreign.OK() || !strings.Contains(foreign.Problems[0].What, "unknown key") {
 			w.Fatal(foreign.Problems)
 		}
 		// A signer with a new key still vouches for what the earlier one signed.
@@ -285,7 +285,7 @@ func TestI1_CutOrChangedExportIsNoticed(t *testing.T) {
 	read := func(what string, lines [][]byte) {
 		t.Helper()
 		r, err := trail.Read(bytes.NewReader(bytes.Join(lines, nil)), w.signer.Public())
-		if err == nil && r.Good() {
+		if err == nil && r.OK() {
 			t.Errorf("%s: nothing is noticed", what)
 		}
 	}
@@ -309,7 +309,7 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte(`{"header":{"format":"granary audit 1","tenant":"t"}}{"journal":{"kind":"kb","id":"k","head":1}}{"event":{"seq":1,"hash":"AA=="}}{"journal_end":{"kind":"kb","id":"k"}}{"stream":{"stream":"s","seq":1}}{"access":{"seq":1}}{"checkpoint":{"number":1,"body":"e30="}}{"unreadable":{}}{"end":{}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := trail.Read(bytes.NewReader(b), signer.Public())
-		if err == nil && r.Good() && !bytes.Contains(b, []byte("end")) {
+		if err == nil && r.OK() && !bytes.Contains(b, []byte("end")) {
 			t.Fatal("what is no export is good")
 		}
 	})

@@ -75,8 +75,8 @@ func (r *Report) Expect(known string) {
 	}
 }
 
-// Good reports whether nothing is wrong.
-func (r *Report) Good() bool { return len(r.Problems) == 0 }
+// OK reports whether nothing is wrong.
+func (r *Report) OK() bool { return len(r.Problems) == 0 }
 
 const maxProblems = 100
 

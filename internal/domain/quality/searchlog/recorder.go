@@ -17,9 +17,9 @@ const saveAfter = time.Minute
 
 // Config says where a log is stored.
 type Config struct {
-	Shelf journal.Shelf
-	Scope journal.Scope
-	Now   func() time.Time
+	TTLStore journal.TTLStore
+	Scope    journal.Scope
+	Now      func() time.Time
 	// MayWrite is called before each write, because the store is not fenced.
 	MayWrite func(context.Context) error
 	// Due is called when it is time to call Save. It must not block.
@@ -52,8 +52,8 @@ func (r *Recorder) Searched(query string, took time.Duration, answered bool) {
 	r.update(func(l *Log) { l.count(hourOf(now), c) })
 }
 
-// Reported records feedback that a query had no good result.
-func (r *Recorder) Reported(query string) {
+// RecordNoResult records feedback that a query had no good result.
+func (r *Recorder) RecordNoResult(query string) {
 	r.addQuestion(Question{Query: truncateQuery(query), Reports: 1, Last: r.cfg.Now()})
 }
 
@@ -125,7 +125,7 @@ func (r *Recorder) Close() {
 // Erase closes the recorder and removes the log, after a write that is in progress.
 func (r *Recorder) Erase(ctx context.Context) error {
 	r.Close()
-	return r.withStoreLock(ctx, func() error { return r.cfg.Shelf.DropShelf(ctx, r.cfg.Scope.Tenant, r.key()) })
+	return r.withStoreLock(ctx, func() error { return r.cfg.TTLStore.DeleteEntry(ctx, r.cfg.Scope.Tenant, r.key()) })
 }
 
 func (r *Recorder) takePending() (l Log, closed bool) {
@@ -149,7 +149,7 @@ func (r *Recorder) withStoreLock(ctx context.Context, f func() error) error {
 }
 
 func (r *Recorder) load(ctx context.Context) (l Log, err error) {
-	data, err := r.cfg.Shelf.GetShelf(ctx, r.cfg.Scope.Tenant, r.key())
+	data, err := r.cfg.TTLStore.GetEntry(ctx, r.cfg.Scope.Tenant, r.key())
 	if errors.Is(err, journal.ErrNotFound) || errors.Is(err, journal.ErrCorrupt) {
 		return Log{}, nil // start counting from zero
 	}
@@ -180,5 +180,5 @@ func (r *Recorder) store(ctx context.Context, more Log, forget []string) error {
 	if err := encoder.Encode(l); err != nil {
 		return err
 	}
-	return r.cfg.Shelf.PutShelf(ctx, r.cfg.Scope.Tenant, r.key(), data.Bytes(), retention)
+	return r.cfg.TTLStore.PutEntry(ctx, r.cfg.Scope.Tenant, r.key(), data.Bytes(), retention)
 }

@@ -15,13 +15,13 @@ import (
 
 // shelf has room for one value, and counts writes. Unlike a store it can live in fake time.
 type shelf struct {
-	journal.Shelf
+	journal.TTLStore
 	value   []byte
 	writes  int
 	refused int // writes still to fail
 }
 
-func (s *shelf) PutShelf(_ context.Context, _, _ string, value []byte, _ time.Duration) error {
+func (s *shelf) PutEntry(_ context.Context, _, _ string, value []byte, _ time.Duration) error {
 	if s.refused > 0 {
 		s.refused--
 		return journal.ErrUnavailable
@@ -31,20 +31,20 @@ func (s *shelf) PutShelf(_ context.Context, _, _ string, value []byte, _ time.Du
 	return nil
 }
 
-func (s *shelf) GetShelf(context.Context, string, string) ([]byte, error) {
+func (s *shelf) GetEntry(context.Context, string, string) ([]byte, error) {
 	if s.value == nil {
 		return nil, journal.ErrNotFound
 	}
 	return s.value, nil
 }
 
-func (s *shelf) DropShelf(context.Context, string, string) error {
+func (s *shelf) DeleteEntry(context.Context, string, string) error {
 	s.value = nil
 	return nil
 }
 
 func recorder(t testing.TB, s *shelf) (r *searchlog.Recorder) {
-	r = searchlog.New(searchlog.Config{Shelf: s, Now: time.Now, MayWrite: func(context.Context) error { return nil }, Due: func() { r.Save(t.Context()) }})
+	r = searchlog.New(searchlog.Config{TTLStore: s, Now: time.Now, MayWrite: func(context.Context) error { return nil }, Due: func() { r.Save(t.Context()) }})
 	t.Cleanup(r.Close)
 	return r
 }
@@ -85,7 +85,7 @@ func TestAFloodLeavesTheFrequentAndTheNew_C8(t *testing.T) {
 		s := &shelf{}
 		r := recorder(t, s)
 		r.Searched("Lunch?", 0, false)
-		r.Reported(" lunch")
+		r.RecordNoResult(" lunch")
 		for i := range 1000 {
 			time.Sleep(time.Millisecond)
 			r.Searched(fmt.Sprint(i, strings.Repeat("<\x01", 4000)), 0, false)
@@ -100,7 +100,7 @@ func TestAFloodLeavesTheFrequentAndTheNew_C8(t *testing.T) {
 func TestALateSearchDoesNotBringAnErasedLogBack_C8(t *testing.T) {
 	s := &shelf{}
 	r := recorder(t, s)
-	r.Reported("lunch")
+	r.RecordNoResult("lunch")
 	r.Save(t.Context())
 	r.Erase(t.Context())
 	r.Searched("late", 0, false)

@@ -69,7 +69,7 @@ func Start(t testing.TB, text string) *Server {
 
 // Say makes the server respond with text, streamed word by word if the request asks for streaming.
 func (s *Server) Say(text string) {
-	s.Behave(func(w http.ResponseWriter, _ *http.Request, q Request) {
+	s.SetHandler(func(w http.ResponseWriter, _ *http.Request, q Request) {
 		if !q.Stream {
 			Whole(w, text)
 			return
@@ -82,15 +82,15 @@ func (s *Server) Say(text string) {
 	})
 }
 
-// Behave replaces the server's handler.
-func (s *Server) Behave(serve func(http.ResponseWriter, *http.Request, Request)) {
+// SetHandler replaces the server's handler.
+func (s *Server) SetHandler(serve func(http.ResponseWriter, *http.Request, Request)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.serve = serve
 }
 
-// Asked returns the authenticated requests received so far.
-func (s *Server) Asked() []Request {
+// Requests returns the authenticated requests received so far.
+func (s *Server) Requests() []Request {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]Request(nil), s.asked...)
