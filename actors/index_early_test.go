@@ -16,6 +16,7 @@ func (w *world) saved(docs int) *client {
 		c.mustAdd(fmt.Sprint("d", i), page(fmt.Sprint("alpha w", i), 2))
 		c.ready(fmt.Sprint("d", i))
 	}
+	synctest.Wait() // an index that is still loading is not saved
 	w.restart()
 	return c
 }

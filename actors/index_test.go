@@ -266,6 +266,7 @@ func TestDamagedIndexSnapshotFallsBackToRows(t *testing.T) {
 				c := w.created("notes")
 				c.mustAdd("doc", page("alpha", 5))
 				c.ready("doc")
+				synctest.Wait() // an index that is still loading is not saved
 				w.stop()
 				w.rewriteIndex("notes", damage)
 				w.start()
@@ -363,6 +364,7 @@ func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 		c.mustAdd("gone", page("alpha", 2))
 		c.ready("doc")
 		c.ready("gone")
+		synctest.Wait() // an index that is still loading is not saved
 		w.stop()
 		w.rewriteIndex("notes", func(data []byte) []byte {
 			at := bytes.Index(data, []byte("GRNINDEX"))
