@@ -64,9 +64,9 @@ type Config struct {
 // BrokenChains counts the loads that failed because a journal's hash chain did not verify.
 func (c *Config) BrokenChains() int64 { return c.brokenChains.Load() }
 
-// Upgraded reports whether the newest stored format may be written. A grain postpones the
-// decisions that it makes by itself until then.
-func (c *Config) Upgraded() bool { return c.Format() == kb.FormatNewest }
+// Upgraded reports whether stored format 2 may be written. Until then, a grain postpones the
+// decisions that it makes by itself and that need that format.
+func (c *Config) Upgraded() bool { return c.Format() >= kb.FormatSecond }
 
 // VerifyFence returns [journal.ErrFenced] if another activation has taken the grain over. A single
 // node does not ask the store.
