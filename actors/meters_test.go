@@ -118,7 +118,7 @@ func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
 		}
 		embedded := w.faults.count("Query")
 		r, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID)
-		if err != nil || r.GetFallbackUsed() != "keyword_search" || !strings.Contains(r.GetMessage(), "limit of 100 vector operations a minute") || len(r.GetHits()) == 0 {
+		if err != nil || r.GetFallbackUsed() != "keyword_search" || !strings.Contains(r.GetMessage(), "limit of 100 vector operations per minute") || len(r.GetHits()) == 0 {
 			t.Fatalf("beyond the limit: %v, %v", r, err)
 		}
 		_, err = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR)

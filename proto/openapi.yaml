@@ -4487,8 +4487,8 @@ paths:
       operationId: listDeadLetters
       summary: Lists dead letters, ordered by tenant and name
       description: |-
-        Lists dead letters, ordered by tenant and name. These are documents that were quarantined
-        because processing them repeatedly crashed a node.
+        Lists dead letters, ordered by tenant and name. These are documents that ran out of retries,
+        or whose processing repeatedly crashed a node.
 
         Required role: operator.
       x-granary-role: operator

@@ -270,7 +270,7 @@ func (r *rebuilder) searchNotice() string {
 	if n == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d documents were embedded by another model; they are found by their words until that is done anew", n)
+	return fmt.Sprintf("%d documents were embedded by another model; only keyword search finds them until they are reindexed", n)
 }
 
 // generationsProto returns the generations as clients see them, the serving one first.

@@ -128,5 +128,5 @@ func (b *bucket) limitError(l rejection, now int64) *kb.Error {
 }
 
 func unavailableError() *kb.Error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's limits cannot be read now; try again.").After(time.Second)
+	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
 }

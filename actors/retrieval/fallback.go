@@ -35,23 +35,23 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case !ok:
-		kbErr = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's limits cannot be read now; try again.").After(time.Second)
+		kbErr = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
 	}
 	if q.config.Mode == kb.ModeVector {
 		return kbErr
 	}
-	why := "the limit of vector operations cannot be read now"
+	why := "the rate limit of vector operations is unavailable"
 	if kbErr.Reason == kb.ReasonVectorLimit {
-		why = fmt.Sprintf("the limit of %s vector operations a minute is reached", kbErr.Metadata["limit"])
+		why = fmt.Sprintf("the rate limit of %s vector operations per minute was reached", kbErr.Metadata["limit"])
 	}
-	q.fallback, q.message = "keyword_search", why+"; results are by words only"
+	q.fallback, q.message = "keyword_search", why+"; results are from keyword search only"
 	q.recordStep("count", time.Since(start), why)
 	return nil
 }
 
 // fallBackToKeywords switches to keyword search because a dependency is unavailable.
 func (q *Query) fallBackToKeywords(cause string) {
-	q.fallback, q.unavailable, q.message = "keyword_search", cause, cause+"; results are by words only"
+	q.fallback, q.unavailable, q.message = "keyword_search", cause, cause+"; results are from keyword search only"
 }
 
 // fallbackStatus returns the fallback method that the search used, if any, and the response message.
@@ -59,7 +59,7 @@ func (q *Query) fallbackStatus() (method, message string) {
 	if !q.rerankFailed {
 		return q.fallback, q.message
 	}
-	why := "the reranking service did not answer; hits are in the order that they have without it"
+	why := "the reranking service is unavailable; hits are not reranked"
 	if q.message != "" {
 		why = q.message + "; " + why
 	}

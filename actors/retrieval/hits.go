@@ -41,7 +41,7 @@ func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granar
 	switch {
 	case withoutTexts:
 		q.partial = true
-		q.message = "the store does not answer; the hits have no text"
+		q.message = "the store is unavailable; the hits have no text"
 	case err != nil:
 		return nil, false, textsError()
 	}
@@ -133,9 +133,9 @@ const passageBatch = 250
 // noPhraseMessage is the response message for a quoted phrase that matches nothing.
 func noPhraseMessage(hits []*granaryv1.Hit) string {
 	if len(hits) == 0 {
-		return "nothing has the words in quotation marks one after another"
+		return "no document contains the quoted phrase"
 	}
-	return "nothing has the words in quotation marks one after another; results are by single words and meaning"
+	return "no document contains the quoted phrase; results match its words or its meaning"
 }
 
 func textsError() error {

@@ -34,7 +34,7 @@ func (q *Query) useOverlay(v *Overlay) {
 		q.pending = nil
 	}
 	if v.KeywordOnly > 0 && q.config.Mode != kb.ModeKeyword {
-		q.message = fmt.Sprintf("%d documents were embedded by another model; they are found by their words only", v.KeywordOnly)
+		q.message = fmt.Sprintf("%d documents were embedded by another model; only keyword search finds them", v.KeywordOnly)
 	}
 }
 

@@ -30,7 +30,7 @@ func (q *Query) embedQuery(ctx context.Context) ([]pipeline.QueryVector, error) 
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	q.fallBackToKeywords("the embedding model did not answer")
+	q.fallBackToKeywords("the embedding model is unavailable")
 	if q.model.Outage == nil { // otherwise the embedder logs each outage once, not each query
 		q.searcher.Logger.Warn("failed to embed the query; falling back to keyword search", "error", err)
 	}

@@ -61,9 +61,9 @@ func (q *Query) searchIndex(ctx context.Context, sq *search.Query) (search.Resul
 	if !ok {
 		return res, err
 	}
-	failed := "the vector store did not answer"
+	failed := "the vector store is unavailable"
 	if errors.Is(storeErr, storeio.ErrNoVectorStore) {
-		failed = "the vectors are in a store that this server has no settings for"
+		failed = "the vector store is not configured on this server"
 	}
 	q.fallBackToKeywords(failed)
 	q.searcher.Logger.Debug("vector store search failed; falling back to keyword search", "error", storeErr.Err)

@@ -121,7 +121,7 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 			documents := &granaryv1.Recount{Metric: metricDocuments, KnowledgeBase: wire.KBName(e.ID), Counter: u.GetDocuments(), Recount: u.GetDocumentsCounted()}
 			switch {
 			case u == nil:
-				storage.Note, documents.Note = "not counted: it does not answer", "not counted: it does not answer"
+				storage.Note, documents.Note = "not counted: the knowledge base is unavailable", "not counted: the knowledge base is unavailable"
 				total.Note, permits.Note = "incomplete", "incomplete"
 			case u.GetDeleting():
 				storage.Note, documents.Note = "is being deleted", "is being deleted"

@@ -39,7 +39,7 @@ func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
 		ask := &granaryv1.SearchRequest{KnowledgeBase: "notes", Query: "a cat that takes a nap", Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}}
 		r, err := c.search.Search(t.Context(), ask)
 		// A search waits a second for its tenant, which a busy server that has just started may not have loaded by then.
-		for left := 10; left > 0 && err != nil && strings.Contains(err.Error(), "limits cannot be read now"); left-- {
+		for left := 10; left > 0 && err != nil && strings.Contains(err.Error(), "rate limits are unavailable"); left-- {
 			r, err = c.search.Search(t.Context(), ask)
 		}
 		if err != nil || len(r.GetHits()) == 0 || !strings.HasSuffix(r.GetHits()[0].GetDocument(), "/d0") || r.GetMessage() != "" {

@@ -126,7 +126,7 @@ func TestSearchesBeyondTheLimitAreAnsweredByWordsAndSaySo_B4(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.GetFallbackUsed() != "" {
-			if r.GetFallbackUsed() != "keyword_search" || !strings.Contains(r.GetMessage(), "100 vector operations a minute") || len(r.GetHits()) == 0 {
+			if r.GetFallbackUsed() != "keyword_search" || !strings.Contains(r.GetMessage(), "100 vector operations per minute") || len(r.GetHits()) == 0 {
 				t.Fatalf("answer is %v", r)
 			}
 			break

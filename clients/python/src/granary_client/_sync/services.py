@@ -781,8 +781,8 @@ class ClusterService:
         return self._connection.call("granary.v1.ClusterService/Rebalance", request, v1.RebalanceResponse, timeout)
 
     def list_dead_letters(self, request: v1.ListDeadLettersRequest, *, timeout: float | None = None) -> v1.ListDeadLettersResponse:
-        """Lists dead letters, ordered by tenant and name. These are documents that were quarantined
-        because processing them repeatedly crashed a node.
+        """Lists dead letters, ordered by tenant and name. These are documents that ran out of retries,
+        or whose processing repeatedly crashed a node.
         """
         return self._connection.call("granary.v1.ClusterService/ListDeadLetters", request, v1.ListDeadLettersResponse, timeout)
 

@@ -242,8 +242,8 @@ type ClusterServiceClient interface {
 	// Rebalances the cluster now. Moves tenants from overloaded or unhealthy nodes to better ones,
 	// and moves back those that can return. Errors: ABORTED (CLUSTER_MOVING).
 	Rebalance(context.Context, *v1.RebalanceRequest) (*v1.RebalanceResponse, error)
-	// Lists dead letters, ordered by tenant and name. These are documents that were quarantined
-	// because processing them repeatedly crashed a node.
+	// Lists dead letters, ordered by tenant and name. These are documents that ran out of retries,
+	// or whose processing repeatedly crashed a node.
 	ListDeadLetters(context.Context, *v1.ListDeadLettersRequest) (*v1.ListDeadLettersResponse, error)
 	// Retries processing of a dead letter. Returns when the document is durably queued.
 	// Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).
@@ -307,8 +307,8 @@ type ClusterServiceHandler interface {
 	// Rebalances the cluster now. Moves tenants from overloaded or unhealthy nodes to better ones,
 	// and moves back those that can return. Errors: ABORTED (CLUSTER_MOVING).
 	Rebalance(context.Context, *v1.RebalanceRequest) (*v1.RebalanceResponse, error)
-	// Lists dead letters, ordered by tenant and name. These are documents that were quarantined
-	// because processing them repeatedly crashed a node.
+	// Lists dead letters, ordered by tenant and name. These are documents that ran out of retries,
+	// or whose processing repeatedly crashed a node.
 	ListDeadLetters(context.Context, *v1.ListDeadLettersRequest) (*v1.ListDeadLettersResponse, error)
 	// Retries processing of a dead letter. Returns when the document is durably queued.
 	// Errors: NOT_FOUND (DEAD_LETTER_NOT_FOUND).

@@ -2135,8 +2135,8 @@ export const ClusterService: GenService<{
     output: typeof RebalanceResponseSchema;
   },
   /**
-   * Lists dead letters, ordered by tenant and name. These are documents that were quarantined
-   * because processing them repeatedly crashed a node.
+   * Lists dead letters, ordered by tenant and name. These are documents that ran out of retries,
+   * or whose processing repeatedly crashed a node.
    *
    * @generated from rpc granary.v1.ClusterService.ListDeadLetters
    */

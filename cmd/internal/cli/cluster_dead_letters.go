@@ -12,7 +12,7 @@ func (a *app) clusterDeadLetters() *cobra.Command {
 	return &cobra.Command{
 		Use:   "dead-letters",
 		Short: "List documents in the dead-letter queue",
-		Long: `Lists documents of all tenants that repeatedly crashed a node during processing. They are not
+		Long: `Lists documents of all tenants that ran out of retries or repeatedly crashed a node. They are not
 processed again until you run "granary cluster retry".`,
 		Example: `  granary cluster dead-letters
   granary cluster dead-letters --json | jq -r '.deadLetters[] | .tenant + " " + .document'`,
