@@ -50,6 +50,8 @@ type Shared struct {
 
 	// Clock is the monotonic time that leases are measured by; nil: the time since boot.
 	Clock func() time.Duration
+	// PeerTimeout is how long another node may be silent in a dial or a call; 0: the transport's defaults.
+	PeerTimeout time.Duration
 
 	// Problems tells what is wrong with this node; nil or an empty answer: nothing.
 	Problems func() []string

@@ -73,7 +73,7 @@ func newSharing(n *Node) (*sharing, error) {
 // start opens the port for other nodes and returns when this node is a member
 // (or, on one that takes no share, knows the view).
 func (s *sharing) start(ctx context.Context) error {
-	s.client = transport.NewClient(transport.Config{TLS: s.cfg.ClientTLS, Logger: s.log})
+	s.client = transport.NewClient(transport.Config{TLS: s.cfg.ClientTLS, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout})
 	s.client.OnView(func(_ string, version int64) { s.heard(version) })
 	var err error
 	s.server, err = transport.Listen(ctx, s.cfg.Listen, transport.ServerConfig{TLS: s.cfg.ServerTLS, Logger: s.log, Handler: (*server)(s)})

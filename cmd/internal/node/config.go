@@ -223,9 +223,10 @@ type Completed struct {
 
 // Doubles replace parts of a node in tests. No setting reaches them; zero values mean the real part.
 type Doubles struct {
-	Embedder   *embed.Builtin       // instead of the built-in model
-	Clock      func() time.Duration // that leases are measured by
-	RenewEvery time.Duration        // instead of a sixth of the lease
+	Embedder    *embed.Builtin       // instead of the built-in model
+	Clock       func() time.Duration // that leases are measured by
+	RenewEvery  time.Duration        // instead of a sixth of the lease
+	PeerTimeout time.Duration        // after which a silent node is unreachable
 }
 
 // ReadFile reads a configuration file. Unknown names are errors.

@@ -146,8 +146,8 @@ func (n *Node) sharing(ctx context.Context, waker *grain.Waker) (*cluster.Shared
 	}
 	k := &n.cfg.Cluster
 	out := &cluster.Shared{Store: n.database, Errors: grain.ErrorCodec{}, Listen: k.Actors, Zone: k.Zone, Version: version(), Format: kb.FormatNewest,
-		Routes: !n.cfg.is(roleHost), Timing: n.cfg.timing(), Clock: n.cfg.Doubles.Clock, Changed: waker.Kick, Describe: n.describe, TenantKind: grain.KindTenant,
-		Gossip: cluster.GossipConfig{Bind: k.Gossip, Join: k.Join}}
+		Routes: !n.cfg.is(roleHost), Timing: n.cfg.timing(), Changed: waker.Kick, Describe: n.describe, TenantKind: grain.KindTenant,
+		Gossip: cluster.GossipConfig{Bind: k.Gossip, Join: k.Join}, Clock: n.cfg.Doubles.Clock, PeerTimeout: n.cfg.Doubles.PeerTimeout}
 	id, err := n.secret(ctx, "cluster-id", func() ([]byte, error) { return []byte(uuid.NewString()), nil })
 	if err != nil {
 		return nil, err

@@ -90,7 +90,8 @@ func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 		cfg.Cluster = node.ClusterConfig{Gossip: gossip, Actors: actors, AdvertiseActors: m.Actors.Addr(), Join: []string{c.gossip},
 			Lease: Lease}
 	}}, c.edit, edit)...)
-	m.Name, m.doubles.Clock, m.doubles.RenewEvery = m.cfg.Node, c.clock.now, renewEvery
+	m.Name = m.cfg.Node
+	m.doubles.Clock, m.doubles.RenewEvery, m.doubles.PeerTimeout = c.clock.now, renewEvery, Lease
 	c.Nodes = append(c.Nodes, m)
 	return m
 }

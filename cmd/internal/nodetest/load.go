@@ -29,6 +29,7 @@ type Load struct {
 	stop  chan struct{}
 	wg    sync.WaitGroup
 	kbs   []*loadKB
+	last  atomic.Int64 // duration of the latest call
 
 	mu     sync.Mutex
 	failed []string
@@ -77,8 +78,9 @@ func (l *Load) Use(m *Member) {
 // loadTime bounds one call of the load with its retries.
 const loadTime = 30 * time.Second
 
-// loadPause is between two calls of a client: the machine is to have time for the nodes.
-const loadPause = 50 * time.Millisecond
+// A client pauses for several times as long as calls take, within these bounds. Otherwise the load
+// would saturate a slow machine, and the nodes would rightly refuse calls.
+const minPause, maxPause = 50 * time.Millisecond, 2 * time.Second
 
 // call makes one call, through one node after the other where that is allowed.
 func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
@@ -103,6 +105,7 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 		case <-ctx.Done():
 		}
 	}
+	l.last.Store(int64(time.Since(start)))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if took := time.Since(start); took > l.worst {
@@ -127,7 +130,7 @@ func (l *Load) pause() bool {
 	select {
 	case <-l.stop:
 		return false
-	case <-time.After(loadPause):
+	case <-time.After(min(max(8*time.Duration(l.last.Load()), minPause), maxPause)):
 		return true
 	}
 }
@@ -242,11 +245,23 @@ func (l *Load) list(k *loadKB) {
 	}
 }
 
-// settleDown lets the clients go on for a moment.
+// settleDown stops the clients when each kind of call has been answered once more.
 func (l *Load) settleDown() {
-	t := time.NewTimer(200 * time.Millisecond)
-	defer t.Stop()
-	<-t.C
+	l.t.Helper()
+	defer l.wg.Wait()
+	defer close(l.stop)
+	counts := []*atomic.Int64{&l.Writes, &l.Reads, &l.Searches, &l.Lists}
+	before := make([]int64, len(counts))
+	for i, n := range counts {
+		before[i] = n.Load()
+	}
+	for i, n := range counts {
+		Await(l.t, "the load gets answers", func() bool {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			return n.Load() > before[i] || len(l.failed) > 0
+		})
+	}
 }
 
 // End stops the clients a moment later and checks that nothing failed, that what
@@ -254,8 +269,6 @@ func (l *Load) settleDown() {
 func (l *Load) End() {
 	l.t.Helper()
 	l.settleDown()
-	close(l.stop)
-	l.wg.Wait()
 	l.t.Logf("load: %d writes, %d documents, %d reads, %d searches, %d lists; longest call %v: %s", l.Writes.Load(), l.Documents.Load(),
 		l.Reads.Load(), l.Searches.Load(), l.Lists.Load(), l.worst.Round(time.Millisecond), l.slow)
 	for i, f := range l.failed {
@@ -267,9 +280,6 @@ func (l *Load) End() {
 	}
 	if len(l.failed) > 0 {
 		return
-	}
-	if l.Writes.Load() == 0 || l.Reads.Load() == 0 || l.Searches.Load() == 0 || l.Lists.Load() == 0 {
-		l.t.Error("the load tried nothing")
 	}
 	for _, k := range l.kbs {
 		l.check(k)
