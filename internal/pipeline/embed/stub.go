@@ -1,6 +1,9 @@
 package embed
 
-import "context"
+import (
+	"context"
+	"strings"
+)
 
 // NewStub returns a cheap stand-in for [NewBuiltin], for tests that are not about relevance. It
 // has the same id, dimensions and vector spaces, but hashes n-grams instead of running the
@@ -16,7 +19,7 @@ func (stub) reads(in Input) bool { return multilingualSupports(in) }
 func (stub) passages(_ context.Context, texts []string, vectors [][][]float32) error {
 	for i, text := range texts {
 		if text != "" {
-			vectors[i] = ngramWindows(text)
+			vectors[i] = ngramWindows(strings.Join(strings.Fields(text), " ")) // white space costs the model nothing either
 		}
 	}
 	return nil
