@@ -60,7 +60,7 @@ services:
 
   redis:
     <<: *other
-    image: redis:8
+    image: redis:8.10.1
     user: "999:999"
     command: [redis-server, /run/secrets/redis]
     secrets: [redis]

@@ -93,7 +93,13 @@ service:
 ingress:
   enabled: false
   className: ""
-  annotations: {}
+  # For ingress-nginx: stream uploads and responses, and leave size limits to Granary. null removes an annotation.
+  annotations:
+    nginx.ingress.kubernetes.io/proxy-body-size: "0"
+    nginx.ingress.kubernetes.io/proxy-request-buffering: "off"
+    nginx.ingress.kubernetes.io/proxy-buffering: "off"
+    nginx.ingress.kubernetes.io/proxy-read-timeout: "600"
+    nginx.ingress.kubernetes.io/proxy-send-timeout: "600"
   host: granary.example.com
   tlsSecretName: granary-ingress-tls
 
@@ -102,11 +108,15 @@ httpRoute:
   enabled: false
   parentRefs: []
   hostnames: []
+  # 0s disables the timeout, which would cut off uploads and streams. Use null if your Gateway does not support timeouts.
+  timeouts: {request: 0s}
 
 # PostgreSQL. Requires the CloudNativePG operator.
 postgres:
   enabled: true
-  instances: 3
+  instances: 3  # with 2, writes stop whenever the standby is unavailable
+  # Promote a standby only if it has every acknowledged commit. Needs CloudNativePG 1.28 or later.
+  failoverQuorum: true
   imageName: ghcr.io/cloudnative-pg/postgresql:18.7-system-trixie
   parameters:
     max_connections: "200"
@@ -124,7 +134,19 @@ postgres:
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {memory: 2Gi}
-  # CloudNativePG's backup section.
+  # WAL archiving and scheduled base backups. Requires the Barman Cloud plugin.
+  barmanCloud:
+    # The ObjectStore's spec.configuration: destinationPath, credentials, compression. Setting it enables backups.
+    configuration: {}
+    serverName: ""           # folder under destinationPath; default: the name of the PostgreSQL cluster
+    schedule: "0 0 2 * * *"  # cron with six fields, seconds first
+    retentionPolicy: 30d     # recovery window in days (d), weeks (w) or months (m). "" keeps all backups
+    instanceSidecarConfiguration: {}
+  # Creates the database from a backup in barmanCloud.configuration. No effect on an existing database.
+  recovery:
+    serverName: ""  # folder of the backups to restore
+    target: {}      # CloudNativePG's recoveryTarget, such as targetTime; default: the end of the WAL archive
+  # CloudNativePG's backup section. Its barmanObjectStore is deprecated: use barmanCloud.
   backup: {}
   # For an external database, set enabled: false and name a Secret with postgres://user:password@host/name.
   existingSecret: ""
@@ -132,7 +154,7 @@ postgres:
 
 redis:
   enabled: true
-  image: docker.io/library/redis:7.4.2-bookworm
+  image: docker.io/library/redis:7.4.11-bookworm
   maxMemory: 512mb
   resources:
     requests: {cpu: 100m, memory: 640Mi}

@@ -16,9 +16,10 @@ import (
 // define makes the kinds that operators bring, as their own modules define them.
 func define(t *testing.T, c *kube.Cluster) {
 	t.Helper()
-	for module, pattern := range map[string]string{
-		"github.com/cloudnative-pg/cloudnative-pg": "config/crd/bases/postgresql.cnpg.io_clusters.yaml",
-		"sigs.k8s.io/gateway-api":                  "config/crd/standard/gateway.networking.k8s.io_httproutes.yaml",
+	for pattern, module := range map[string]string{
+		"config/crd/bases/postgresql.cnpg.io_clusters.yaml":             "github.com/cloudnative-pg/cloudnative-pg",
+		"config/crd/bases/postgresql.cnpg.io_scheduledbackups.yaml":     "github.com/cloudnative-pg/cloudnative-pg",
+		"config/crd/standard/gateway.networking.k8s.io_httproutes.yaml": "sigs.k8s.io/gateway-api",
 	} {
 		text, err := os.ReadFile(filepath.Join(strings.TrimSpace(run(t, "go", "list", "-m", "-f", "{{.Dir}}", module)), pattern))
 		if err != nil {
@@ -59,12 +60,12 @@ func define(t *testing.T, c *kube.Cluster) {
 	}
 }
 
-// give gives all manifests to the API, but for those of Prometheus' operator, whose kinds no
-// module defines: the test of types has them.
+// give gives all manifests to the API, except those of the Prometheus Operator and the Barman Cloud
+// plugin, whose CRDs are in no module that the tests use. The test of types covers them.
 func give(t *testing.T, to func(context.Context, kube.Object) error, all []manifest) {
 	t.Helper()
 	for _, m := range all {
-		if m.version == "monitoring.coreos.com/v1" {
+		if m.version == "monitoring.coreos.com/v1" || m.version == "barmancloud.cnpg.io/v1" {
 			continue
 		}
 		if err := to(t.Context(), m.object); err != nil {

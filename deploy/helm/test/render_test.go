@@ -38,6 +38,14 @@ redis: {enabled: false}
 autoscaler: {enabled: true, hosts: 2-9}
 networkPolicies: {clients: [{podSelector: {matchLabels: {app: web}}}]}
 `,
+	"restored from a backup, with backups of its own": `
+postgres:
+  barmanCloud:
+    configuration: {destinationPath: "s3://backups/granary", s3Credentials: {inheritFromIAMRole: true}}
+    serverName: second
+    instanceSidecarConfiguration: {resources: {limits: {memory: 512Mi}}}
+  recovery: {serverName: granary-postgres, target: {targetTime: "2026-12-01T08:00:00Z"}}
+`,
 	"a database of one's own and everything in front": `
 image: {repository: registry.example.com/granary, digest: "sha256:0123456789012345678901234567890123456789012345678901234567890123"}
 imagePullSecrets: [{name: registry}]
@@ -75,12 +83,8 @@ var between = regexp.MustCompile(`(?m)^---\s*$`)
 // render makes the manifests as `helm template` does.
 func render(t testing.TB, values string) []manifest {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "values.yaml")
-	if err := os.WriteFile(file, []byte(values), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	var all []manifest
-	for _, text := range between.Split(run(t, "helm", "template", "granary", chart, "--namespace", namespace, "--values", file), -1) {
+	for _, text := range between.Split(run(t, "helm", "template", "granary", chart, "--namespace", namespace, "--values", valuesFile(t, values)), -1) {
 		m := manifest{text: []byte(text)}
 		if err := yaml.Unmarshal(m.text, &m.object); err != nil {
 			t.Fatalf("%v in\n%s", err, text)
@@ -97,6 +101,15 @@ func render(t testing.TB, values string) []manifest {
 		t.Fatalf("the chart makes %d objects", len(all))
 	}
 	return all
+}
+
+func valuesFile(t testing.TB, values string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "values.yaml")
+	if err := os.WriteFile(file, []byte(values), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
 }
 
 // tool finds a program where those of the control plane are, or in PATH.

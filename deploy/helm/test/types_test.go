@@ -15,6 +15,20 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
+// objectStore has the fields of the Barman Cloud plugin's ObjectStore that the tests set.
+type objectStore struct {
+	APIVersion, Kind string
+	Metadata         struct {
+		Name, Namespace     string
+		Labels, Annotations map[string]string
+	}
+	Spec struct {
+		Configuration                cnpg.BarmanObjectStoreConfiguration
+		RetentionPolicy              string
+		InstanceSidecarConfiguration struct{ Resources core.ResourceRequirements }
+	}
+}
+
 // known are the types of what the chart may make.
 var known = map[string]func() any{
 	"v1/Namespace":                             func() any { return new(core.Namespace) },
@@ -30,6 +44,8 @@ var known = map[string]func() any{
 	"rbac.authorization.k8s.io/v1/Role":        func() any { return new(rbac.Role) },
 	"rbac.authorization.k8s.io/v1/RoleBinding": func() any { return new(rbac.RoleBinding) },
 	"postgresql.cnpg.io/v1/Cluster":            func() any { return new(cnpg.Cluster) },
+	"postgresql.cnpg.io/v1/ScheduledBackup":    func() any { return new(cnpg.ScheduledBackup) },
+	"barmancloud.cnpg.io/v1/ObjectStore":       func() any { return new(objectStore) },
 	"monitoring.coreos.com/v1/ServiceMonitor":  func() any { return new(monitoring.ServiceMonitor) },
 	"monitoring.coreos.com/v1/PrometheusRule":  func() any { return new(monitoring.PrometheusRule) },
 	"gateway.networking.k8s.io/v1/HTTPRoute":   func() any { return new(gateway.HTTPRoute) },

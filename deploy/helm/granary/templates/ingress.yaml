@@ -8,7 +8,11 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "granary.labels" (list $ "gateway") | nindent 4 }}
-  {{- with .annotations }}
+  {{- $annotations := deepCopy (.annotations | default dict) }}
+  {{- if $.Values.tls.secretName }}
+  {{- $annotations = merge $annotations (dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS") }}
+  {{- end }}
+  {{- with $annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -50,5 +54,9 @@ spec:
   rules:
     - backendRefs:
         - {name: {{ $name }}, port: {{ $.Values.service.port }}}
+      {{- with .timeouts }}
+      timeouts:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
 {{- end }}
 {{- end }}

@@ -116,6 +116,10 @@ spec:
       from:
         - {{ $nodes }}
         - podSelector: {matchLabels: {cnpg.io/cluster: {{ $name }}-postgres}}
+    # The primary's isolation check. If blocked, an outage of the Kubernetes API shuts the primary down.
+    - ports: [{port: 8000}]
+      from:
+        - podSelector: {matchLabels: {cnpg.io/cluster: {{ $name }}-postgres}}
     # The CloudNativePG operator, in any namespace.
     - ports: [{port: 8000}, {port: 5432}]
       from:

@@ -1,6 +1,26 @@
 {{- if .Values.postgres.enabled }}
 {{- $name := include "granary.name" . }}
 {{- with .Values.postgres }}
+{{- /* `helm upgrade --reuse-values` omits values that the installed chart did not have. */}}
+{{- $barman := .barmanCloud | default dict }}
+{{- $recovery := .recovery | default dict }}
+{{- $plugin := "barman-cloud.cloudnative-pg.io" }}
+{{- $archive := $barman.serverName | default (printf "%s-postgres" $name) }}
+{{- if and $barman.configuration (.backup | default dict).barmanObjectStore }}
+{{- fail "postgres.barmanCloud replaces postgres.backup.barmanObjectStore: set postgres.backup.barmanObjectStore to null" }}
+{{- end }}
+{{- if ($barman.configuration | default dict).serverName }}
+{{- fail "the plugin rejects postgres.barmanCloud.configuration.serverName: move it to postgres.barmanCloud.serverName" }}
+{{- end }}
+{{- if and $recovery.target (not $recovery.serverName) }}
+{{- fail "postgres.recovery.target needs postgres.recovery.serverName: set it to the folder of the backups to restore" }}
+{{- end }}
+{{- if and $recovery.serverName (not $barman.configuration) }}
+{{- fail "postgres.recovery needs postgres.barmanCloud.configuration: set it to the object store that has the backups" }}
+{{- end }}
+{{- if eq $archive ($recovery.serverName | default "") }}
+{{- fail (printf "the restored database cannot archive into %q, which it is restored from: set postgres.barmanCloud.serverName to an unused name" $archive) }}
+{{- end }}
 apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
 metadata:
@@ -19,8 +39,36 @@ spec:
       {{- toYaml .parameters | nindent 6 }}
     {{- if gt (int .instances) 1 }}
     # Synchronous replication: without it, a failover loses the latest commits.
-    synchronous: {method: any, number: 1}
+    synchronous:
+      method: any
+      number: 1
+      {{- if dig "failoverQuorum" true . }}
+      failoverQuorum: true
+      {{- end }}
     {{- end }}
+  {{- if $barman.configuration }}
+  plugins:
+    - name: {{ $plugin }}
+      isWALArchiver: true
+      parameters: {barmanObjectName: {{ $name }}-postgres, serverName: {{ quote $archive }}}
+  {{- end }}
+  {{- if $recovery.serverName }}
+  externalClusters:
+    - name: backup
+      plugin:
+        name: {{ $plugin }}
+        parameters: {barmanObjectName: {{ $name }}-postgres, serverName: {{ quote $recovery.serverName }}}
+  bootstrap:
+    recovery:
+      source: backup
+      # The operator writes this database and owner into the Secret that the nodes read.
+      database: granary
+      owner: granary
+      {{- with $recovery.target }}
+      recoveryTarget:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+  {{- else }}
   bootstrap:
     initdb:
       database: granary
@@ -30,6 +78,7 @@ spec:
         - CREATE ROLE granary_tenant NOLOGIN
         - CREATE ROLE granary_system NOLOGIN
         - GRANT granary_tenant, granary_system TO granary
+  {{- end }}
   storage:
     size: {{ .storage.size }}
     {{- with .storage.storageClass }}
@@ -41,5 +90,42 @@ spec:
   backup:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- if $barman.configuration }}
+---
+apiVersion: barmancloud.cnpg.io/v1
+kind: ObjectStore
+metadata:
+  name: {{ $name }}-postgres
+  namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "granary.labels" (list $ "postgres") | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep # the Cluster is kept too, and unarchived WAL would fill its disk
+spec:
+  configuration:
+    {{- toYaml $barman.configuration | nindent 4 }}
+  {{- with $barman.retentionPolicy }}
+  retentionPolicy: {{ . }}
+  {{- end }}
+  {{- with $barman.instanceSidecarConfiguration }}
+  instanceSidecarConfiguration:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+---
+apiVersion: postgresql.cnpg.io/v1
+kind: ScheduledBackup
+metadata:
+  name: {{ $name }}-postgres
+  namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "granary.labels" (list $ "postgres") | nindent 4 }}
+spec:
+  cluster: {name: {{ $name }}-postgres}
+  schedule: {{ $barman.schedule | default "0 0 2 * * *" | quote }}
+  immediate: true # archived WAL is useless without a base backup
+  backupOwnerReference: self
+  method: plugin
+  pluginConfiguration: {name: {{ $plugin }}}
+{{- end }}
 {{- end }}
 {{- end }}
