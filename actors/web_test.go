@@ -83,6 +83,9 @@ func (w *web) FetchChanged(ctx context.Context, url string, known fetch.Validato
 		return fetch.Meta{}, &pipeline.Error{Stage: "fetch", Reason: fetch.ReasonStatus, Message: fmt.Sprint("status ", code), Retryable: code >= 500, Err: &fetch.StatusError{Code: code}}
 	}
 	meta := fetch.Meta{FinalURL: url, MediaType: "text/plain", ETag: fmt.Sprintf("%q", text)}
+	if strings.HasPrefix(text, "<html>") {
+		meta.MediaType = "text/html"
+	}
 	if known.ETag == meta.ETag {
 		meta.Unchanged = true
 		return meta, nil

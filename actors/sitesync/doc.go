@@ -7,6 +7,8 @@
 // Invariants:
 //   - A page that is no longer listed counts as gone only if the listing is complete and the website
 //     responded throughout.
+//   - A login page, or one text served for several different pages, never replaces a document.
+//   - Without force, a run blanks no document, and does not delete or shrink most of them.
 //   - A run reports as gone only documents that its website added.
 //   - A started run is registered in [ingest.Runs], so that an erasure waits for it.
 package sitesync

@@ -3,6 +3,7 @@ package sitesync
 import (
 	"cmp"
 	"errors"
+	"io"
 	"net/url"
 	"strings"
 	"time"
@@ -21,38 +22,50 @@ import (
 // pageAttempts is how often a page is requested if its server asks to retry later.
 const pageAttempts = 3
 
-// syncPage brings the document of one page up to date and records the outcome.
+// syncPage adds a new page or holds the change of a known one, and records the outcome.
 func (r *Run) syncPage(list *site.Listing, p site.Page) {
-	d := r.known[p.URL]
 	var err error
-	if d == nil || !r.isUnchanged(d, p) {
-		err = r.updateWithRetry(list, p, d)
+	if d := r.known[p.URL]; d == nil || !r.isUnchanged(d, p) {
+		err = r.updateWithRetry(list, p, d, nil)
 	}
+	r.record(p, err)
+}
+
+// record records the outcome of a page.
+func (r *Run) record(p site.Page, err error) {
+	d := r.known[p.URL]
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.recordResponse(err)
+	redirect, redirects := errors.AsType[*redirectError](err)
 	switch {
-	case r.ctx.Err() != nil:
+	case r.ctx.Err() != nil, errors.Is(err, errHeld):
 	case err == nil:
 		r.result.Unchanged++ // the knowledge base subtracts the pages that the run added or changed
-	case errors.Is(err, errRedirected) || site.IsGone(err):
+	case redirects:
+		if r.ownsDocument(d) {
+			r.redirected[redirect.to] = append(r.redirected[redirect.to], d)
+		}
+	case site.IsGone(err):
 		if r.ownsDocument(d) {
 			r.gone = append(r.gone, d.ID)
-		} else if d == nil && site.IsGone(err) {
+		} else if d == nil {
 			r.missing = append(r.missing, p.URL)
 		}
+	case d == nil && errors.Is(err, site.ErrLogin):
+		r.needLogin = append(r.needLogin, p.URL)
 	default:
 		r.recordFailure(p.URL, err)
 	}
 }
 
-// updateWithRetry updates a document, and retries if the server asks for that.
-func (r *Run) updateWithRetry(list *site.Listing, p site.Page, d *kb.Document) (err error) {
+// updateWithRetry calls [Run.update], and retries if the server asks for that.
+func (r *Run) updateWithRetry(list *site.Listing, p site.Page, d *kb.Document, approved *change) (err error) {
 	if full := r.quotaError(); full != nil && d == nil {
 		return full
 	}
 	for range pageAttempts {
-		err = r.update(list, p, d)
+		err = r.update(list, p, d, approved)
 		if s, isStatus := errors.AsType[*fetch.StatusError](err); !isStatus || !s.IsThrottled() {
 			break
 		}
@@ -91,17 +104,28 @@ func (r *Run) recordFailure(address string, err error) {
 func (r *Run) isUnchanged(d *kb.Document, p site.Page) bool {
 	const margin = time.Minute // for clock skew, and the delay between fetching and adding a version
 	checked := d.VersionAt
+	for _, run := range r.Site.Runs { // a run adds a change at its end, but may have fetched it at its start
+		if d.Version > 1 && checked.After(run.Begun) && !checked.After(run.Ended) {
+			checked = run.Begun
+		}
+	}
 	if r.Site.Checked.After(checked) {
 		checked = r.Site.Checked
 	}
 	return !r.all && !d.IsDeadLetter() && !p.Changed.IsZero() && p.Changed.Add(margin).Before(checked)
 }
 
-// errRedirected means that a page redirects to another listed page of the website.
-var errRedirected = errors.New("the page redirects to another listed page")
+// redirectError means that a page redirects to another listed page of the website.
+type redirectError struct{ to string }
 
-// update fetches a page and adds it if it differs from document d, which may be nil.
-func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document) error {
+func (e *redirectError) Error() string { return "the page redirects to " + e.to }
+
+// errHeld means that the outcome of a page is decided at the end of the run.
+var errHeld = errors.New("the change is held")
+
+// update fetches a page. It adds the page if document d is nil, and holds a change of d. approved is the
+// held change if this is the second fetch.
+func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document, approved *change) error {
 	w, err := r.cfg.Blobs.CreateBlob(r.ctx, r.scope.Tenant)
 	if err != nil {
 		return err
@@ -111,24 +135,41 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document) error {
 	if d != nil && d.Source.URL == p.URL && !d.IsDeadLetter() { // a document that failed for good is retried even if unchanged
 		known = fetch.Validators{ETag: d.Source.ETag, LastModified: d.Source.LastModified}
 	}
-	got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, known, w)
+	body := &site.Sample{}
+	got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, known, io.MultiWriter(w, body))
 	switch {
 	case err != nil:
 		return err
 	case got.FinalURL != p.URL && list.Has(got.FinalURL):
-		return errRedirected
+		if approved != nil {
+			return unstableError()
+		}
+		return &redirectError{to: got.FinalURL}
 	case got.Unchanged, d != nil && got.SHA256 == d.Source.SHA256 && !d.IsDeadLetter():
 		return nil
 	}
+	if _, inspectable := body.Bytes(); d == nil || d.Source.Blob == "" || !inspectable {
+		return r.add(p, d, got, w)
+	}
+	c, err := r.inspect(d, got, body)
+	switch {
+	case err != nil:
+		return err
+	case approved == nil:
+		r.hold(p.URL, c)
+		return errHeld
+	case c.shrinks() && !approved.shrinks():
+		return unstableError()
+	}
+	return r.add(p, d, got, w)
+}
+
+// add commits a page's blob, and asks the knowledge base to add it as a document or as a new version.
+func (r *Run) add(p site.Page, d *kb.Document, got fetch.Meta, w journal.BlobWriter) error {
 	blob, err := w.Commit(r.ctx)
 	if err != nil {
 		return err
 	}
-	return r.add(p, d, got, blob)
-}
-
-// add asks the knowledge base to add a page as a document or as a new version.
-func (r *Run) add(p site.Page, d *kb.Document, got fetch.Meta, blob journal.BlobInfo) error {
 	spec := &granaryv1.DocumentSpec{KnowledgeBase: wire.KBName(r.kbID), Origin: p.URL, MediaType: got.MediaType}
 	if d == nil {
 		spec.DisplayName = pageName(p.URL) // an existing document keeps its name

@@ -52,7 +52,7 @@ func (r *Run) Preview() (reply *nodev1.KnowledgeBaseReply) {
 			owned++
 		}
 	}
-	out.NeedsForce = len(gone) > 1 && len(gone) == owned
+	out.NeedsForce = kb.IsMassLoss(len(gone), owned)
 	slices.Sort(out.GonePages)
 	out.GonePages = out.GonePages[:min(len(out.GonePages), maxPreviewURLs)]
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SitePreview{SitePreview: out}}

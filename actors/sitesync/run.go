@@ -42,6 +42,7 @@ type Run struct {
 	Site   *kb.Site // immutable
 	Number int64
 	all    bool                    // request every page, even if the listing says that it is unchanged
+	force  bool                    // the caller has confirmed a mass loss
 	known  map[string]*kb.Document // by page URL
 	tell   func(any)
 	ended  func()
@@ -52,11 +53,15 @@ type Run struct {
 	listed, done atomic.Int32
 	mu           sync.Mutex
 	result       kb.SiteResult
-	gone         []string          // IDs of the documents whose pages are gone
-	missing      []string          // URLs that are listed but do not exist
-	quotaErr     *kb.DocumentError // set once a quota rejects a page
-	failedInARow int               // consecutive pages without a response
-	unreachable  *kb.DocumentError // set once the website has stopped responding
+	gone         []string           // IDs of the documents whose pages are gone
+	missing      []string           // URLs that are listed but do not exist
+	needLogin    []string           // URLs without a document that redirect to a login page
+	held         map[string]*change // by page URL
+	heldBytes    int
+	redirected   map[string][]*kb.Document // by the listed page that their pages redirect to
+	quotaErr     *kb.DocumentError         // set once a quota rejects a page
+	failedInARow int                       // consecutive pages without a response
+	unreachable  *kb.DocumentError         // set once the website has stopped responding
 }
 
 // Config is what the website syncs of a node share.
@@ -72,8 +77,8 @@ type Config struct {
 // NewRun prepares a sync of a website, or with an empty run its preview. It reads k, so call it on
 // the knowledge base's mailbox. A run that was started ends by telling a [Result].
 func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *kb.Site, run *kb.SiteRun, tell func(any)) *Run {
-	r := &Run{cfg: cfg, scope: journal.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, all: run.All, tell: tell,
-		known: make(map[string]*kb.Document), ended: func() {}}
+	r := &Run{cfg: cfg, scope: journal.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, all: run.All, force: run.Force, tell: tell,
+		known: make(map[string]*kb.Document), held: make(map[string]*change), redirected: make(map[string][]*kb.Document), ended: func() {}}
 	for d := range k.All {
 		if d.State != kb.StateDeleting && strings.HasPrefix(d.Origin, "http") {
 			r.known[d.Origin] = d
@@ -131,7 +136,12 @@ func (r *Run) run() {
 			r.gone = append(r.gone, d.ID)
 		}
 	}
-	r.result.Error = cmp.Or(r.unreachable, r.quotaErr)
+	r.resolveRedirects()
+	stopped := r.applyChanges(list)
+	r.result.Error = cmp.Or(r.unreachable, stopped, r.quotaErr)
+	if len(r.needLogin) > 0 {
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d skipped because of a redirect to a login page, such as %.500s", len(r.needLogin), slices.Min(r.needLogin)))
+	}
 	if len(r.missing) > 0 {
 		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d listed but not found, such as %.500s", len(r.missing), slices.Min(r.missing)))
 	}
@@ -191,8 +201,8 @@ func (r *Run) forEachPage(pages []site.Page, visit func(site.Page)) {
 	workers.Wait()
 }
 
-// followRedirects requests the pages that are no longer listed. If one redirects to a new listed page, its
-// document moves to that URL.
+// followRedirects requests the pages that are no longer listed. If exactly one redirects to a new listed
+// page, its document moves to that URL.
 func (r *Run) followRedirects(list *site.Listing) {
 	var pages []site.Page
 	for _, d := range r.unlistedDocuments(list) {
@@ -200,17 +210,17 @@ func (r *Run) followRedirects(list *site.Listing) {
 			pages = append(pages, site.Page{URL: d.Origin})
 		}
 	}
-	moved := make(map[string]string) // new URL → old URL
+	moved := make(map[string][]string) // new URL → old URLs
 	r.forEachPage(pages, func(p site.Page) {
 		got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, fetch.Validators{}, io.Discard)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.recordResponse(err); err == nil && list.Has(got.FinalURL) && r.known[got.FinalURL] == nil {
-			moved[got.FinalURL] = p.URL
+			moved[got.FinalURL] = append(moved[got.FinalURL], p.URL)
 		}
 	})
-	for to, from := range moved {
-		if r.move(r.known[from], to) == nil {
+	for to, sources := range moved {
+		if from := sources[0]; len(sources) == 1 && r.move(r.known[from], to) == nil {
 			r.known[to] = r.known[from]
 			delete(r.known, from)
 		}

@@ -80,7 +80,7 @@ func (o *addOptions) flags(f *pflag.FlagSet) {
 	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; exit with 1 if any fails")
 	o.describing(f)
 	f.IntVar(&o.concurrency, "concurrency", 4, "number of parallel uploads")
-	f.BoolVar(&o.force, "force", false, "allow deleting all documents of a folder or website")
+	f.BoolVar(&o.force, "force", false, "allow deleting or blanking most documents of a folder or website")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the planned changes without applying them")
 }
 

@@ -25,7 +25,6 @@ type step struct {
 type plan struct {
 	steps []step
 	gone  []*granaryv1.Document // whose files are there no more
-	stay  int                   // documents of whole folders that are not gone
 	notes []string              // for people
 }
 
@@ -58,9 +57,7 @@ func (p *planner) plan(ctx context.Context) (*plan, error) {
 	for _, s := range out.steps {
 		moved[s.doc] = s.was != ""
 	}
-	all := len(out.gone)
 	out.gone = slices.DeleteFunc(out.gone, func(d *granaryv1.Document) bool { return moved[d] })
-	out.stay += all - len(out.gone)
 	out.notes = p.notes
 	return out, ctx.Err()
 }
@@ -86,15 +83,12 @@ func (p *planner) compare(ctx context.Context, out *plan) error {
 				continue // of a folder in a folder
 			}
 			p.known[d.GetOrigin()] = d
-			switch {
-			case !p.wanted[d.GetOrigin()] && place.gone(d.GetOrigin()):
+			if !p.wanted[d.GetOrigin()] && place.gone(d.GetOrigin()) {
 				p.lost[d.GetSha256()] = append(p.lost[d.GetSha256()], d)
 				p.size[d.GetSizeBytes()] = true
 				if place.whole {
 					out.gone = append(out.gone, d)
 				}
-			case place.whole:
-				out.stay++
 			}
 		}
 	}

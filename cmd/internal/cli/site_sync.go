@@ -127,7 +127,7 @@ func (y *siteSync) preview(ctx context.Context, site *granaryv1.Site) error {
 		y.out.notef("dry run: %d new, %d to recheck, %d gone, %d disallowed by robots.txt",
 			res.GetNewCount(), res.GetKnownCount(), res.GetGoneCount(), res.GetForbiddenCount())
 		if res.GetNeedsForce() {
-			y.out.notef("this sync would delete all documents of the website, which requires --force")
+			y.out.notef("this sync would delete most documents of the website, which requires --force")
 		}
 		return nil
 	})

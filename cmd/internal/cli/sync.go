@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -23,8 +24,8 @@ For a website, the server reads the sitemap or follows links, then adds, updates
 documents to match the pages. The URL can point to a section of the site or to a sitemap. Use
 --every to recrawl on a schedule.
 
-If a sync would delete all documents of a folder or website, for example because a disk is not
-mounted, it deletes nothing unless you pass --force.`,
+If a sync would delete or blank more than half of the documents of a folder or website, for example
+because a disk is not mounted, it keeps them unless you pass --force.`,
 		Example: `  granary sync handbook ./docs --dry-run
   granary sync handbook ./docs --wait
   granary sync handbook . --origin https://git.example.com/handbook   # same documents from any checkout
@@ -50,14 +51,56 @@ func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
 	if !ad.options.prune {
 		todo.gone = nil
 	}
-	if len(todo.gone) > 1 && todo.stay == 0 && !ad.options.force {
-		return nil, &failure{message: fmt.Sprintf("nothing was changed: this would delete all %d documents of the folder", len(todo.gone)),
-			notes: []string{"check the path and that the disk is mounted; to delete the documents anyway, pass --force"}}
+	if ad.options.prune && !ad.options.force {
+		for _, folder := range set.places {
+			if err := p.checkLoss(folder, todo); err != nil {
+				return nil, err
+			}
+		}
 	}
 	for _, note := range todo.notes {
 		ad.show.note(note)
 	}
 	return todo, nil
+}
+
+// checkLoss fails if the plan deletes or blanks most documents of a folder. Each folder is judged alone,
+// so that a large one does not hide an unmounted one.
+func (p *planner) checkLoss(folder place, todo *plan) error {
+	if !folder.whole {
+		return nil
+	}
+	var all, deleted, blanked int
+	for origin := range p.known {
+		if strings.HasPrefix(origin, folder.base) {
+			all++
+		}
+	}
+	for _, d := range todo.gone {
+		if strings.HasPrefix(d.GetOrigin(), folder.base) {
+			deleted++
+		}
+	}
+	for _, s := range todo.steps {
+		if s.send && strings.HasPrefix(s.from, folder.base) && p.known[s.from].GetSizeBytes() > 0 {
+			if size, err := s.size(); err == nil && size == 0 {
+				blanked++
+			}
+		}
+	}
+	lost := deleted + blanked
+	if !kb.IsMassLoss(lost, all) {
+		return nil
+	}
+	action, share := "delete", fmt.Sprint(lost, " of")
+	if blanked > 0 {
+		action = "delete or blank"
+	}
+	if lost == all {
+		share = "all"
+	}
+	return &failure{message: fmt.Sprintf("nothing was changed: this would %s %s %d documents of the folder %s", action, share, all, folder.dir),
+		notes: []string{"check the path and that the disk is mounted; to sync anyway, pass --force"}}
 }
 
 // dryRun prints the plan. It fails if the real run would fail before sending a source.

@@ -48,3 +48,34 @@ func TestDryRunFailsWhenTheServerRejectsIt(t *testing.T) {
 	wantCode(t, r, ExitFailed)
 	wantContains(t, r.stderr, "KNOWLEDGE_BASE_NOT_FOUND")
 }
+
+// K2: a sync that would delete or blank most of one folder needs --force, even beside an intact folder.
+func TestSyncStopsBeforeLosingMostOfAFolder_K2(t *testing.T) {
+	for want, files := range map[string]map[string]string{
+		"delete 3 of 4 documents":          {"a.md": "alpha"},
+		"delete or blank 3 of 4 documents": {"a.md": "alpha", "b.md": "", "c.md": ""},
+		"":                                 {"a.md": "alpha", "b.md": "beta"},
+	} {
+		dir, intact := t.TempDir(), t.TempDir()
+		for name, text := range files {
+			write(t, dir, name, text)
+		}
+		list := &granaryv1.ListDocumentsResponse{}
+		for _, name := range []string{"a.md", "b.md", "c.md", "d.md"} {
+			write(t, intact, name, "text")
+			for _, folder := range []string{dir, intact} {
+				origin := placeOf(folder, "").origin(name)
+				list.Documents = append(list.Documents, &granaryv1.Document{Name: "knowledgeBases/handbook/documents/" + hash(origin), Origin: origin, SizeBytes: 99})
+			}
+		}
+		url := (&fake{answer: func(proto.Message) (proto.Message, error) { return list, nil }}).serve(t, false)
+		wantCode(t, granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run", "--force"), ExitOK)
+		r := granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run")
+		if want == "" {
+			wantCode(t, r, ExitOK)
+			continue
+		}
+		wantCode(t, r, ExitFailed)
+		wantContains(t, r.stderr, want, "--force")
+	}
+}

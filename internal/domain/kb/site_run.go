@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -21,7 +22,7 @@ type SiteRun struct {
 
 // SiteRunRequest holds the options of a run.
 type SiteRunRequest struct {
-	Force bool   `json:"force,omitempty"` // delete documents even if none would remain
+	Force bool   `json:"force,omitempty"` // delete documents even if that is a mass loss; see [IsMassLoss]
 	By    string `json:"by,omitempty"`    // who requested it; "" for a scheduled run
 }
 
@@ -43,8 +44,17 @@ type PageFailure struct {
 	Message string `json:"message,omitempty"`
 }
 
-// ReasonSiteEmpty marks a run that would have deleted all of the site's documents.
+// ReasonSiteEmpty marks a run that would have deleted or blanked most of the site's documents.
 const ReasonSiteEmpty = "SITE_EMPTY"
+
+// IsMassLoss reports whether a sync needs force to lose so many of its documents: several, and more than half.
+func IsMassLoss(lost, all int) bool { return lost > 1 && 2*lost > all }
+
+// MassLossError is the error of a run that was stopped from a mass loss. action is what it would have done.
+func MassLossError(action string, lost, all int) *DocumentError {
+	return &DocumentError{Reason: ReasonSiteEmpty, Stage: "list", Message: fmt.Sprintf(
+		"the sync would %s %d of the site's %d documents, so they were kept; check the website, and sync with --force to confirm", action, lost, all)}
+}
 
 // Last is the newest run, nil when there was none.
 func (s *Site) Last() *SiteRun {
@@ -128,7 +138,7 @@ func (k *KB) DueSiteRuns(now time.Time) (events []Event) {
 }
 
 // EndSiteRun decides the result of a run. It deletes the documents listed in gone, unless that
-// would delete several and leave none from before the run. r.Unchanged is passed as the number of
+// is a mass loss of those from before the run. r.Unchanged is passed as the number of
 // up-to-date pages; those that the run added or changed, even before an interruption, are
 // subtracted.
 func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Event, error) {
@@ -137,7 +147,7 @@ func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Ev
 		return nil, ErrStale
 	}
 	var events []Event
-	stay, going := false, make(map[string]bool, len(gone))
+	stay, going := 0, make(map[string]bool, len(gone))
 	for _, id := range gone {
 		going[id] = true
 	}
@@ -145,13 +155,11 @@ func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Ev
 		if going[d.ID] {
 			events = append(events, &DocumentDeleteRequested{ID: d.ID, By: s.Running().By, Site: id})
 		} else if d.Created.Before(s.Running().Begun) {
-			stay = true
+			stay++
 		}
 	}
-	if len(events) > 1 && !stay && !s.Running().Force {
-		events = nil
-		r.Error = &DocumentError{Reason: ReasonSiteEmpty, Stage: "list",
-			Message: "the sync would delete all of the site's documents, so none were deleted; run it with force if the pages are permanently gone"}
+	if lost := len(events); IsMassLoss(lost, lost+stay) && !s.Running().Force {
+		events, r.Error = nil, MassLossError("delete", lost, lost+stay)
 	}
 	r.Unchanged = max(0, r.Unchanged-s.Running().New-s.Running().Changed)
 	return append(events, &SiteRunEnded{Site: id, Run: run, SiteResult: r}), nil

@@ -23,8 +23,11 @@ const (
 	maxPause = 2 * time.Minute
 )
 
-// ReasonRedirected marks a page that redirects outside its site.
+// ReasonRedirected marks a page that redirects outside its site or to a login page.
 const ReasonRedirected = "REDIRECTED"
+
+// ErrLogin is the cause of a [ReasonRedirected] error for a login page within the site.
+var ErrLogin = errors.New("site: redirected to a login page")
 
 // Fetcher fetches URLs; a [fetch.Fetcher] is one.
 type Fetcher interface {
@@ -153,11 +156,22 @@ func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Val
 	if u == nil {
 		return fetch.Meta{}, notFound("the URL is malformed")
 	}
-	meta, err := c.get(ctx, u, l.robots.delay, known, w)
-	if err == nil && !l.scope.has(canonicalURL(meta.FinalURL)) {
-		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Message: fmt.Sprintf("the page redirects outside the site, to %.500s", meta.FinalURL)}
+	var page Sample
+	meta, err := c.get(ctx, u, l.robots.delay, known, io.MultiWriter(w, &page))
+	if err != nil {
+		return meta, err
 	}
-	return meta, err
+	switch final := canonicalURL(meta.FinalURL); {
+	case !l.scope.has(final):
+		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Message: fmt.Sprintf("the page redirects outside the site, to %.500s", meta.FinalURL)}
+	case final.Path == u.Path:
+	case meta.Unchanged && known != (fetch.Validators{}) && l.Has(meta.FinalURL): // the validators were those of another page
+		return c.Fetch(ctx, l, p, fetch.Validators{}, w)
+	case !meta.Unchanged && isLoginRedirect(u, final, page.Summarize(p.URL, meta.MediaType)):
+		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Err: ErrLogin,
+			Message: fmt.Sprintf("the page redirects to a login page, %.300s", final.EscapedPath())}
+	}
+	return meta, nil
 }
 
 // IsGone reports whether err is a 404 or 410 response.

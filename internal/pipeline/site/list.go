@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -95,6 +96,12 @@ func (l *Listing) note(format string, args ...any) {
 	}
 }
 
+// markPartial records why the listing may lack pages.
+func (l *Listing) markPartial(format string, args ...any) {
+	l.Partial = true
+	l.note(format, args...)
+}
+
 // readRobots reads the host's robots.txt. A missing file allows everything; a host that fails to
 // respond must not be crawled now (RFC 9309, 2.3.1.4).
 func (c *Crawler) readRobots(ctx context.Context, l *Listing, u *url.URL) error {
@@ -108,6 +115,8 @@ func (c *Crawler) readRobots(ctx context.Context, l *Listing, u *url.URL) error 
 		return nil
 	case err != nil && !errors.Is(err, errFull):
 		return err
+	case err != nil:
+		l.markPartial("robots.txt is larger than %d KiB: the rest was skipped", maxRobots>>10)
 	}
 	l.robots = readRobots(body.Bytes())
 	return nil
@@ -129,11 +138,7 @@ func (c *Crawler) listAll(ctx context.Context, l *Listing, u *url.URL) error {
 	}
 	for _, sitemaps := range places {
 		for _, raw := range sitemaps {
-			at := canonicalURL(raw)
-			if at == nil {
-				continue
-			}
-			if err := c.sitemap(ctx, l, at, 0); err != nil && !IsGone(err) && !isNoSitemap(err) {
+			if err := c.discovered(ctx, l, raw); err != nil {
 				return err
 			}
 		}
@@ -145,6 +150,24 @@ func (c *Crawler) listAll(ctx context.Context, l *Listing, u *url.URL) error {
 		return err
 	}
 	return c.crawlLinks(ctx, l, u)
+}
+
+// discovered reads a sitemap that robots.txt names or whose URL is a guess. A guess may find nothing.
+// Any other sitemap that is missing or invalid makes the listing partial.
+func (c *Crawler) discovered(ctx context.Context, l *Listing, address string) error {
+	at := canonicalURL(address)
+	if at == nil {
+		l.markPartial("robots.txt names a sitemap with an invalid URL: %.200q", address)
+		return nil
+	}
+	err := c.sitemap(ctx, l, at, 0)
+	if err == nil || !IsGone(err) && !isNoSitemap(err) {
+		return err
+	}
+	if absent := IsGone(err) || errors.Is(err, errOtherFile); !absent || slices.Contains(l.robots.sitemaps, address) {
+		l.markPartial("%.200s is incomplete or missing: %s", at, messageOf(err))
+	}
+	return nil
 }
 
 // checkFound rejects sitemaps that list only pages of other sites, typically www.example.com

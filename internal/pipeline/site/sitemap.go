@@ -23,8 +23,7 @@ func isNoSitemap(err error) bool { return pipeline.ReasonOf(err) == ReasonSitema
 // makes the listing partial.
 func (c *Crawler) sitemap(ctx context.Context, l *Listing, at *url.URL, depth int) error {
 	if l.left == 0 || depth > maxDepth {
-		l.Partial = true
-		l.note("more than %d sitemaps, or nested sitemap indexes: the rest were skipped", maxSitemaps)
+		l.markPartial("more than %d sitemaps, or nested sitemap indexes: the rest were skipped", maxSitemaps)
 		return nil
 	}
 	l.left--
@@ -39,13 +38,9 @@ func (c *Crawler) sitemap(ctx context.Context, l *Listing, at *url.URL, depth in
 		if l.truncated {
 			break
 		}
-		u := canonicalURL(raw)
-		if u == nil {
-			continue
-		}
+		u := canonicalURL(raw) // parseXML has validated it
 		if err := c.sitemap(ctx, l, u, depth+1); err != nil {
-			l.Partial = true
-			l.note("%.200s was skipped: %s", u, messageOf(err))
+			l.markPartial("%.200s was skipped: %s", u, messageOf(err))
 		}
 	}
 	return ctx.Err()
@@ -89,13 +84,14 @@ func parse(r io.Reader, l *Listing, inner *[]string) error {
 	}
 	body := &io.LimitedReader{R: in, N: maxSitemap}
 	start, _ := in.Peek(512)
-	if text := strings.TrimSpace(strings.TrimPrefix(string(start), "\xEF\xBB\xBF")); !strings.HasPrefix(text, "<") {
-		return parseLines(body, l)
+	var err error
+	if text := strings.TrimSpace(strings.TrimPrefix(string(start), "\xEF\xBB\xBF")); strings.HasPrefix(text, "<") {
+		err = parseXML(body, l, inner)
+	} else {
+		err = parseLines(body, l)
 	}
-	err := parseXML(body, l, inner)
 	if body.N == 0 {
-		l.Partial = true
-		l.note("a sitemap is larger than %d MiB: the rest was skipped", maxSitemap>>20)
+		l.markPartial("a sitemap is larger than %d MiB: the rest was skipped", maxSitemap>>20)
 		return nil
 	}
 	return err
@@ -105,17 +101,39 @@ func sitemapError(what string) error {
 	return &pipeline.Error{Stage: "list", Reason: ReasonSitemap, Message: "the sitemap cannot be read: " + what}
 }
 
-// parseLines takes one address a line.
+// errOtherFile is the cause of an error for a file that is no sitemap at all, such as a "not found" page.
+var errOtherFile = errors.New("site: not a sitemap")
+
+func otherFileError(what string) error {
+	return &pipeline.Error{Stage: "list", Reason: ReasonSitemap, Message: "the sitemap cannot be read: " + what, Err: errOtherFile}
+}
+
+// parseLines reads one URL per line. The format has no end marker, so other text or an unterminated last
+// line is taken as a sign of truncation.
 func parseLines(r io.Reader, l *Listing) error {
-	lines, found := bufio.NewScanner(r), false
+	lines := bufio.NewScanner(r)
+	var found, damaged bool
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		n, line, err := bufio.ScanLines(data, atEOF)
+		damaged = damaged || len(line) > 0 && data[n-1] != '\n'
+		return n, line, err
+	})
 	for lines.Scan() {
-		if u := canonicalURL(strings.TrimPrefix(lines.Text(), "\xEF\xBB\xBF")); u != nil {
+		line := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\xEF\xBB\xBF"))
+		if u := canonicalURL(line); u != nil {
 			found = true
 			l.add(Page{URL: u.String()})
+		} else if line != "" && line[0] != '#' {
+			damaged = true
 		}
 	}
-	if lines.Err() != nil || !found {
-		return sitemapError("it lists no URLs")
+	switch {
+	case lines.Err() != nil && (found || !errors.Is(lines.Err(), bufio.ErrTooLong)):
+		return sitemapError("it is truncated or corrupt")
+	case !found:
+		return otherFileError("it lists no URLs")
+	case damaged:
+		l.markPartial("a text sitemap may be truncated: a line is not a URL, or the last line has no line break")
 	}
 	return nil
 }
@@ -146,9 +164,9 @@ type entry struct {
 	LastMod string `xml:"lastmod"`
 }
 
-func parseXML(r io.Reader, l *Listing, inner *[]string) error {
-	pace := &boundedReader{r: r, until: maxEntry}
-	d := xml.NewDecoder(pace)
+// newDecoder returns an XML decoder that supports the character sets of the web.
+func newDecoder(r io.Reader) *xml.Decoder {
+	d := xml.NewDecoder(r)
 	d.CharsetReader = func(label string, in io.Reader) (io.Reader, error) {
 		e, err := htmlindex.Get(label)
 		if err != nil {
@@ -156,11 +174,21 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 		}
 		return e.NewDecoder().Reader(in), nil
 	}
-	root := ""
+	return d
+}
+
+// parseXML reads a sitemap or a sitemap index.
+func parseXML(r io.Reader, l *Listing, inner *[]string) error {
+	pace := &boundedReader{r: r, until: maxEntry}
+	d := newDecoder(pace)
+	root, entries, invalid := "", 0, 0
 	for {
 		pace.until = d.InputOffset() + maxEntry
 		t, err := d.Token()
 		if errors.Is(err, io.EOF) && root != "" {
+			if entries == 0 || invalid > 0 {
+				l.markPartial("a sitemap is empty or has entries without a valid URL")
+			}
 			return nil
 		}
 		if err != nil {
@@ -173,7 +201,7 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 		name := start.Name.Local
 		if root == "" {
 			if root = name; root != "urlset" && root != "sitemapindex" {
-				return sitemapError("the file is not a sitemap")
+				return otherFileError("the file is not a sitemap")
 			}
 			continue
 		}
@@ -183,6 +211,10 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 		}
 		if err := d.DecodeElement(&e, &start); err != nil {
 			return sitemapError("invalid XML")
+		}
+		if entries++; canonicalURL(e.Loc) == nil {
+			invalid++
+			continue
 		}
 		if name == "sitemap" {
 			if len(*inner) < maxSitemaps+1 {
