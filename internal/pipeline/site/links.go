@@ -65,7 +65,7 @@ func (c *Crawler) linksOf(ctx context.Context, l *Listing, p Page) pageLinks {
 	body := &limitedBuffer{limit: maxScanned}
 	meta, err := c.Fetch(ctx, l, p, fetch.Validators{}, body)
 	if errors.Is(err, errFull) {
-		meta.MediaType, err = http.DetectContentType(body.Bytes()), nil
+		meta, err = fetch.Meta{FinalURL: p.URL, MediaType: http.DetectContentType(body.data)}, nil
 	}
 	if err != nil {
 		return pageLinks{err: err}
@@ -79,7 +79,7 @@ func (c *Crawler) linksOf(ctx context.Context, l *Listing, p Page) pageLinks {
 	if at == nil || kind != "" && kind != "text/html" && kind != "application/xhtml+xml" {
 		return pageLinks{}
 	}
-	return pageLinks{links: links(body.Bytes(), at)}
+	return pageLinks{links: links(body.data, at)}
 }
 
 // links extracts the link targets of a page at a URL. Those with a query are skipped, because

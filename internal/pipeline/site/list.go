@@ -1,7 +1,6 @@
 package site
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +117,7 @@ func (c *Crawler) readRobots(ctx context.Context, l *Listing, u *url.URL) error 
 	case err != nil:
 		l.markPartial("robots.txt is larger than %d KiB: the rest was skipped", maxRobots>>10)
 	}
-	l.robots = readRobots(body.Bytes())
+	l.robots = readRobots(body.data)
 	return nil
 }
 
@@ -217,15 +216,16 @@ var errFull = errors.New("site: stopped reading")
 
 // limitedBuffer keeps the first limit bytes written to it.
 type limitedBuffer struct {
-	bytes.Buffer
+	data  []byte
 	limit int
 }
 
 // Write implements io.Writer.
 func (l *limitedBuffer) Write(p []byte) (int, error) {
-	if room := l.limit - l.Len(); len(p) > room {
-		_, _ = l.Buffer.Write(p[:room])
+	if room := l.limit - len(l.data); len(p) > room {
+		l.data = append(l.data, p[:room]...)
 		return room, errFull
 	}
-	return l.Buffer.Write(p)
+	l.data = append(l.data, p...)
+	return len(p), nil
 }
