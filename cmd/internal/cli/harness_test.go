@@ -55,6 +55,7 @@ type fake struct {
 	watch  func(ctx context.Context, req *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error
 
 	archives granaryv1connect.ArchiveServiceHandler
+	synced   []*granaryv1.Document // the result of a lookup by origin or hash
 }
 
 func (f *fake) note(ctx context.Context, req proto.Message) {
@@ -153,7 +154,7 @@ func (f *fake) GetDocument(ctx context.Context, r *granaryv1.GetDocumentRequest)
 func (f *fake) ListDocuments(ctx context.Context, r *granaryv1.ListDocumentsRequest) (*granaryv1.ListDocumentsResponse, error) {
 	if r.GetOriginPrefix() != "" || len(r.GetSha256()) > 0 { // what is known of sources
 		f.note(ctx, r)
-		return &granaryv1.ListDocumentsResponse{}, nil
+		return &granaryv1.ListDocumentsResponse{Documents: f.synced}, nil
 	}
 	return unary[*granaryv1.ListDocumentsResponse](ctx, f, r)
 }

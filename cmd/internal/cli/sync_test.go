@@ -60,15 +60,15 @@ func TestSyncStopsBeforeLosingMostOfAFolder_K2(t *testing.T) {
 		for name, text := range files {
 			write(t, dir, name, text)
 		}
-		list := &granaryv1.ListDocumentsResponse{}
+		f := &fake{answer: script}
 		for _, name := range []string{"a.md", "b.md", "c.md", "d.md"} {
 			write(t, intact, name, "text")
 			for _, folder := range []string{dir, intact} {
 				origin := placeOf(folder, "").origin(name)
-				list.Documents = append(list.Documents, &granaryv1.Document{Name: "knowledgeBases/handbook/documents/" + hash(origin), Origin: origin, SizeBytes: 99})
+				f.synced = append(f.synced, &granaryv1.Document{Name: "knowledgeBases/handbook/documents/" + hash(origin), Origin: origin, SizeBytes: 99})
 			}
 		}
-		url := (&fake{answer: func(proto.Message) (proto.Message, error) { return list, nil }}).serve(t, false)
+		url := f.serve(t, false)
 		wantCode(t, granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run", "--force"), ExitOK)
 		r := granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run")
 		if want == "" {
