@@ -20,16 +20,18 @@ func TestABrokenWebsiteDestroysNoContent_K2(t *testing.T) {
 	}
 	kept := outcome{unchanged: 1, failed: 3}
 	for name, tc := range map[string]struct {
-		breaks         func(w *web, path string)
-		want, forced   outcome
-		error, failure string
+		breaks          func(w *web, path string)
+		want, forced    outcome
+		reason, failure string
 	}{
 		"redirect to a login":       {redirect("/members", login), kept, kept, "", "REDIRECTED"},
-		"redirect to an error page": {redirect("/sorry", "Back soon"), kept, kept, "", "PAGES_IDENTICAL"},
+		"redirect to an error page": {redirect("/sorry", strings.Repeat("Back soon. ", 9)), kept, kept, "", "PAGES_IDENTICAL"},
 		"redirect to a listed page": {func(w *web, path string) { w.leads[path] = "/d" }, kept, outcome{unchanged: 1, gone: 3}, "", "REDIRECTED"},
-		"login in place":            {serve(login), kept, kept, "", "LOGIN_REQUIRED"},
-		"one error page":            {serve(`<html><script>n="PATH"</script>PATH is unavailable`), kept, kept, "", "PAGES_IDENTICAL"},
-		"blank":                     {serve(`<html><div id="app"></div>`), kept, outcome{unchanged: 1, changed: 3}, "", "PAGE_EMPTY"},
+		"redirect to a stub": {func(w *web, path string) { redirect("/old"+path, fmt.Sprint("Gone ", path[1]))(w, path) },
+			kept, outcome{unchanged: 1, changed: 3}, "", "REDIRECTED"},
+		"login in place": {serve(login), kept, kept, "", "LOGIN_REQUIRED"},
+		"one error page": {serve(`<html><script>n="PATH"</script>PATH is unavailable`), kept, kept, "", "PAGES_IDENTICAL"},
+		"blank":          {serve(`<html><div id="app"></div>`), kept, outcome{unchanged: 1, changed: 3}, "", "PAGE_EMPTY"},
 		"distinct error pages": {func(w *web, path string) { w.pages[path] = fmt.Sprint("Error ", path[1]) },
 			kept, outcome{unchanged: 1, changed: 3}, kb.ReasonSiteEmpty, "PAGE_EMPTY"},
 		"most are unlisted": {func(w *web, _ string) { w.listed = []string{"/d"} }, outcome{unchanged: 1}, outcome{unchanged: 1, gone: 3}, kb.ReasonSiteEmpty, ""},
@@ -51,7 +53,7 @@ func TestABrokenWebsiteDestroysNoContent_K2(t *testing.T) {
 					}
 				})
 				r := c.sync(false)
-				c.wantRun("broken", r, tc.want, tc.error)
+				c.wantRun("broken", r, tc.want, tc.reason)
 				for _, f := range r.GetFailures() {
 					if f.GetReason() != tc.failure {
 						t.Errorf("failure %v, want %s", f, tc.failure)

@@ -44,7 +44,8 @@ func unstableError() error {
 	return rejection(reasonEmpty, "the page lost its text during the sync, so its document was kept")
 }
 
-// inspect compares a fetched page with its document, and rejects a login form or an empty page.
+// inspect compares a fetched page with its document, and rejects a login form, an empty page or a
+// redirect to a stub.
 func (r *Run) inspect(d *kb.Document, got fetch.Meta, body *site.Sample) (*change, error) {
 	c := &change{got: got, after: body.Summarize(d.Origin, got.MediaType), body: body}
 	var err error
@@ -56,6 +57,8 @@ func (r *Run) inspect(d *kb.Document, got fetch.Meta, body *site.Sample) (*chang
 		return nil, rejection(reasonLogin, "the page is now a login form, so its document was kept")
 	case c.after.Text == 0 && c.before.Text > 0 && !r.force:
 		return nil, rejection(reasonEmpty, "the page has no text, so its document was kept; sync with --force to accept the empty page")
+	case got.FinalURL != d.Origin && c.shrinks() && !r.force:
+		return nil, rejection(site.ReasonRedirected, "the page redirects to a much shorter page, so its document was kept; sync with --force to accept it")
 	}
 	return c, nil
 }
