@@ -58,7 +58,7 @@ func refuseSettings(c net.Conn) {
 	if _, err := b.ReceiveStartupMessage(); err != nil {
 		return
 	}
-	b.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: "08P01", Message: "unsupported startup parameter: jit"})
+	b.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: "08P01", Message: "unsupported startup parameter in options: jit"})
 	_ = b.Flush()
 }
 
@@ -74,7 +74,7 @@ func TestE5_SessionsWithoutTheirSettingsAreNoticed(t *testing.T) {
 	pc, err := Config{URL: Secret(shared.Database(t))}.parse()
 	check(t, err)
 	for security, want := range map[string]error{"off": nil, "on": ErrPooler} {
-		pc.ConnConfig.RuntimeParams["row_security"] = security
+		setSession(pc, "row_security", security)
 		db := stdlib.OpenDB(*pc.ConnConfig)
 		if err := checkSession(t.Context(), db); !errors.Is(err, want) {
 			t.Errorf("row_security = %s: %v, want %v", security, err, want)

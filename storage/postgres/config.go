@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -94,17 +97,29 @@ func (c Config) parse() (*pgxpool.Config, error) {
 	}
 	p := pc.ConnConfig.RuntimeParams
 	p["application_name"] = cmp.Or(p["application_name"], "granary")
-	p["timezone"] = "UTC"
-	p["jit"] = "off" // statements are short: compiling them costs more than it saves
-	p["default_transaction_isolation"] = "read committed"
-	p["idle_in_transaction_session_timeout"] = millis(idleTimeout)
+	setSession(pc, "timezone", "UTC")
+	setSession(pc, "jit", "off") // statements are short: compiling them costs more than it saves
+	setSession(pc, "default_transaction_isolation", "read committed")
+	setSession(pc, "idle_in_transaction_session_timeout", millis(idleTimeout))
 	return pc, nil
+}
+
+// optionSpecial matches what PostgreSQL requires to be escaped in options.
+var optionSpecial = regexp.MustCompile(`[\s\v\\]`)
+
+// setSession sends a session parameter in options, because proxies such as Neon's drop other startup
+// parameters. It follows the URL's own options and earlier calls, and the last value wins. A startup
+// parameter of the same name would override it, so that is removed.
+func setSession(pc *pgxpool.Config, name, value string) {
+	p := pc.ConnConfig.RuntimeParams
+	maps.DeleteFunc(p, func(key, _ string) bool { return strings.EqualFold(key, name) })
+	p["options"] = strings.TrimLeft(p["options"]+" -c "+name+"="+optionSpecial.ReplaceAllString(value, `\$0`), " ")
 }
 
 // limits sets a session's waiting times.
 func limits(pc *pgxpool.Config, lock, statement time.Duration) {
-	pc.ConnConfig.RuntimeParams["lock_timeout"] = millis(lock)
-	pc.ConnConfig.RuntimeParams["statement_timeout"] = millis(statement)
+	setSession(pc, "lock_timeout", millis(lock))
+	setSession(pc, "statement_timeout", millis(statement))
 }
 
 // shares are the connections each purpose has.

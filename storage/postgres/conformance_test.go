@@ -98,8 +98,8 @@ func root(t testing.TB, like tenantPools) *pool {
 		return p.(*pool)
 	}
 	cfg := like.pool.Config()
-	cfg.ConnConfig.RuntimeParams["role"] = "none"
-	cfg.ConnConfig.RuntimeParams["idle_in_transaction_session_timeout"] = millis(patience)
+	setSession(cfg, "role", "none")
+	setSession(cfg, "idle_in_transaction_session_timeout", millis(patience))
 	limits(cfg, patience, max(like.pool.timeout, patience))
 	pp, err := pgxpool.NewWithConfig(context.Background(), cfg)
 	if err != nil {

@@ -57,7 +57,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 		return nil, err
 	}
 	limits(pc, lock, statement)
-	pc.ConnConfig.RuntimeParams["role"] = role
+	setSession(pc, "role", role)
 	pc.MaxConns = size
 	pc.MaxConnLifetime, pc.MaxConnLifetimeJitter = 30*time.Minute, 5*time.Minute
 	pc.MaxConnIdleTime = 5 * time.Minute

@@ -50,8 +50,8 @@ func migrate(ctx context.Context, cfg Config, log *slog.Logger) (as roles, err e
 		return as, err
 	}
 	limits(pc, migrationLockTimeout, 0)
-	pc.ConnConfig.RuntimeParams["row_security"] = "off"                      // who would not see all rows fails
-	pc.ConnConfig.RuntimeParams["idle_in_transaction_session_timeout"] = "0" // between two statements of a migration
+	setSession(pc, "row_security", "off")                      // who would not see all rows fails
+	setSession(pc, "idle_in_transaction_session_timeout", "0") // between two statements of a migration
 	db := stdlib.OpenDB(*pc.ConnConfig)
 	defer func() { _ = db.Close() }() // nothing is left to lose
 	files, err := fs.Sub(migrations, "migrations")
