@@ -363,6 +363,10 @@ func (s *store) EndTenant(ctx context.Context, fence journal.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "EndTenant", grain: fence.Identity}, func() error { return s.Store.EndTenant(ctx, fence) })
 }
 
+func (s *store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
+	return s.f.run(op{ctx: ctx, name: "PurgeDeleted", grain: id}, func() error { return s.Store.PurgeDeleted(ctx, id) })
+}
+
 func (s *store) Erase(ctx context.Context, fence journal.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "Erase", grain: fence.Identity}, func() error {
 		defer s.wakeups.changed()

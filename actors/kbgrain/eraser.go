@@ -167,11 +167,14 @@ func (e *eraser) removeBatch(batch []deletion) {
 		if err == nil && external && len(ids) > 0 {
 			err = e.erasePoints(ctx, scope, activatedAt, ids)
 		}
-		if err != nil || len(garbage.Attempts) == 0 {
+		if err == nil && len(garbage.Attempts) > 0 {
+			// The index snapshot contains the documents' terms. It is a cache, so it can be deleted.
+			err = e.cfg.Store.SaveIndex(ctx, fence, nil)
+		}
+		if err != nil {
 			return err
 		}
-		// The index snapshot contains the documents' terms. It is a cache, so it can be deleted.
-		return e.cfg.Store.SaveIndex(ctx, fence, nil)
+		return e.cfg.Store.PurgeDeleted(ctx, fence.Identity)
 	}, func(err error) {
 		if err != nil {
 			e.tasks.retryCleanup("documents not erased yet; will retry", err, retry)

@@ -113,6 +113,9 @@ func (e *eraser) newRemoval() func(context.Context) error {
 		if err := drafts.EraseAll(ctx, e.cfg.Drafts, e.ID(), scope); err != nil {
 			return err
 		}
+		if err := e.cfg.Store.PurgeDeleted(ctx, fence.Identity); err != nil {
+			return err
+		}
 		// The name can be reused only after the tenant has dropped its list entry and its storage grant.
 		if err := e.registrar.removeEntry(scope.UID); err != nil {
 			return err

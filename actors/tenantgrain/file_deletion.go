@@ -107,6 +107,9 @@ func (g *tenantGrain) eraseFile(ctx context.Context, f kb.DeletingFile) error {
 	if err := g.cfg.Blobs.DeleteBlob(ctx, g.ID().Tenant, f.Blob); err != nil {
 		return err
 	}
+	if err := g.cfg.Store.PurgeDeleted(ctx, g.ID()); err != nil {
+		return err
+	}
 	return g.cfg.Files.EndFileUses(ctx, g.ID().Tenant, f.ID)
 }
 

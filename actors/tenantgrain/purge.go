@@ -227,7 +227,7 @@ func (g *tenantGrain) purgeUploads(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return g.cfg.Store.PurgeDeleted(ctx, g.ID())
 }
 
 // purgePass visits each knowledge base once and counts those that are not erased yet.

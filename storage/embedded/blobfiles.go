@@ -7,8 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/google/uuid"
+
+	"granary.dev/granary/internal/domain/journal"
 )
 
 // blobFiles is the folder of large blobs. A file's name is the blob's id, a
@@ -19,7 +22,11 @@ type blobFiles struct {
 
 	mu      sync.Mutex
 	writers map[string]*blobWriter // being written; the collection leaves them alone
+	readers map[*trackedFile]struct{}
 	closed  bool
+
+	sweeping sync.Mutex
+	swept    atomic.Bool // false at startup and after a failed removal: a file may have outlived its row
 }
 
 func openBlobFiles(dir string) (*blobFiles, error) {
@@ -27,6 +34,7 @@ func openBlobFiles(dir string) (*blobFiles, error) {
 		blobs:   filepath.Join(dir, "blobs"),
 		tmp:     filepath.Join(dir, "tmp"),
 		writers: map[string]*blobWriter{},
+		readers: map[*trackedFile]struct{}{},
 	}
 	for _, d := range []string{b.blobs, b.tmp} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
@@ -115,12 +123,79 @@ func (b *blobFiles) discard(f *os.File) error {
 
 func (b *blobFiles) open(id string) (*os.File, error) { return os.Open(b.path(id)) }
 
-func (b *blobFiles) remove(id string) error {
-	err := os.Remove(b.path(id))
+// trackedFile is an open blob file. Its descriptor keeps the bytes on disk after the file is removed.
+type trackedFile struct {
+	*os.File
+	files *blobFiles
+	owner journal.Identity // only the tenant if the blob was unclaimed when it was opened
+}
+
+// openTracked opens a file that closeDeleted can close.
+func (b *blobFiles) openTracked(owner journal.Identity, id string) (*trackedFile, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	f, err := b.open(id)
+	if err != nil {
+		return nil, err
+	}
+	r := &trackedFile{File: f, files: b, owner: owner}
+	b.readers[r] = struct{}{}
+	return r, nil
+}
+
+// Close implements io.Closer. It does nothing if the file is already closed.
+func (r *trackedFile) Close() error {
+	r.files.mu.Lock()
+	defer r.files.mu.Unlock()
+	if _, open := r.files.readers[r]; !open {
+		return nil
+	}
+	delete(r.files.readers, r)
+	return r.File.Close()
+}
+
+// closeDeleted closes the removed files that belonged to the grain, or to its tenant and no grain.
+func (b *blobFiles) closeDeleted(id journal.Identity) (err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for r := range b.readers {
+		if r.owner != id && r.owner != (journal.Identity{Tenant: id.Tenant}) {
+			continue
+		}
+		if _, missing := os.Stat(r.Name()); errors.Is(missing, fs.ErrNotExist) {
+			delete(b.readers, r)
+			err = errors.Join(err, r.File.Close())
+		}
+	}
+	return err
+}
+
+// sweepIfNeeded calls sweep if a file may have outlived its row. Concurrent callers wait for it.
+func (b *blobFiles) sweepIfNeeded(sweep func() error) error {
+	b.sweeping.Lock()
+	defer b.sweeping.Unlock()
+	if b.swept.Swap(true) {
+		return nil
+	}
+	err := sweep()
+	if err != nil {
+		b.swept.Store(false)
+	}
+	return err
+}
+
+func (b *blobFiles) remove(id string) error { return removeDurably(b.path(id)) }
+
+// removeDurably removes a file so that a power failure cannot bring it back.
+func removeDurably(path string) error {
+	err := os.Remove(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(path))
 }
 
 // each calls visit for every file whose name is a blob id, published or not.

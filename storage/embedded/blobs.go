@@ -203,9 +203,10 @@ func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadC
 	info := journal.BlobInfo{ID: id}
 	var data, note []byte
 	var inFile bool
+	owner := journal.Identity{Tenant: tenant}
 	err := s.read.row(ctx, `
-		SELECT size, sha256, data IS NULL, data, note FROM blobs WHERE tenant = ?1 AND id = ?2`,
-		[]any{tenant, id}, &info.Size, &info.SHA256, &inFile, &data, &note)
+		SELECT size, sha256, data IS NULL, data, note, owner_kind, owner_id FROM blobs WHERE tenant = ?1 AND id = ?2`,
+		[]any{tenant, id}, &info.Size, &info.SHA256, &inFile, &data, &note, &owner.Kind, &owner.ID)
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil, none, nil, fmt.Errorf("%w: blob", journal.ErrNotFound)
 	}
@@ -214,7 +215,7 @@ func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadC
 	}
 	src := io.NopCloser(bytes.NewReader(data))
 	if inFile {
-		if src, err = s.openFile(ctx, tenant, id); err != nil {
+		if src, err = s.openFile(ctx, owner, id); err != nil {
 			return nil, none, nil, err
 		}
 	}
@@ -227,8 +228,8 @@ func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadC
 
 // openFile opens a blob's file; a missing one means that the blob was deleted
 // since its row was read, or else that the folder was damaged.
-func (s *Store) openFile(ctx context.Context, tenant, id string) (io.ReadCloser, error) {
-	f, err := s.files.open(id)
+func (s *Store) openFile(ctx context.Context, owner journal.Identity, id string) (io.ReadCloser, error) {
+	f, err := s.files.openTracked(owner, id)
 	if err == nil {
 		return f, nil
 	}
@@ -236,7 +237,7 @@ func (s *Store) openFile(ctx context.Context, tenant, id string) (io.ReadCloser,
 		return nil, fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
 	}
 	var one int
-	rowErr := s.read.row(ctx, `SELECT 1 FROM blobs WHERE tenant = ?1 AND id = ?2`, []any{tenant, id}, &one)
+	rowErr := s.read.row(ctx, `SELECT 1 FROM blobs WHERE tenant = ?1 AND id = ?2`, []any{owner.Tenant, id}, &one)
 	switch {
 	case errors.Is(rowErr, sql.ErrNoRows):
 		return nil, fmt.Errorf("%w: blob", journal.ErrNotFound)
@@ -260,6 +261,8 @@ func (r *blobReader) Read(p []byte) (int, error) {
 	}
 	switch {
 	case err == nil:
+	case errors.Is(err, os.ErrClosed): // by PurgeDeleted
+		err = fmt.Errorf("%w: blob %s was erased", journal.ErrNotFound, r.info.ID)
 	case !errors.Is(err, io.EOF):
 		err = fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
 	case r.hash != nil && hex.EncodeToString(r.hash.Sum(nil)) != r.info.SHA256:
@@ -292,6 +295,9 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 		inFile = !foreign && !s.files.writing(id)
 		return err
 	})
+	if err != nil && inFile { // the row may be gone
+		s.files.swept.Store(false)
+	}
 	if err != nil || !inFile {
 		return err
 	}
@@ -301,9 +307,10 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 }
 
 // removeFile removes the file of a blob that has no row any more; a failure
-// leaves it to the collection.
+// leaves it to garbage collection or PurgeDeleted.
 func (s *Store) removeFile(id string) {
 	if err := s.files.remove(id); err != nil {
+		s.files.swept.Store(false)
 		s.log.Warn("failed to remove the file of a deleted blob; garbage collection will remove it", "blob", id, "err", err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
@@ -135,7 +134,7 @@ func (s *Store) collectFiles(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := removeDurably(path); err != nil {
 			return fmt.Errorf("embedded: remove orphaned file: %w", err)
 		}
 		s.log.Info("removed orphaned blob file", "blob", id)

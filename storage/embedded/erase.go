@@ -29,6 +29,27 @@ func (s *Store) Erase(ctx context.Context, f journal.Fence) error {
 	return s.purgeGrain(context.WithoutCancel(ctx), f.Identity, below)
 }
 
+// PurgeDeleted implements journal.Store. It needs no fence, because nothing that it removes can
+// become visible again.
+func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
+	if err := checkIdentity(id); err != nil {
+		return err
+	}
+	var current int64
+	err := s.read.row(ctx, `SELECT coalesce(max(gen), 0) FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
+		[]any{id.Tenant, id.Kind, id.ID}, &current)
+	if err == nil && current > 0 {
+		err = s.purgeParts(ctx, id, 0, current)
+	}
+	if err == nil {
+		err = s.files.sweepIfNeeded(func() error { return s.collectFiles(ctx) })
+	}
+	if err != nil {
+		return err
+	}
+	return s.files.closeDeleted(id)
+}
+
 // EndTenant implements journal.Store.
 func (s *Store) EndTenant(ctx context.Context, f journal.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {

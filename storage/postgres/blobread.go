@@ -16,7 +16,7 @@ import (
 
 // A reader of more than one part holds a lease on the bytes, so that it can
 // read on when the blob is deleted. It renews it as it reads; one that pauses
-// for longer than the lease may find them gone.
+// for longer than the lease may find them gone. PurgeDeleted overrides the lease.
 const (
 	readLease = "10 minutes"
 	renewRead = 3 * time.Minute

@@ -212,8 +212,8 @@ func (w *blobWriter) discard() {
 	}
 }
 
-// DeleteBlob implements journal.BlobStore. Nobody can open it from now on; its
-// bytes go at once, or, when a reader is open, at the collection after it.
+// DeleteBlob implements journal.BlobStore. It removes the bytes immediately unless a
+// read lease holds them. Then garbage collection or PurgeDeleted removes them.
 func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
@@ -221,7 +221,7 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 	if uuid.Validate(id) != nil { // not one of ours: unknown
 		return ctx.Err()
 	}
-	var free bool // it is there and no reader is open
+	var free bool // it exists and has no read lease
 	err := s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
 		err := q.QueryRow(ctx, `
 			UPDATE blobs SET deleted = true WHERE tenant = $1 AND id = $2 RETURNING read_until <= now()`,

@@ -82,6 +82,33 @@ func TestC3_BytesOfADeletedBlobGoWithTheLastReader(t *testing.T) {
 	}
 }
 
+func TestI3_PurgeLeavesNoBytesDespiteReadersAndCrashes(t *testing.T) {
+	url := shared.Database(t)
+	s, other := openAt(t, url), openAt(t, url)
+	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	check(t, err, s.SaveIndex(t.Context(), f, nil))
+	data := make([]byte, (partStep+1)*blobPart)
+	read, interrupted := putBlob(t, s, "acme", data), putBlob(t, s, "acme", data)
+	check(t, s.Append(t.Context(), f, journal.Batch{Events: testEvents(0, 1, "e"), ClaimBlobs: []string{read, interrupted}}))
+	r, _, err := other.OpenBlob(t.Context(), "acme", read)
+	check(t, err, s.DeleteBlob(t.Context(), "acme", read))
+	// A node crashed after the first step of deleting a blob, and of replacing an index. The blob's
+	// lease keeps garbage collection from removing it.
+	runSQL(t, url, `UPDATE blobs SET deleted = true, read_until = 'infinity' WHERE id = '`+interrupted+`'`)
+	runSQL(t, url, `INSERT INTO index_parts (tenant, kind, id, gen, part, data) SELECT tenant, kind, id, gen - 1, 0, 'x' FROM indexes`)
+
+	check(t, s.PurgeDeleted(t.Context(), id))
+	for _, table := range []string{"blobs", "blob_parts", "index_parts"} {
+		if n := count(t, s, `SELECT count(*) FROM `+table); n != 0 {
+			t.Errorf("%d rows remain in %s", n, table)
+		}
+	}
+	if _, err := io.ReadAll(r); !errors.Is(err, journal.ErrNotFound) {
+		t.Errorf("the reader on the other node got %v, want %v", err, journal.ErrNotFound)
+	}
+}
+
 func dbName(t *testing.T, s *Store) (name string) {
 	t.Helper()
 	check(t, rowOf(t.Context(), root(t, s.commits), `SELECT current_database()`, nil, &name))

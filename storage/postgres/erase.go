@@ -3,6 +3,8 @@ package postgres
 import (
 	"context"
 
+	"github.com/jackc/pgx/v5"
+
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -25,6 +27,36 @@ func (s *Store) Erase(ctx context.Context, f journal.Fence) error {
 		return err
 	}
 	return s.purgeGrain(context.WithoutCancel(ctx), f.Identity, below)
+}
+
+// PurgeDeleted implements journal.Store. It ignores read leases: erasure never waits for a reader.
+// It needs no fence, because nothing that it removes can become visible again.
+func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
+	if err := checkIdentity(id); err != nil {
+		return err
+	}
+	var current int64
+	err := s.row(ctx, id.Tenant, `SELECT coalesce(max(gen), 0) FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
+		[]any{id.Tenant, id.Kind, id.ID}, &current)
+	if err == nil && current > 0 {
+		err = s.purgeParts(ctx, id, 0, current)
+	}
+	if err != nil {
+		return err
+	}
+	for { // until none is listed: purgeBlob keeps a blob whose writer has just added a part
+		blobs, err := collect(ctx, s.bulk.of(id.Tenant), `
+			SELECT id FROM blobs WHERE tenant = $1 AND deleted AND (owner_kind = '' OR owner_kind = $2 AND owner_id = $3) LIMIT $4`,
+			[]any{id.Tenant, id.Kind, id.ID, rowStep}, pgx.RowTo[string])
+		if err != nil || len(blobs) == 0 {
+			return err
+		}
+		for _, blob := range blobs {
+			if err := s.purgeBlob(ctx, id.Tenant, blob); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 // EndTenant implements journal.Store.

@@ -22,6 +22,7 @@ func blobPromises() []promise {
 		{"C3_BlobsOfEverySizeComeBack", blobsComeBack},
 		{"C3_AbortedBlobLeavesNothing", blobAborted},
 		{"C3_DeletedBlobIsGoneAndOpenReadersFinish", blobDeleted},
+		{"I3_PurgeTakesDeletedBlobsFromOpenReaders", blobsPurged},
 		{"C3_ClaimIsPartOfTheCommit", blobClaims},
 		{"I3_ClaimedBlobsAreListedByTheirGrain", blobsListed},
 		{"C3_UnclaimedBlobsAreCollectedAfterADay", blobsCollected},
@@ -100,6 +101,46 @@ func blobDeleted(t *testing.T, s *suite) {
 		if !bytes.Equal(got, want) {
 			t.Fatalf("a reader of %d bytes lost them when the blob was deleted", n)
 		}
+	}
+}
+
+func blobsPurged(t *testing.T, s *suite) {
+	mine := grain("acme", "k1")
+	f, _ := s.acquire(t, mine)
+	g, _ := s.acquire(t, grain("acme", "k2"))
+	want := noise(9, 3<<20)
+	open := func(tenant string, owner *journal.Fence, deleted bool) io.Reader {
+		id := s.putBlob(t, tenant, want).ID
+		if owner != nil {
+			head := int64(len(checkGapless(s.ctx, t, s.Journal, owner.Identity)))
+			must(t, s.claim(*owner, head, id))
+		}
+		r, _, err := s.Blobs.OpenBlob(s.ctx, tenant, id)
+		must(t, err)
+		t.Cleanup(func() { must(t, r.Close()) })
+		if deleted {
+			must(t, s.Blobs.DeleteBlob(s.ctx, tenant, id))
+		}
+		return r
+	}
+	purged := map[string]io.Reader{"the grain's": open("acme", &f, true), "an unclaimed": open("acme", nil, true)}
+	kept := map[string]io.Reader{
+		"the grain's live": open("acme", &f, false), "a live unclaimed": open("acme", nil, false),
+		"another grain's": open("acme", &g, true), "another tenant's": open("other", nil, true),
+	}
+	must(t, s.Journal.SaveIndex(s.ctx, f, want))
+	must(t, s.Journal.PurgeDeleted(s.ctx, mine))
+	for name, r := range purged {
+		_, err := io.ReadAll(r)
+		wantErr(t, "reading "+name+" blob after the purge", err, journal.ErrNotFound)
+	}
+	for name, r := range kept {
+		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s blob: read %d bytes, %v", name, len(got), err)
+		}
+	}
+	if got, err := s.Journal.LoadIndex(s.ctx, mine); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the current index: read %d bytes, %v", len(got), err)
 	}
 }
 

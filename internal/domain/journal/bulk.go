@@ -28,7 +28,8 @@ type BlobStore interface {
 	CreateBlob(ctx context.Context, tenant string) (BlobWriter, error)
 	// OpenBlob opens a committed blob of the tenant, or returns ErrNotFound.
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, BlobInfo, error)
-	// DeleteBlob deletes a blob. Unknown ids are ignored.
+	// DeleteBlob deletes a blob. Unknown ids are ignored. Open readers can finish, so the bytes may
+	// remain until [Store.PurgeDeleted] or garbage collection removes them.
 	DeleteBlob(ctx context.Context, tenant, id string) error
 	// ClaimedBlobs lists up to limit blobs claimed by the grain, ordered by id, starting after the
 	// given id. For an identity with only a tenant, it lists the tenant's unclaimed blobs.

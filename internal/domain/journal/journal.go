@@ -243,6 +243,11 @@ type Store interface {
 	// index is damaged or replaced during the read, the reader fails with ErrCorrupt, at the
 	// latest at the end.
 	OpenIndex(ctx context.Context, id Identity) (io.ReadCloser, error)
+	// PurgeDeleted removes the remaining bytes of the grain's deleted blobs and replaced indexes, and
+	// of the tenant's deleted blobs that no grain claimed. It completes interrupted deletions. Open
+	// readers of those blobs, on any node, fail with ErrNotFound after what they have buffered.
+	// It must succeed before an erasure receipt is written.
+	PurgeDeleted(ctx context.Context, id Identity) error
 	// DueWakeups lists up to limit wake-ups due at now, the most overdue first.
 	DueWakeups(ctx context.Context, now time.Time, limit int) ([]DueWakeup, error)
 	// Erase deletes the grain's events, snapshots (except one at the head), index, idempotency
