@@ -27,20 +27,20 @@ func (s documents) DownloadDocument(ctx context.Context, req *v1.DownloadDocumen
 		return errReply
 	}
 	body, info, err := s.cfg.Blobs.OpenBlob(ctx, callOf(ctx).principal.Tenant, source.GetBlob())
+	if err == nil {
+		defer func() { _ = body.Close() }()
+		err = sendPieces(ctx, body, func(piece []byte, first bool) error {
+			next := &v1.DownloadDocumentResponse{Data: piece}
+			if first {
+				next.Version, next.SizeBytes, next.MediaType = source.GetVersion(), info.Size, source.GetMediaType()
+			}
+			return stream.Send(next)
+		})
+	}
 	if errors.Is(err, journal.ErrNotFound) {
 		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "The document was replaced or deleted during the request.")
 	}
-	if err != nil {
-		return err
-	}
-	defer func() { _ = body.Close() }()
-	return sendPieces(ctx, body, func(piece []byte, first bool) error {
-		next := &v1.DownloadDocumentResponse{Data: piece}
-		if first {
-			next.Version, next.SizeBytes, next.MediaType = source.GetVersion(), info.Size, source.GetMediaType()
-		}
-		return stream.Send(next)
-	})
+	return err
 }
 
 // sendPieces streams a body. An empty one has a first piece, too.

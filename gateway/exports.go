@@ -274,7 +274,10 @@ func (e *exporter) source(w *archive.Writer, s *nodev1.SourceRef) (there bool, e
 		return false, err
 	}
 	defer func() { _ = body.Close() }()
-	return true, w.Source(info.SHA256, info.Size, body)
+	if err = w.Source(info.SHA256, info.Size, body); errors.Is(err, journal.ErrNotFound) {
+		return false, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "A document was erased while it was being exported. Start the export again.")
+	}
+	return true, err
 }
 
 // maxImportTime is how long an import may take.

@@ -245,20 +245,20 @@ func (s files) DownloadFile(ctx context.Context, req *v1.DownloadFileRequest, st
 		return err
 	}
 	body, _, err := s.cfg.Blobs.OpenBlob(ctx, callOf(ctx).principal.Tenant, f.Blob)
+	if err == nil {
+		defer func() { _ = body.Close() }()
+		err = sendPieces(ctx, body, func(piece []byte, first bool) error {
+			next := &v1.DownloadFileResponse{Data: piece}
+			if first {
+				next.File = fileProto(f)
+			}
+			return stream.Send(next)
+		})
+	}
 	if errors.Is(err, journal.ErrNotFound) {
 		return kb.NoFile(f.ID) // deleted since it was looked up
 	}
-	if err != nil {
-		return err
-	}
-	defer func() { _ = body.Close() }()
-	return sendPieces(ctx, body, func(piece []byte, first bool) error {
-		next := &v1.DownloadFileResponse{Data: piece}
-		if first {
-			next.File = fileProto(f)
-		}
-		return stream.Send(next)
-	})
+	return err
 }
 
 // DeleteFile implements the service.
