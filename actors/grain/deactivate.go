@@ -23,9 +23,10 @@ type (
 
 const (
 	// DrainTimeout bounds a drain. Work that is unfinished by then is aborted.
-	DrainTimeout      = 9 * time.Second
-	HandOffSave       = 3 * time.Second // bounds the snapshot at a hand-off, for which the next owner waits
-	minHandOffEvents  = 200             // fewer new events do not justify a snapshot at a hand-off
+	DrainTimeout = 9 * time.Second
+	// HandOffSave bounds the snapshot at a hand-off, for which the next owner waits.
+	HandOffSave       = 3 * time.Second
+	minHandOffEvents  = 200 // fewer new events do not justify a snapshot at a hand-off
 	releaseTimeout    = 3 * time.Second
 	releaseRetryDelay = 150 * time.Millisecond
 )

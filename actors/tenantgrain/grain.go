@@ -106,7 +106,7 @@ func (g *tenantGrain) leaveWhenDrained() {
 // leave releases unused rate limit reservations and ends the activation.
 func (g *tenantGrain) leave() {
 	if !g.releaseReservations() { // otherwise leave runs again after that commit
-		g.Core.Leave()
+		g.Leave()
 	}
 }
 
