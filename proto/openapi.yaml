@@ -9723,9 +9723,7 @@ components:
           type: integer
           format: int32
         needsForce:
-          description: |-
-            The run would delete all of the website's several documents, so it deletes nothing without
-            force.
+          description: The run would delete most of the website's documents, so it deletes nothing without force.
           type: boolean
         notes:
           type: array
@@ -10468,9 +10466,7 @@ components:
           minLength: 1
           maxLength: 160
         force:
-          description: |-
-            Deletes the documents of removed pages even if the website has several documents and none would
-            remain.
+          description: Applies the run even if it deletes or blanks most of the website's documents.
           type: boolean
         requestId:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."

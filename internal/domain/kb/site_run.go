@@ -47,8 +47,9 @@ type PageFailure struct {
 // ReasonSiteEmpty marks a run that would have deleted or blanked most of the site's documents.
 const ReasonSiteEmpty = "SITE_EMPTY"
 
-// IsMassLoss reports whether a sync needs force to lose so many of its documents: several, and more than half.
-func IsMassLoss(lost, all int) bool { return lost > 1 && 2*lost > all }
+// IsMassLoss reports whether a sync needs force to lose so many of its documents: all of several, or at
+// least three that are more than half.
+func IsMassLoss(lost, all int) bool { return lost > 1 && lost == all || lost >= 3 && 2*lost > all }
 
 // MassLossError is the error of a run that was stopped from a mass loss. action is what it would have done.
 func MassLossError(action string, lost, all int) *DocumentError {

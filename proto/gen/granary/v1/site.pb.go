@@ -862,8 +862,7 @@ type RunSiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{kb}/sites/{site}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Deletes the documents of removed pages even if the website has several documents and none would
-	// remain.
+	// Applies the run even if it deletes or blanks most of the website's documents.
 	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -1128,8 +1127,7 @@ type PreviewSiteResponse struct {
 	GoneCount int32 `protobuf:"varint,3,opt,name=gone_count,json=goneCount,proto3" json:"gone_count,omitempty"`
 	// Number of pages disallowed by robots.txt.
 	ForbiddenCount int32 `protobuf:"varint,4,opt,name=forbidden_count,json=forbiddenCount,proto3" json:"forbidden_count,omitempty"`
-	// The run would delete all of the website's several documents, so it deletes nothing without
-	// force.
+	// The run would delete most of the website's documents, so it deletes nothing without force.
 	NeedsForce bool     `protobuf:"varint,5,opt,name=needs_force,json=needsForce,proto3" json:"needs_force,omitempty"`
 	Notes      []string `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
 	// The first 1,000 URLs of new pages. gone_pages lists up to 1,000 removed ones.

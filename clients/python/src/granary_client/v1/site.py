@@ -155,8 +155,7 @@ class RunSiteRequest(Message):
 
     # Format: knowledgeBases/{kb}/sites/{site}.
     name: str = ""
-    # Deletes the documents of removed pages even if the website has several documents and none would
-    # remain.
+    # Applies the run even if it deletes or blanks most of the website's documents.
     force: bool = False
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
@@ -203,8 +202,7 @@ class PreviewSiteResponse(Message):
     gone_count: int = 0
     # Number of pages disallowed by robots.txt.
     forbidden_count: int = 0
-    # The run would delete all of the website's several documents, so it deletes nothing without
-    # force.
+    # The run would delete most of the website's documents, so it deletes nothing without force.
     needs_force: bool = False
     notes: list[str] = []
     # The first 1,000 URLs of new pages. gone_pages lists up to 1,000 removed ones.

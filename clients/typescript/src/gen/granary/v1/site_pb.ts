@@ -475,8 +475,7 @@ export type RunSiteRequest = Message<"granary.v1.RunSiteRequest"> & {
   name: string;
 
   /**
-   * Deletes the documents of removed pages even if the website has several documents and none would
-   * remain.
+   * Applies the run even if it deletes or blanks most of the website's documents.
    *
    * @generated from field: bool force = 2;
    */
@@ -615,8 +614,7 @@ export type PreviewSiteResponse = Message<"granary.v1.PreviewSiteResponse"> & {
   forbiddenCount: number;
 
   /**
-   * The run would delete all of the website's several documents, so it deletes nothing without
-   * force.
+   * The run would delete most of the website's documents, so it deletes nothing without force.
    *
    * @generated from field: bool needs_force = 5;
    */
