@@ -14,8 +14,6 @@ func UnknownCursorError(name string) error {
 }
 
 // FormatPageToken encodes the kind of a list and a position as an opaque page token.
-
-// FormatPageToken encodes a position in a list of one kind.
 func FormatPageToken(kind string, at int64) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(kind + strconv.FormatInt(at, 10)))
 }
@@ -44,8 +42,6 @@ func PageSize(requested int32, limit int) int {
 }
 
 // FormatNameToken returns the page token of a list that is ordered by name.
-
-// FormatNameToken encodes the name after which a list continues.
 func FormatNameToken(name string) string {
 	return base64.RawURLEncoding.EncodeToString([]byte("n" + name))
 }
