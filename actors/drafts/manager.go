@@ -229,7 +229,7 @@ func (m *Manager) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequ
 	if err != nil {
 		return nil, err
 	}
-	removed, err := draft.Remove(wire.DocumentID(r.GetName()))
+	removed, err := draft.Remove(wire.ResourceID(r.GetName()))
 	if err == nil {
 		err = m.save(ctx, draft)
 	}

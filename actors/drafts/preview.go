@@ -23,7 +23,7 @@ func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) 
 			return nil, wire.PageTokenError()
 		}
 	}
-	s, parsed, err := r.awaitSource(ctx, ID(q.GetName()), wire.DocumentID(q.GetName()))
+	s, parsed, err := r.awaitSource(ctx, ID(q.GetName()), wire.ResourceID(q.GetName()))
 	if err != nil {
 		return nil, err
 	}

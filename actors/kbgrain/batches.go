@@ -88,7 +88,7 @@ func (g *kbGrain) decideBatchDelete(m *nodev1.KnowledgeBaseCall) (decision, erro
 	r := m.GetBatchDelete()
 	ids := make([]string, len(r.GetNames()))
 	for i, name := range r.GetNames() {
-		ids[i] = wire.DocumentID(name)
+		ids[i] = wire.ResourceID(name)
 	}
 	events, missing, err := g.kb.DeleteDocuments(ids)
 	setRequester(events, m.GetHeader().GetPrincipal())
@@ -174,7 +174,7 @@ func actionEvents(k *kb.KB, d *kb.Document, action granaryv1.DocumentAction, edi
 func documentIDSet(names []string) map[string]bool {
 	out := make(map[string]bool, len(names))
 	for _, name := range names {
-		out[wire.DocumentID(name)] = true
+		out[wire.ResourceID(name)] = true
 	}
 	return out
 }

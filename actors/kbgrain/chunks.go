@@ -20,7 +20,7 @@ import (
 // listChunks returns a page of a document's searchable chunks.
 func (g *kbGrain) listChunks(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetListChunks()
-	d, err := g.findDocument(wire.DocumentID(r.GetParent()))
+	d, err := g.findDocument(wire.ResourceID(r.GetParent()))
 	if err != nil {
 		g.reply(c, wire.ErrorReply(err))
 		return
@@ -92,7 +92,7 @@ func firstOrdinal(ctx context.Context, store journal.ChunkStore, scope journal.S
 // getText returns a range of a document's extracted text.
 func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetGetText()
-	d, err := g.findDocument(wire.DocumentID(r.GetName()))
+	d, err := g.findDocument(wire.ResourceID(r.GetName()))
 	if err != nil {
 		g.reply(c, wire.ErrorReply(err))
 		return

@@ -14,7 +14,7 @@ import (
 
 func (g *kbGrain) getDocument(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	r := m.GetGetDocument()
-	d, err := g.findDocument(wire.DocumentID(r.GetName()))
+	d, err := g.findDocument(wire.ResourceID(r.GetName()))
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
@@ -61,7 +61,7 @@ func (g *kbGrain) documentReply(id string) func() *nodev1.KnowledgeBaseReply {
 // findSource returns the blob that holds a version's source. The gateway streams it to the client.
 func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	r := m.GetFindSource()
-	d, err := g.findDocument(wire.DocumentID(r.GetName()))
+	d, err := g.findDocument(wire.ResourceID(r.GetName()))
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
@@ -146,7 +146,7 @@ func onDuplicate(v granaryv1.OnDuplicate) kb.OnDuplicate {
 func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetUpdateDocument()
 	d, paths := r.GetDocument(), r.GetUpdateMask().GetPaths()
-	id := wire.DocumentID(d.GetName())
+	id := wire.ResourceID(d.GetName())
 	if _, err := g.findDocument(id); err != nil {
 		return decision{}, err
 	}
@@ -171,19 +171,19 @@ func (g *kbGrain) decideReprocessDocument(m *nodev1.KnowledgeBaseCall) (decision
 	if err != nil {
 		return decision{}, err
 	}
-	id := wire.DocumentID(r.GetName())
+	id := wire.ResourceID(r.GetName())
 	events, err := g.kb.Reprocess(id, override)
 	return decision{events: events, reply: g.documentReply(id)}, err
 }
 
 func (g *kbGrain) decideCancelDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	id := wire.DocumentID(m.GetCancelDocument().GetName())
+	id := wire.ResourceID(m.GetCancelDocument().GetName())
 	events, err := g.kb.Cancel(id)
 	return decision{events: events, reply: g.documentReply(id)}, err
 }
 
 func (g *kbGrain) decideDeleteDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	events, err := g.kb.DeleteDocument(wire.DocumentID(m.GetDeleteDocument().GetName()))
+	events, err := g.kb.DeleteDocument(wire.ResourceID(m.GetDeleteDocument().GetName()))
 	setRequester(events, m.GetHeader().GetPrincipal())
 	return decision{events: events, reply: wire.DoneReply}, err
 }

@@ -28,7 +28,7 @@ const (
 // listDocumentEvents returns the history of one document. Its cost does not depend on the journal's length.
 func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetListDocumentEvents()
-	d, err := g.findDocument(wire.DocumentID(r.GetName()))
+	d, err := g.findDocument(wire.ResourceID(r.GetName()))
 	if err != nil {
 		g.reply(c, wire.ErrorReply(err))
 		return
@@ -144,7 +144,7 @@ func (g *kbGrain) revisionsReply(l *revisionList) *nodev1.KnowledgeBaseReply {
 		out.NextPageToken = wire.FormatPageToken("r", l.next)
 	}
 	for _, r := range l.found {
-		if d, err := g.findDocument(wire.DocumentID(r.GetDocument())); err == nil && d.CreatedSeq <= r.GetRevision() {
+		if d, err := g.findDocument(wire.ResourceID(r.GetDocument())); err == nil && d.CreatedSeq <= r.GetRevision() {
 			r.DisplayName = d.Name
 		}
 	}

@@ -111,7 +111,7 @@ func listIterator(k *kb.KB, r *granaryv1.ListDocumentsRequest) (iter.Seq[*kb.Doc
 			return nil, wire.PageTokenError()
 		}
 	case r.GetAfter() != "":
-		if from = k.CreatedSeq(wire.DocumentID(r.GetAfter())); from == 0 {
+		if from = k.CreatedSeq(wire.ResourceID(r.GetAfter())); from == 0 {
 			return nil, wire.UnknownCursorError(r.GetAfter())
 		}
 	}

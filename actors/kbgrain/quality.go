@@ -22,7 +22,7 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 	r, h := m.GetGiveFeedback(), m.GetHeader()
 	in := r.GetFeedback()
 	f := kb.Feedback{ID: uuid.NewString(), Rating: int(in.GetRating()), Kind: kb.FeedbackKind(in.GetKind()), Comment: in.GetComment(), Query: in.GetQuery(),
-		Search: in.GetSearchId(), Document: wire.DocumentID(in.GetDocument())}
+		Search: in.GetSearchId(), Document: wire.ResourceID(in.GetDocument())}
 	if owner, _, full := strings.Cut(in.GetDocument(), "/documents/"); full && owner != wire.KBName(g.ID().ID) {
 		return decision{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "the document belongs to another knowledge base")
 	}

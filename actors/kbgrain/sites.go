@@ -133,7 +133,7 @@ func (g *kbGrain) decideCreateSite(m *nodev1.KnowledgeBaseCall) (decision, error
 
 func (g *kbGrain) decideUpdateSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetUpdateSite()
-	id := wire.SiteID(r.GetSite().GetName())
+	id := wire.ResourceID(r.GetSite().GetName())
 	events, err := g.kb.UpdateSite(id, siteOf(r.GetSite()), r.GetUpdateMask().GetPaths())
 	return decision{events: events, reply: g.siteReply(id)}, err
 }
@@ -141,7 +141,7 @@ func (g *kbGrain) decideUpdateSite(m *nodev1.KnowledgeBaseCall) (decision, error
 // decideDeleteSite deletes the site's documents first, if requested, so that they never outlive the site.
 func (g *kbGrain) decideDeleteSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetDeleteSite()
-	id := wire.SiteID(r.GetName())
+	id := wire.ResourceID(r.GetName())
 	events, err := g.kb.DeleteSite(id, r.GetDeleteDocuments())
 	if err != nil {
 		return decision{}, err
@@ -155,7 +155,7 @@ func (g *kbGrain) decideDeleteSite(m *nodev1.KnowledgeBaseCall) (decision, error
 
 func (g *kbGrain) decideRunSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetRunSite()
-	id := wire.SiteID(r.GetName())
+	id := wire.ResourceID(r.GetName())
 	events, err := g.kb.BeginSiteRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Site(id).Last())}}
@@ -170,7 +170,7 @@ func (g *kbGrain) decideMoveDocument(m *nodev1.KnowledgeBaseCall) (decision, err
 }
 
 func (g *kbGrain) getSite(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	id := wire.SiteID(m.GetGetSite().GetName())
+	id := wire.ResourceID(m.GetGetSite().GetName())
 	if _, err := g.kb.FindSite(id); err != nil {
 		return wire.ErrorReply(err)
 	}
@@ -186,7 +186,7 @@ func (g *kbGrain) listSites(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseRepl
 }
 
 func (g *kbGrain) listSiteRuns(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	s, err := g.kb.FindSite(wire.SiteID(m.GetListSiteRuns().GetParent()))
+	s, err := g.kb.FindSite(wire.ResourceID(m.GetListSiteRuns().GetParent()))
 	if err != nil {
 		return wire.ErrorReply(err)
 	}

@@ -167,7 +167,7 @@ func (w *watchers) replyFromJournal(wt *watcher, after int64) {
 func (w *watchers) documentsOf(events []*granaryv1.Event) map[string]*granaryv1.Document {
 	out := make(map[string]*granaryv1.Document)
 	for _, e := range events {
-		if d := w.kb.Document(wire.DocumentID(e.GetDocument())); e.GetDocument() != "" && out[e.GetDocument()] == nil && d != nil && d.State != kb.StateDeleting {
+		if d := w.kb.Document(wire.ResourceID(e.GetDocument())); e.GetDocument() != "" && out[e.GetDocument()] == nil && d != nil && d.State != kb.StateDeleting {
 			out[e.GetDocument()] = w.host.documentProto(d)
 		}
 	}

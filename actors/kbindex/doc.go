@@ -1,4 +1,4 @@
-// Package kbindex keeps the search index of one knowledge base in step with its journal.
+// Package kbindex keeps the search index of one knowledge base in sync with its journal.
 //
 // Authority: none. The index is a cache of the chunk store. It is loaded from its snapshot, completed from
 // the chunk rows, and then updated by committed events only. It may be dropped at any time.

@@ -44,7 +44,7 @@ func (g *tenantGrain) decideCommand(c grain.Call, h *nodev1.Header, cmd command,
 }
 
 // requestHash identifies a request for idempotency checks. It ignores the fields that the gateway
-// generates anew on each attempt.
+// regenerates on each attempt.
 func requestHash(m *nodev1.TenantCall) string {
 	m = proto.CloneOf(m)
 	m.Header = nil

@@ -181,13 +181,5 @@ func (g *tenantGrain) NextDue() time.Time {
 	if g.tenant == nil {
 		return time.Time{}
 	}
-	return earliest(earliest(g.tenant.PurgeAt(), g.tenant.FilesDue()), g.deliveries.NextDue())
-}
-
-// earliest returns the earlier of two times, ignoring a zero time.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
+	return grain.Earliest(grain.Earliest(g.tenant.PurgeAt(), g.tenant.FilesDue()), g.deliveries.NextDue())
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -80,7 +81,7 @@ func (d *Dispatcher) Dispatch() {
 			continue
 		}
 		if at := o.due(); at.IsZero() || at.After(now) {
-			next = earliest(next, at)
+			next = grain.Earliest(next, at)
 			continue
 		}
 		d.startBatch(w, o)
@@ -109,7 +110,7 @@ func (d *Dispatcher) NextDue() (at time.Time) {
 	}
 	for _, w := range d.host.Tenant().Webhooks() {
 		if o := d.outboxes[w.ID]; o != nil && w.Disabled == "" {
-			at = earliest(at, o.due())
+			at = grain.Earliest(at, o.due())
 		}
 	}
 	return at

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -215,12 +216,12 @@ func (o *outbox) rewind(name string, since time.Time) {
 func (o *outbox) due() time.Time {
 	var at time.Time
 	for _, r := range o.retries {
-		at = earliest(at, r.due)
+		at = grain.Earliest(at, r.due)
 	}
 	if len(o.retries) < maxRetries {
 		for _, f := range o.feeds {
 			if f.open {
-				at = earliest(at, cmp.Or(f.notBefore, time.Unix(1, 0)))
+				at = grain.Earliest(at, cmp.Or(f.notBefore, time.Unix(1, 0)))
 			}
 		}
 	}
@@ -228,14 +229,6 @@ func (o *outbox) due() time.Time {
 		return o.next
 	}
 	return at
-}
-
-// earliest returns the earlier of two times, ignoring a zero time.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // dueRetries returns the retries that are due, oldest first. A failing endpoint is probed with only one.

@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// With -make BINARY the tests of a release's data first make that data anew.
-var makeWith = flag.String("make", "", "make the fixtures of the test that runs anew, with this `binary` of their release")
+// With -make BINARY the tests of a release's data first regenerate that data.
+var makeWith = flag.String("make", "", "regenerate the fixtures of the test that runs, with this `binary` of their release")
 
 func source(name string) string { return filepath.Join(fixtures, "sources", name) }
 

@@ -61,7 +61,7 @@ func makeSecondFixtures(t *testing.T, old program) {
 	list := fillSecond(site, errKill, func() *server {
 		return serve(t, old, filepath.Join(dir, "dev-key"), "--dev", "--data", dir, "--config", file)
 	})
-	check(t, os.RemoveAll(filepath.Join(dir, "reserve"))) // empty space, which a server makes anew
+	check(t, os.RemoveAll(filepath.Join(dir, "reserve"))) // empty space, which a server recreates
 	write(t, second+"folder.tar.zst", pack(t, dir))
 	keep(openSecondFolder(t, old), second+"folder", list, mayChange...)
 

@@ -39,12 +39,6 @@ func DocumentName(kbID, id string) string { return KBName(kbID) + "/documents/" 
 // SiteName returns the resource name of a website.
 func SiteName(kbID, id string) string { return KBName(kbID) + "/sites/" + id }
 
-// SiteID returns the ID in a website's resource name.
-func SiteID(name string) string { return DocumentID(name) }
-
-// DocumentID returns the ID in a document's resource name.
-func DocumentID(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
-
 // Timestamp converts a time. The zero time becomes nil.
 func Timestamp(t time.Time) *timestamppb.Timestamp {
 	if t.IsZero() {
