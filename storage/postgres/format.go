@@ -15,13 +15,12 @@ type Format struct {
 	Now     time.Time // by the server's clock
 }
 
-const (
-	// formatFloor is the schema that a node knows if it knows the newest format.
-	formatFloor = 14
-	// formatSettle is how long after the door was closed it shows whether a node that does not
-	// know the next format had passed it.
-	formatSettle = 5 * time.Second
-)
+// formatFloors gives, for each format, the schema version that a node must know to read it.
+var formatFloors = map[int]int{1: 1, 2: 14, 3: 17}
+
+// formatSettle is how long to wait, after raising the schema floor, for an older node that was
+// already starting to appear.
+const formatSettle = 5 * time.Second
 
 // next is where the way leads. all: all nodes that run know the newest format; keep is how long
 // there is to be a way back from when they first did.
@@ -81,11 +80,11 @@ func (s *Store) StepFormat(ctx context.Context, newest int, all bool, keep time.
 		if _, err := tx.Exec(ctx, `UPDATE data_format SET version = $1, ready = $2, closed = $3`, f.Version, optional(f.Ready), optional(f.Closed)); err != nil {
 			return err
 		}
-		door := `UPDATE schema_floor SET version = 1 WHERE version = $1`
-		if !f.Closed.IsZero() {
-			door = `UPDATE schema_floor SET version = $1 WHERE version < $1`
+		if f.Closed.IsZero() {
+			_, err = tx.Exec(ctx, `UPDATE schema_floor SET version = $1 WHERE version = $2`, formatFloors[f.Version], formatFloors[newest])
+		} else {
+			_, err = tx.Exec(ctx, `UPDATE schema_floor SET version = $1 WHERE version < $1`, formatFloors[newest])
 		}
-		_, err := tx.Exec(ctx, door, formatFloor)
 		return err
 	})
 	return f, err

@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -63,7 +64,7 @@ func (n *Node) seal(ctx context.Context, inner sealed.Inner) (*sealed.Store, err
 			return fmt.Errorf("encryption: %w", err)
 		}
 		out, err = sealed.Open(ctx, inner, sealed.Config{Master: master, Logger: n.log, Lone: !n.cfg.shared(), Idle: n.cfg.Memory.TrimAfter,
-			Ended: n.cache.Forget, Newest: n.writesNewest})
+			Ended: n.cache.Forget, Newest: func() bool { return n.mayWrite(kb.FormatSecond) }})
 		if err != nil {
 			return fmt.Errorf("encryption: %w", err)
 		}

@@ -20,8 +20,8 @@ const formatLook = 5 * time.Second
 // writes is the format of what this node may write.
 func (n *Node) writes() int { return int(n.format.Load()) }
 
-// writesNewest reports whether no release before this one has to read what is written.
-func (n *Node) writesNewest() bool { return !n.cfg.shared() || n.writes() >= kb.FormatNewest }
+// mayWrite reports whether every release that has to read the store knows this format.
+func (n *Node) mayWrite(format int) bool { return !n.cfg.shared() || n.writes() >= format }
 
 // openFormat reads it.
 func (n *Node) openFormat(ctx context.Context) error {
@@ -34,7 +34,7 @@ func (n *Node) openFormat(ctx context.Context) error {
 
 // followFormat goes on with an unfinished upgrade beside everything else.
 func (n *Node) followFormat() {
-	if n.writesNewest() {
+	if n.mayWrite(kb.FormatNewest) {
 		return
 	}
 	n.log.Info("rollback to the previous release is still possible, so new features are disabled; run granary cluster upgrade to see the rollback window")

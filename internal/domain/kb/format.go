@@ -13,15 +13,18 @@ import (
 //
 // The state must follow from events alone, so what is held back here is in no snapshot either.
 //
-// Formats 1 and 2 are released, and frozen. The first new event or field starts format 3:
-//   - Raise FormatNewest.
-//   - Add a PostgreSQL migration that gives new databases format 3, and make its number
-//     formatFloor in storage/postgres. It locks the second release out when the upgrade is finished.
-//   - Compare with FormatSecond wherever a feature of format 2 is switched on by FormatNewest.
+// Formats 1 and 2 are released, and frozen. New events and fields belong to format 3, until a
+// release freezes it too. The first new event or field after that starts the next format:
+//   - Add its constant, and raise FormatNewest.
+//   - Add a PostgreSQL migration like 00017_format3.sql, and list it in formatFloors in
+//     storage/postgres. It locks earlier releases out when the upgrade is finished.
+//
+// A feature compares with the constant of its own format, never with FormatNewest.
 const (
 	FormatFirst  = 1 // of release 4e08b37
 	FormatSecond = 2 // of release 85d7d99
-	FormatNewest = 2 // the one that this code writes
+	FormatThird  = 3 // not released
+	FormatNewest = 3 // the one that this code writes
 )
 
 // The released formats have a line for each kind of event, with its fields. They never change.

@@ -77,11 +77,6 @@ func TestReleasedFormatsAreFrozen_H3(t *testing.T) {
 			}
 		}
 	}
-	for field := range today {
-		if FormatNewest == FormatSecond && !fieldsSecond[field] {
-			t.Errorf("%q is not in format 2, which is released: start format 3, see FormatNewest", field)
-		}
-	}
 }
 
 // futureEvent is a released kind of event with a field that format 2 lacks.
