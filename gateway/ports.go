@@ -107,6 +107,10 @@ type Principal struct {
 	Grants []kb.Grant
 	KeyID  string // of the API key that was shown; "" for a token
 
+	User   string   // the end user that the credential acts for; empty if none
+	Groups []string // the user's groups, as the credential states them
+	Scoped bool     // the credential is a scoped token, which never sees all documents
+
 	calls    Account // counts the tenant's calls; nil when it is not at hand
 	unproven bool    // a token whose tenant could not be asked
 
