@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster"
-	"granary.dev/granary/cluster/internal/porttest"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/porttest"
 )
 
 func ask(t testing.TB, n *cluster.Node, id cluster.Identity, what string) int64 {
@@ -286,7 +286,7 @@ func TestAnOverloadedNodeGivesTenantsAwayAndTakesThemBack_B2_B3(t *testing.T) {
 	set := func(name string, percent uint64) { loads[name].Store(percent) }
 	set("n1", 20)
 	set("n2", 20)
-	gossipAt := ports.Addr(t)
+	gossipAt := porttest.Addr(t)
 	start := func(name, bind string) *member {
 		return join(t, a, name, func(c *cluster.Config) {
 			c.Shared.Gossip = cluster.GossipConfig{Bind: bind, Join: []string{gossipAt}}
@@ -325,7 +325,7 @@ func TestAnOverloadedNodeGivesTenantsAwayAndTakesThemBack_B2_B3(t *testing.T) {
 
 func TestACallGoesRoundACutBetweenTwoNodes_E5(t *testing.T) {
 	a := newAuthority()
-	at := ports.Addr(t)
+	at := porttest.Addr(t)
 	start := func(name, bind string) *member {
 		return join(t, a, name, func(c *cluster.Config) {
 			c.Shared.Gossip = cluster.GossipConfig{Bind: bind, Join: []string{at}}
@@ -359,5 +359,3 @@ func TestACallGoesRoundACutBetweenTwoNodes_E5(t *testing.T) {
 		t.Errorf("n3 has passed %d calls on, want 1", n3.Relayed())
 	}
 }
-
-var ports = porttest.From(10000)

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/porttest"
 )
 
 func TestOneSeedIsEnoughForFiveMembersToKnowEachOther_A2(t *testing.T) {
@@ -41,7 +43,7 @@ func TestOneSeedIsEnoughForFiveMembersToKnowEachOther_A2(t *testing.T) {
 }
 
 func TestLeaveCrashAndRejoinUnderANewBootAreNoticed_A2(t *testing.T) {
-	addr := ports.Addr(t)
+	addr := porttest.Addr(t)
 	all := five(t, func(i int, c *Config) {
 		if i == 3 {
 			c.Bind = addr
@@ -92,7 +94,7 @@ func TestRestartAtTheSameAddressEndsTheFormerBootAtOnce_A2(t *testing.T) {
 		return start(t, Config{ID: id, Bind: bind, Join: join, Probe: 20 * time.Second, Retry: 100 * time.Millisecond})
 	}
 	a := slow("n1#a", "127.0.0.1:0")
-	addr := ports.Addr(t)
+	addr := porttest.Addr(t)
 	b := slow("n2#a", addr, a.Addr())
 	await(t, a, "n2#a", state("n2#a", Alive))
 	b.transport.cancel() // as a crash: nobody is told, and the port is free
@@ -236,7 +238,7 @@ func process(t testing.TB, id, seed string, probe time.Duration) (kill func()) {
 }
 
 func TestStopFreesThePortAtOnceAndIsIdempotent(t *testing.T) {
-	addr := ports.Addr(t)
+	addr := porttest.Addr(t)
 	g := start(t, Config{ID: "n1#a", Bind: addr})
 	other := start(t, Config{ID: "n2#a", Join: []string{g.Addr()}})
 	awaitAll(t, []*Gossip{g, other}, "n1#a=alive n2#a=alive")

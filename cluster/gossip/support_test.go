@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/cluster/internal/porttest"
+	"granary.dev/granary/internal/porttest"
 )
 
 // envChild makes the test binary a member instead: "id seed probe".
@@ -152,7 +152,7 @@ func five(t testing.TB, each func(i int, c *Config)) []*Gossip {
 	var all []*Gossip
 	for i := range 5 {
 		// The dead are tried again: at their address must not be a member of another test by then.
-		c := Config{ID: fmt.Sprintf("n%d#a", i+1), Bind: ports.Addr(t)}
+		c := Config{ID: fmt.Sprintf("n%d#a", i+1), Bind: porttest.Addr(t)}
 		if i > 0 {
 			c.Join = []string{all[0].Addr()}
 		}
@@ -193,6 +193,3 @@ func (n *network) place(g *Gossip, side int) {
 	defer n.mu.Unlock()
 	n.side[g.Addr()] = side
 }
-
-// ports are to be bound again and again, or to stay empty when their member is gone.
-var ports = porttest.From(12000)

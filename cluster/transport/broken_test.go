@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/internal/porttest"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -229,7 +230,7 @@ func TestHundredsOfRedialsLeakNothing(t *testing.T) {
 		})
 	}
 	// The same with dials that come to nothing.
-	gone := ports.Addr(t)
+	gone := porttest.Addr(t)
 	p.target.Store(&gone)
 	before := p.dials.Load()
 	p.cut()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/internal/porttest"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -111,7 +112,7 @@ func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 		had.add(call)
 		go reply(answer(call))
 	}}
-	n := serveOn(t, ports.Addr(t), transport.ServerConfig{Handler: h})
+	n := serveOn(t, porttest.Addr(t), transport.ServerConfig{Handler: h})
 	addr := n.addr
 	c := dial(t, transport.Config{})
 	c.SetBackoff(time.Millisecond)

@@ -13,7 +13,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/cluster/internal/porttest"
 	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/internal/memnet"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -23,9 +22,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience is how long a test waits for what must come.
 const patience = 40 * time.Second
-
-// ports are for servers that come back at their address, and for nobody.
-var ports = porttest.From(14000)
 
 // network has the servers of tests that run on the fake clock of synctest, and reaches the
 // others over TCP.

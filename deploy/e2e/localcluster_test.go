@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/porttest"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -52,7 +53,7 @@ const row = 12
 
 func startLocal(t *testing.T, program, dir string) *local {
 	t.Helper()
-	l := &local{t: t, dir: dir, port: freeRow(t, row), done: make(chan struct{})}
+	l := &local{t: t, dir: dir, port: porttest.Row(t, row), done: make(chan struct{})}
 	l.cmd = exec.Command(program, "-granary", binary, "-data", dir, "-api-port", strconv.Itoa(l.port),
 		"-gossip-port", strconv.Itoa(l.port+3), "-actors-port", strconv.Itoa(l.port+6), "-metrics-port", strconv.Itoa(l.port+9))
 	l.cmd.Stdout, l.cmd.Stderr, l.cmd.SysProcAttr = l, l, &syscall.SysProcAttr{Setpgid: true}
@@ -174,7 +175,7 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 	}
 	awaitGone(t, pids)
 	for p := l.port; p < l.port+row; p++ {
-		if !unused(p) {
+		if !porttest.Free(context.Background(), p) {
 			t.Errorf("port %d is still taken", p)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/internal/porttest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -330,4 +331,10 @@ func timed(t *testing.T, do func()) time.Duration {
 	do()
 	took := time.Since(begin)
 	return max(0, took-stalls())
+}
+
+// freePort reserves a loopback address for a server that binds it later.
+func freePort(t *testing.T) string {
+	t.Helper()
+	return porttest.Addr(t)
 }

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"granary.dev/granary/internal/porttest"
 )
 
 // startTimeout bounds initdb and each start; recovery after an immediate stop
@@ -38,6 +40,7 @@ type Server struct {
 	password string
 	port     int
 	tcp      bool
+	reserved *porttest.Reservation // keeps the port during a restart
 	opts     Options
 	as       *account
 	cmd      *exec.Cmd
@@ -57,6 +60,7 @@ func Start(ctx context.Context, opts Options) (*Server, error) {
 	}
 	s := &Server{bin: bin, password: rand.Text(), port: 5432, tcp: opts.TCP, opts: opts, as: as}
 	if err := s.settle(ctx); err != nil {
+		s.reserved.Release()
 		return nil, err
 	}
 	if err := s.run(ctx); err != nil {
@@ -70,9 +74,10 @@ func (s *Server) data() string { return filepath.Join(s.root, "data") }
 // settle gives the server a folder with a cluster, and a port.
 func (s *Server) settle(ctx context.Context) (err error) {
 	if s.tcp {
-		if s.port, err = freePort(ctx); err != nil {
+		if s.reserved, err = porttest.Reserve(ctx, 1); err != nil {
 			return err
 		}
+		s.port = s.reserved.Port
 	}
 	if s.opts.Home != "" {
 		return s.moveIn(ctx)
@@ -198,6 +203,7 @@ func (s *Server) Resume(ctx context.Context) error { return s.run(ctx) }
 // Options.Home. Idempotent.
 func (s *Server) Stop() error {
 	err := s.end(Fast)
+	s.reserved.Release()
 	if s.opts.Home != "" {
 		return err
 	}
@@ -222,14 +228,4 @@ func (s *Server) end(mode Mode) error {
 	_ = process.Kill()
 	<-s.log.ended
 	return fmt.Errorf("pgtest: the server had to be killed: %s", s.log.tail())
-}
-
-// freePort asks the kernel for a port of the loopback interface.
-func freePort(ctx context.Context) (int, error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, fmt.Errorf("pgtest: free port: %w", err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	return port, l.Close()
 }

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"granary.dev/granary/internal/porttest"
 )
 
 // startTimeout bounds each start, and what servers have to agree on.
@@ -29,13 +31,14 @@ const startTimeout = time.Minute
 type Server struct {
 	Password string
 
-	dir   string
-	port  int
-	tls   int // port; 0: none
-	args  []string
-	cmd   *exec.Cmd
-	ended chan struct{}
-	log   tail
+	dir      string
+	reserved *porttest.Reservation // keeps the ports during a restart
+	port     int
+	tls      int // port; 0: none
+	args     []string
+	cmd      *exec.Cmd
+	ended    chan struct{}
+	log      tail
 }
 
 // Options are what a server may be told. All may be left out.
@@ -60,24 +63,20 @@ func Begin(ctx context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("redistest: %w", err)
 	}
 	s := &Server{Password: cmp.Or(o.Password, rand.Text()), dir: dir}
-	// Another process may take a free port before the server does.
-	for range 5 {
-		if s.port, err = freePort(ctx); err != nil {
-			continue
-		}
+	if s.reserved, err = porttest.Reserve(ctx, 2); err == nil {
+		s.port = s.reserved.Port
 		if o.Cert != "" {
-			if s.tls, err = freePort(ctx); err != nil {
-				continue
-			}
+			s.tls = s.port + 1
 		}
-		if s.args, err = s.arguments(path, o); err != nil {
-			continue
-		}
-		if err = s.run(ctx); err == nil {
-			return s, nil
-		}
+		s.args, err = s.arguments(path, o)
 	}
-	return nil, errors.Join(err, s.Stop())
+	if err == nil {
+		err = s.run(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.Stop())
+	}
+	return s, nil
 }
 
 func (s *Server) arguments(path string, o Options) ([]string, error) {
@@ -179,7 +178,10 @@ func (s *Server) Kill() error {
 func (s *Server) Restart(ctx context.Context) error { return s.run(ctx) }
 
 // Stop ends the server and removes its folder. Idempotent.
-func (s *Server) Stop() error { return errors.Join(s.Kill(), os.RemoveAll(s.dir)) }
+func (s *Server) Stop() error {
+	defer s.reserved.Release()
+	return errors.Join(s.Kill(), os.RemoveAll(s.dir))
+}
 
 // Dump is all that the server would write to a disk.
 func (s *Server) Dump(t testing.TB) []byte {
@@ -219,14 +221,4 @@ func (l *tail) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.TrimSpace(string(l.kept))
-}
-
-// freePort asks the kernel for a port of the loopback interface.
-func freePort(ctx context.Context) (int, error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, fmt.Errorf("redistest: free port: %w", err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	return port, l.Close()
 }

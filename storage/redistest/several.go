@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"granary.dev/granary/internal/porttest"
 )
 
 // MasterName is what the Sentinel calls the server that takes writes.
@@ -45,10 +47,7 @@ func StartCluster(t testing.TB) []*Server {
 	servers := make([]*Server, 3)
 	clients := make([]*redis.Client, len(servers))
 	for i := range servers {
-		bus, err := freePort(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		bus := porttest.Row(t, 1)
 		o := Options{Settings: []string{"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(bus), "--cluster-node-timeout", "2000"}}
 		if i > 0 {
 			o.Password = servers[0].Password
@@ -56,7 +55,7 @@ func StartCluster(t testing.TB) []*Server {
 		servers[i] = Start(t, o)
 		clients[i] = servers[i].Client()
 		defer func() { _ = clients[i].Close() }()
-		err = clients[i].ClusterAddSlotsRange(t.Context(), i*slots/len(servers), (i+1)*slots/len(servers)-1).Err()
+		err := clients[i].ClusterAddSlotsRange(t.Context(), i*slots/len(servers), (i+1)*slots/len(servers)-1).Err()
 		if err == nil && i > 0 {
 			err = clients[0].Do(t.Context(), "CLUSTER", "MEET", "127.0.0.1", servers[i].port, bus).Err()
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime"
 	"syscall"
 )
 
@@ -15,6 +16,11 @@ import (
 func (n *Node) tryPorts(ctx context.Context) error {
 	if !n.cfg.shared() {
 		return nil
+	}
+	// A child that is forked meanwhile would keep the port bound until it execs.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
 	}
 	for _, addr := range []string{n.cfg.Cluster.Actors, n.cfg.Cluster.Gossip} {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)

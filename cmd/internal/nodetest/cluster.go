@@ -3,8 +3,6 @@ package nodetest
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/url"
 	"slices"
 	"sync"
@@ -16,6 +14,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/porttest"
 )
 
 // Cluster is several whole nodes on one database, in one test process.
@@ -239,32 +238,8 @@ func Await(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// given are the addresses that some test has: it may not listen there yet.
-var given sync.Map
-
-// FreeAddr is a loopback address that nobody listens on now, for TCP and UDP, and
-// that no other test gets. It is none of those that the kernel gives to connections,
-// and none that tests in other processes pick (those of cluster below 16000, those of
-// deploy/e2e from 20000 on), so that it stays free.
+// FreeAddr reserves a loopback address for a server that binds it later.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
-	var lc net.ListenConfig
-	for range 100 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 16_000+rand.IntN(4_000))
-		l, err := lc.Listen(t.Context(), "tcp", addr)
-		if err != nil {
-			continue
-		}
-		p, err := lc.ListenPacket(t.Context(), "udp", addr)
-		_ = l.Close()
-		if err != nil {
-			continue
-		}
-		_ = p.Close()
-		if _, taken := given.LoadOrStore(addr, true); !taken {
-			return addr
-		}
-	}
-	t.Fatal("no free port")
-	return ""
+	return porttest.Addr(t)
 }
