@@ -86,6 +86,8 @@ type Config struct {
 
 	// Full reports whether the store rejects writes because the disk is full. It may be nil.
 	Full func() bool
+	// Paused reports whether webhooks and scheduled syncs are on hold, see [journal.Pause]. It may be nil.
+	Paused func() bool
 	// Format returns the stored format that may be written, see [kb.Fit]. Nodes of the previous release
 	// may share the store. Nil means the newest format.
 	Format func() int
@@ -107,6 +109,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Full == nil {
 		c.Full = func() bool { return false }
+	}
+	if c.Paused == nil {
+		c.Paused = func() bool { return false }
 	}
 	if c.Format == nil {
 		c.Format = func() int { return kb.FormatNewest }

@@ -53,11 +53,11 @@ func New(d Config) *Grains {
 			AskTenant: g.core.AskTenant, Logger: d.Logger, Now: d.Now},
 		Sites:      &sitesync.Config{Crawler: d.Sites, Blobs: d.Blobs, Asker: d.Asker, Runs: g.pipeline.Runs, Tracer: d.Tracer, Logger: d.Logger},
 		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, LargeIndex: d.LargeIndex, Retry: d.Retry,
-		Jitter: d.Jitter, Full: d.Full, OnLongLoad: d.OnLongLoad, OnInitialLoad: d.OnInitialLoad})
+		Jitter: d.Jitter, Full: d.Full, Paused: d.Paused, OnLongLoad: d.OnLongLoad, OnInitialLoad: d.OnInitialLoad})
 	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, TTLStore: d.TTLStore, Files: d.Files,
 		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Models: offered,
 		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Gone: d.Gone,
-		Webhooks: &webhook.Config{Sender: d.WebhookSender, Store: d.Store, Asker: d.Asker, TTLStore: d.TTLStore, Now: d.Now, Jitter: d.Jitter}}
+		Webhooks: &webhook.Config{Sender: d.WebhookSender, Paused: d.Paused, Store: d.Store, Asker: d.Asker, TTLStore: d.TTLStore, Now: d.Now, Jitter: d.Jitter}}
 	return g
 }
 

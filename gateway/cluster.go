@@ -29,6 +29,8 @@ type Cluster interface {
 	Relocate(ctx context.Context, tenant, node string) error
 	// FinishUpgrade ends the way back to the release before, or with dryRun tells how far it is.
 	FinishUpgrade(ctx context.Context, dryRun bool) (ClusterUpgrade, error)
+	// AcknowledgeRewind deletes the reports of a database that went back in time, and counts them.
+	AcknowledgeRewind(ctx context.Context) (int64, error)
 	// Rebalance gives the moves it made, or with dryRun would make.
 	Rebalance(ctx context.Context, dryRun bool) ([]ClusterMove, error)
 }
@@ -43,6 +45,8 @@ type Overview interface {
 	DeadLetters(ctx context.Context, after string, limit int) (items []ClusterDeadLetter, next string, err error)
 	// DeadLetter looks whether a document was given up: DEAD_LETTER_NOT_FOUND if not.
 	DeadLetter(ctx context.Context, tenant, kb, document string) error
+	// Resume ends the pause of a restored or copied cluster, and reports whether it was paused.
+	Resume(ctx context.Context) (bool, error)
 }
 
 // NodeState is where a node stands in the view.
@@ -91,6 +95,7 @@ type ClusterNode struct {
 	Breakers        []ClusterBreaker // that are not closed
 	Queue           int64            // documents that wait to be processed
 	Builds          []*v1.GenerationBuild
+	FailingGrains   []string // kind/tenant/id of grains that recently failed to load or commit
 }
 
 // ClusterUpgrade is how far an upgrade of the nodes is.
@@ -183,6 +188,9 @@ const (
 	HealthHandovers        = "HANDOVERS_PENDING"
 	HealthDeadLetters      = "DEAD_LETTERS"
 	HealthDependencyAway   = "DEPENDENCY_AWAY"
+	HealthPaused           = "CLUSTER_PAUSED"
+	HealthRewound          = "DATABASE_REWOUND"
+	HealthGrainsFailing    = "GRAINS_FAILING"
 )
 
 // ClusterHealth is what is wrong; the gateway sums it up.

@@ -75,6 +75,10 @@ func (s *scripted) FinishUpgrade(_ context.Context, dryRun bool) (gateway.Cluste
 	return s.upgrade, s.note("upgrade %v", dryRun)
 }
 
+func (s *scripted) Resume(context.Context) (bool, error) { return true, s.note("resume") }
+
+func (s *scripted) AcknowledgeRewind(context.Context) (int64, error) { return 2, s.note("acknowledge") }
+
 func (s *scripted) View(context.Context) (gateway.ClusterView, error) {
 	return s.view, s.note("view")
 }

@@ -56,7 +56,7 @@ func streamRequests(t *testing.T) map[string][]string {
 var asksNoGrain = []string{
 	"WhoAmI", "AppendUpload", "UploadPart", // of the call alone
 	"GetFile", "ListFiles", "DownloadFile",
-	"ListNodes", "GetView", "GetPlacement", "ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan", "InvalidateCache", "FinishUpgrade", "DrainNode", "RelocateTenant", "Rebalance", "ListDeadLetters",
+	"ListNodes", "GetView", "GetPlacement", "ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan", "InvalidateCache", "FinishUpgrade", "ResumeCluster", "AcknowledgeRewind", "DrainNode", "RelocateTenant", "Rebalance", "ListDeadLetters",
 	"ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant",
 	"ListAuditEvents", "GetCheckpoint", "ExportAudit", "VerifyAudit",
 	"ListTenantAuditEvents", "GetTenantCheckpoint", "ExportTenantAudit", "VerifyTenantAudit",

@@ -65,6 +65,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"GetClusterHealth": `{}`, "GetAdvice": `{}`, "GetUsageReport": `{}`, "GetScalingPlan": `{}`, "DrainNode": `{"name":"n1"}`, "RelocateTenant": `{"tenant":"acme","node":"n1"}`,
 		"Rebalance": `{}`, "GetClusterMap": `{}`, "ListDeadLetters": `{}`,
 		"RetryDeadLetter": `{"tenant":"acme","document":"knowledgeBases/handbook/documents/d1"}`, "InvalidateCache": `{}`, "FinishUpgrade": `{}`,
+		"ResumeCluster": `{}`, "AcknowledgeRewind": `{}`,
 
 		"WhoAmI": `{}`, "CreateApiKey": `{"grants":[{"role":"viewer"}]}`, "GetApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`, "ListApiKeys": `{}`,
 		"RevokeApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`, "SetRoleBinding": `{"binding":{"subject":"bob","grant":{"role":"viewer"}}}`,

@@ -52,6 +52,7 @@ type Config struct {
 	Jitter        func() float64 // in [0, 1)
 
 	Full          func() bool           // reports that the disk is full
+	Paused        func() bool           // reports whether scheduled syncs are on hold
 	OnLongLoad    func()                // called before a large index is loaded; may be nil
 	OnInitialLoad func(d time.Duration) // observes how long a new knowledge base took to become usable; may be nil
 

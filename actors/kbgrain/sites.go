@@ -33,7 +33,11 @@ func (g *kbGrain) syncSites() {
 	if !g.isOpen() || len(g.kb.Sites()) == 0 {
 		return
 	}
-	if due := g.kb.DueSiteRuns(g.cfg.Now()); len(due) > 0 || g.kb.SiteRunning() {
+	var due []kb.Event
+	if !g.cfg.Paused() { // otherwise the wake-up row stays due
+		due = g.kb.DueSiteRuns(g.cfg.Now())
+	}
+	if len(due) > 0 || g.kb.SiteRunning() {
 		g.ensureWork().sites.startAll(due)
 	}
 }
@@ -48,7 +52,11 @@ func (s *siteSyncs) startAll(due []kb.Event) {
 	}
 	s.host.record(due, nil)
 	for _, site := range s.kb.Sites() {
-		if run := site.Running(); run != nil && s.running[site.ID] == nil && len(s.running) < maxSiteSyncs && s.Err() == nil {
+		run := site.Running()
+		if run == nil || run.By == "" && s.cfg.Paused() { // a scheduled sync that the original cluster began
+			continue
+		}
+		if s.running[site.ID] == nil && len(s.running) < maxSiteSyncs && s.Err() == nil {
 			s.start(site, run)
 		}
 	}

@@ -65,6 +65,9 @@ func (g *tenantGrain) testWebhook(c grain.Call, _ *nodev1.Header, op *nodev1.Ten
 	if err == nil && r.GetEventType() != "" {
 		err = kb.CheckEventType("event_type", r.GetEventType())
 	}
+	if err == nil && g.cfg.Webhooks.IsPaused() {
+		err = kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonClusterPaused, "webhooks are not sent while the cluster is paused; ask an operator to resume it")
+	}
 	if err != nil {
 		g.answer(c, errorReply(err))
 		return

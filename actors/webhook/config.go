@@ -23,11 +23,15 @@ type Config struct {
 	Store    journal.Store    // reads the tenant's journal
 	Asker    grain.Asker      // reads the journals of knowledge bases
 	TTLStore journal.TTLStore // holds the delivery logs
+	Paused   func() bool      // reports whether deliveries are on hold; may be nil
 	Now      func() time.Time
 	Jitter   func() float64 // in [0, 1)
 
 	delivered, undelivered, givenUp atomic.Int64
 }
+
+// IsPaused reports whether nothing may be sent. Backlogs are kept meanwhile.
+func (c *Config) IsPaused() bool { return c.Paused != nil && c.Paused() }
 
 // Stats counts a node's delivery attempts since it started, by outcome.
 type Stats struct {

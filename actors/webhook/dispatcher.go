@@ -61,6 +61,9 @@ type Dispatcher struct {
 // drainGrace is how long a hand-off waits for a delivery in flight.
 const drainGrace = 2 * time.Second
 
+// pausePoll is how often a dispatcher with a backlog checks whether the cluster was resumed.
+const pausePoll = 2 * time.Second
+
 // NewDispatcher restores a dispatcher from the tenant's counters.
 func NewDispatcher(cfg *Config, host Host, counters []journal.Counter) *Dispatcher {
 	d := &Dispatcher{cfg: cfg, host: host, outboxes: loadOutboxes(counters), stop: make(chan struct{})}
@@ -82,6 +85,10 @@ func (d *Dispatcher) Dispatch() {
 		}
 		if at := o.due(); at.IsZero() || at.After(now) {
 			next = grain.Earliest(next, at)
+			continue
+		}
+		if d.cfg.IsPaused() {
+			next = grain.Earliest(next, now.Add(pausePoll))
 			continue
 		}
 		d.startBatch(w, o)

@@ -25,6 +25,7 @@ import (
 var untenanted = map[string]string{
 	"node_lease": "SELECT", "cluster_view": "SELECT", // who takes a grain over reads who may
 	"cluster_secret": "", "schema_floor": "", "data_format": "", "usage_lives": "", "schema_version": "", "schema_sums": "",
+	"cluster_pause": "",
 }
 
 // row is an INSERT for a row of a tenant, made from the catalogue: every column
@@ -305,6 +306,7 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 	want := map[string][]string{
 		"Ping": {"forHealth"}, "Advise": {"forHealth"}, "checkEncoding": {"forHealth"}, "Secret": {"forSecrets"}, "Format": {"forSecrets"}, "StepFormat": {"forSecrets"},
+		"Pause": {"forSecrets"}, "Paused": {"forSecrets"}, "Resume": {"forSecrets"},
 		"DueWakeups": {"forWakeups"}, "DeadLetters": {"forDeadLetters"}, "Receipts": {"forReceipts"}, "Owners": {"forOwners"},
 		"PutKeys": {"forKeys"}, "DestroyKeys": {"forKeys"}, "ListKeys": {"forKeys"}, "KeyChanges": {"forKeys"}, "HasContent": {"forKeys"},
 		"PutAccesses": {"forAccesses"}, "AuditTenants": {"forAccesses"}, "audited": {"forAccesses"},

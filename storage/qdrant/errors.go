@@ -2,6 +2,7 @@ package qdrant
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -20,6 +21,11 @@ func failure(ctx context.Context, err error) error {
 		return ctx.Err()
 	}
 	out := &journal.VectorStoreError{Err: err}
+	if errors.Is(err, errPaused) {
+		out.Reason = journal.ReasonVectorsUnavailable
+		out.Message = "The vector store is not used while the cluster is paused. An operator can run granary cluster resume."
+		return out
+	}
 	switch s, _ := status.FromError(err); s.Code() {
 	case codes.Unauthenticated, codes.PermissionDenied:
 		out.Reason = journal.ReasonVectorsUnauthorized

@@ -98,6 +98,9 @@ func (g *guard) note(ctx context.Context, err error) {
 
 // Outage implements [journal.VectorStore].
 func (s *Store) Outage() journal.VectorOutage {
+	if s.isPaused() {
+		return journal.VectorOutage{Err: failure(context.Background(), errPaused), RetryAt: time.Now().Add(pausedRetry)}
+	}
 	state := s.guard.writes.State()
 	s.guard.mu.Lock()
 	defer s.guard.mu.Unlock()

@@ -46,6 +46,8 @@ type Config struct {
 	OnDisk       bool // whole vectors are read from the disk
 	// Breakers leave a server alone that does not answer; nil: each call finds out.
 	Breakers *breaker.Set
+	// Paused reports whether no request may be sent, see [journal.Pause]. It may be nil.
+	Paused func() bool
 }
 
 // Defaults of a [Config].
@@ -82,7 +84,7 @@ func Open(c Config) (*Store, error) {
 	}
 	s := &Store{cfg: c}
 	conn, err := grpc.NewClient(c.Address, grpc.WithTransportCredentials(security),
-		grpc.WithChainUnaryInterceptor(s.guard.intercept, withKey(c.APIKey)),
+		grpc.WithChainUnaryInterceptor(s.refuseWhilePaused, s.guard.intercept, withKey(c.APIKey)),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: c.Timeout,
 			Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: .2, MaxDelay: 2 * time.Second}}),

@@ -73,6 +73,14 @@ func (f *fake) FinishUpgrade(ctx context.Context, r *granaryv1.FinishUpgradeRequ
 	return unary[*granaryv1.FinishUpgradeResponse](ctx, f, r)
 }
 
+func (f *fake) ResumeCluster(ctx context.Context, r *granaryv1.ResumeClusterRequest) (*granaryv1.ResumeClusterResponse, error) {
+	return unary[*granaryv1.ResumeClusterResponse](ctx, f, r)
+}
+
+func (f *fake) AcknowledgeRewind(ctx context.Context, r *granaryv1.AcknowledgeRewindRequest) (*granaryv1.AcknowledgeRewindResponse, error) {
+	return unary[*granaryv1.AcknowledgeRewindResponse](ctx, f, r)
+}
+
 func (f *fake) ListKeys(ctx context.Context, r *granaryv1.ListKeysRequest) (*granaryv1.ListKeysResponse, error) {
 	return unary[*granaryv1.ListKeysResponse](ctx, f, r)
 }
@@ -156,6 +164,10 @@ func clusterScript(req proto.Message) (proto.Message, error) {
 		}}, nil
 	case *granaryv1.FinishUpgradeRequest:
 		return &granaryv1.FinishUpgradeResponse{Finished: true}, nil
+	case *granaryv1.ResumeClusterRequest:
+		return &granaryv1.ResumeClusterResponse{Resumed: true}, nil
+	case *granaryv1.AcknowledgeRewindRequest:
+		return &granaryv1.AcknowledgeRewindResponse{ReportCount: 2}, nil
 	case *granaryv1.GetAdviceRequest:
 		return &granaryv1.GetAdviceResponse{UnreachableNodes: []string{"nodes/n2"}, Advice: []*granaryv1.Advice{
 			{Reason: "INDEX_UNUSED", Subject: "by_hand", Figure: "0 reads, 12 MiB, 53000 writes to events", Message: "Drop it.\x1b[31m", Command: "DROP INDEX CONCURRENTLY by_hand"},

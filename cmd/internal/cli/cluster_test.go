@@ -140,6 +140,8 @@ func TestClusterCommandsSendTheirFlags_A7(t *testing.T) {
 		{[]string{"relocate", "acme", "--to", "n2"}, &granaryv1.RelocateTenantRequest{Tenant: "acme", Node: "n2"}},
 		{[]string{"relocate", "acme"}, &granaryv1.RelocateTenantRequest{Tenant: "acme"}},
 		{[]string{"rebalance"}, &granaryv1.RebalanceRequest{}},
+		{[]string{"resume"}, &granaryv1.ResumeClusterRequest{}},
+		{[]string{"acknowledge-rewind"}, &granaryv1.AcknowledgeRewindRequest{}},
 		{[]string{"upgrade"}, &granaryv1.FinishUpgradeRequest{DryRun: true}},
 		{[]string{"upgrade", "--finish"}, &granaryv1.FinishUpgradeRequest{}},
 		{[]string{"keys", "rotate", "--tenant", "acme"}, &granaryv1.RotateKeyRequest{Tenant: "acme"}},

@@ -29,7 +29,7 @@ const forgetTime = 10 * time.Second
 // it had before; then Redis drops it, and then the nodes what they took from there meanwhile.
 func (c caches) Drop(ctx context.Context, p journal.CachePattern) (gateway.CacheDrop, error) {
 	out := c.round(ctx, p)
-	if c.n.redis == nil {
+	if c.n.redis == nil || c.n.pause.isPaused() {
 		return out, ctx.Err()
 	}
 	within, cancel := context.WithTimeout(ctx, forgetTime)

@@ -272,6 +272,8 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"ReencryptTenant":   one(func(m *matrix) proto.Message { return &granaryv1.ReencryptTenantRequest{Tenant: "acme"} }),
 	"RotateMasterKey":   one(func(*matrix) proto.Message { return &granaryv1.RotateMasterKeyRequest{} }),
 	"FinishUpgrade":     one(func(*matrix) proto.Message { return &granaryv1.FinishUpgradeRequest{DryRun: true} }),
+	"ResumeCluster":     one(func(*matrix) proto.Message { return &granaryv1.ResumeClusterRequest{} }),
+	"AcknowledgeRewind": one(func(*matrix) proto.Message { return &granaryv1.AcknowledgeRewindRequest{} }),
 	"GetClusterMap":     one(func(*matrix) proto.Message { return &granaryv1.GetClusterMapRequest{} }),
 	"GetAdvice":         one(func(*matrix) proto.Message { return &granaryv1.GetAdviceRequest{} }),
 	"GetScalingPlan":    one(func(*matrix) proto.Message { return &granaryv1.GetScalingPlanRequest{} }),

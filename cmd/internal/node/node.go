@@ -94,6 +94,7 @@ type Node struct {
 	served  chan error
 	linger  time.Duration // that the node goes on serving when it stops
 	probes  probes
+	pause   pause
 }
 
 // closer ends one part of the node.
@@ -114,7 +115,7 @@ const (
 func Start(ctx context.Context, cfg Completed, logs io.Writer) (*Node, error) {
 	level, _ := logLevel(cfg.LogLevel)
 	n := &Node{cfg: cfg, log: newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil), served: make(chan error, 1)}
-	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.startBreakers, n.startCache, n.openStore, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
+	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.startBreakers, n.startCache, n.openStore, n.openPause, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(n.cfg.explainPort(err), n.Stop(context.WithoutCancel(ctx)))
 		}
@@ -175,7 +176,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 		return err
 	}
 	deps.WebhookSender = n.webhooks
-	deps.OnLongLoad = growing
+	deps.OnLongLoad, deps.Paused = growing, n.pause.isPaused
 	if deps.Indexes, err = n.capIndexes(); err != nil {
 		return err
 	}

@@ -35,6 +35,9 @@ func (o *operators) judge(ctx context.Context, nodes []gateway.ClusterNode) gate
 			Message: fmt.Sprintf(format, args...)})
 	}
 	o.storeHealth(ctx, add)
+	if message := o.n.pause.message(); message != "" {
+		add(gateway.HealthPaused, gateway.HealthDegraded, "", 0, "%s", message)
+	}
 	for i := range nodes {
 		n := &nodes[i]
 		if n.State != gateway.NodeJoining && n.State != gateway.NodeLive && n.State != gateway.NodeDraining {

@@ -132,7 +132,7 @@ func (n *Node) startRedis(ctx context.Context) error {
 		for _, b := range calls {
 			b.SetProbe(n.redis.Ping)
 		}
-		end := n.cache.Share(cache.Shared{Store: n.sealed.Cache(n.redis), TTL: n.cfg.Redis.Keep, Basis: n.cfg.basis()})
+		end := n.cache.Share(cache.Shared{Store: pausableCache{n.sealed.Cache(n.redis), &n.pause}, TTL: n.cfg.Redis.Keep, Basis: n.cfg.basis()})
 		asked := n.askFirst(ctx, n.redis.Reach, "Redis is unavailable; running without the shared cache until it recovers")
 		n.push("redis", func(context.Context) error {
 			asked()

@@ -63,11 +63,12 @@ func (n *Node) openInner(ctx context.Context) (sealed.Inner, error) {
 		if err != nil {
 			return nil, err
 		}
-		n.full, n.shrink = own.Full, own.Shrink
+		n.full, n.shrink, n.pause.store = own.Full, own.Shrink, own
 		return own, nil
 	}
 	var err error
 	n.database, err = n.openDatabase(ctx)
+	n.pause.store = n.database
 	return n.database, err
 }
 

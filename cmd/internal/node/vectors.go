@@ -90,7 +90,7 @@ func (n *Node) newVectors(ctx context.Context) (store journal.VectorStore, ofNew
 		return nil, "", nil
 	}
 	config := n.cfg.qdrant
-	config.Breakers = n.breakers
+	config.Breakers, config.Paused = n.breakers, n.pause.isPaused
 	q, err := qdrant.Open(config)
 	if err != nil {
 		return nil, "", err

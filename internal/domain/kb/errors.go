@@ -101,6 +101,7 @@ const (
 
 	// Reasons that only cluster operators see.
 	ReasonClusterSingleNode  = "CLUSTER_SINGLE_NODE"
+	ReasonClusterPaused      = "CLUSTER_PAUSED"
 	ReasonClusterMoving      = "CLUSTER_MOVING"
 	ReasonNodeNotFound       = "NODE_NOT_FOUND"
 	ReasonNodeState          = "NODE_STATE"

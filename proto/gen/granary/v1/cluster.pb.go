@@ -1469,7 +1469,8 @@ func (x *ListActivationsResponse) GetUnreachableNodes() []string {
 type HealthProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
-	// (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY (dependency unavailable).
+	// (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
+	// CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time) or GRAINS_FAILING.
 	// Later versions may add values.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Human-readable description.
@@ -2128,7 +2129,7 @@ func (x *GenerationBuild) GetWaitReason() string {
 type Advice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
-	// CONNECTIONS_SHORT or RERANKING_IDLE. Later versions may add values.
+	// CONNECTIONS_SHORT, RERANKING_IDLE or REPLICATION_ASYNCHRONOUS. Later versions may add values.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The affected database index or table, nodes/{node}, or tenants/{tenant}/knowledgeBases/{id}.
 	// Empty for the whole cluster.
@@ -3519,6 +3520,168 @@ func (x *FinishUpgradeResponse) GetFinishTime() *timestamppb.Timestamp {
 	return nil
 }
 
+type ResumeClusterRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeClusterRequest) Reset() {
+	*x = ResumeClusterRequest{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeClusterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeClusterRequest) ProtoMessage() {}
+
+func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeClusterRequest.ProtoReflect.Descriptor instead.
+func (*ResumeClusterRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{46}
+}
+
+type ResumeClusterResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False if the cluster was not paused.
+	Resumed       bool `protobuf:"varint,1,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeClusterResponse) Reset() {
+	*x = ResumeClusterResponse{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeClusterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeClusterResponse) ProtoMessage() {}
+
+func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeClusterResponse.ProtoReflect.Descriptor instead.
+func (*ResumeClusterResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *ResumeClusterResponse) GetResumed() bool {
+	if x != nil {
+		return x.Resumed
+	}
+	return false
+}
+
+type AcknowledgeRewindRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeRewindRequest) Reset() {
+	*x = AcknowledgeRewindRequest{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeRewindRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeRewindRequest) ProtoMessage() {}
+
+func (x *AcknowledgeRewindRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeRewindRequest.ProtoReflect.Descriptor instead.
+func (*AcknowledgeRewindRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{48}
+}
+
+type AcknowledgeRewindResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of reports that were cleared. Each node reports a rewind separately.
+	ReportCount   int64 `protobuf:"varint,1,opt,name=report_count,json=reportCount,proto3" json:"report_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeRewindResponse) Reset() {
+	*x = AcknowledgeRewindResponse{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeRewindResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeRewindResponse) ProtoMessage() {}
+
+func (x *AcknowledgeRewindResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeRewindResponse.ProtoReflect.Descriptor instead.
+func (*AcknowledgeRewindResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *AcknowledgeRewindResponse) GetReportCount() int64 {
+	if x != nil {
+		return x.ReportCount
+	}
+	return 0
+}
+
 var File_granary_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_granary_v1_cluster_proto_rawDesc = "" +
@@ -3782,7 +3945,13 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\volder_nodes\x18\x02 \x03(\tR\n" +
 	"olderNodes\x12;\n" +
 	"\vfinish_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"finishTime*\xae\x01\n" +
+	"finishTime\"\x16\n" +
+	"\x14ResumeClusterRequest\"1\n" +
+	"\x15ResumeClusterResponse\x12\x18\n" +
+	"\aresumed\x18\x01 \x01(\bR\aresumed\"\x1a\n" +
+	"\x18AcknowledgeRewindRequest\">\n" +
+	"\x19AcknowledgeRewindResponse\x12!\n" +
+	"\freport_count\x18\x01 \x01(\x03R\vreportCount*\xae\x01\n" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12NODE_STATE_JOINING\x10\x01\x12\x13\n" +
@@ -3808,7 +3977,7 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x10SharedCacheState\x12\"\n" +
 	"\x1eSHARED_CACHE_STATE_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aSHARED_CACHE_STATE_DROPPED\x10\x01\x12\"\n" +
-	"\x1eSHARED_CACHE_STATE_UNREACHABLE\x10\x022\xa5\f\n" +
+	"\x1eSHARED_CACHE_STATE_UNREACHABLE\x10\x022\xf7\r\n" +
 	"\x0eClusterService\x12U\n" +
 	"\tListNodes\x12\x1c.granary.v1.ListNodesRequest\x1a\x1d.granary.v1.ListNodesResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12O\n" +
 	"\aGetView\x12\x1a.granary.v1.GetViewRequest\x1a\x1b.granary.v1.GetViewResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12^\n" +
@@ -3825,7 +3994,9 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x0fListDeadLetters\x12\".granary.v1.ListDeadLettersRequest\x1a#.granary.v1.ListDeadLettersResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12g\n" +
 	"\x0fRetryDeadLetter\x12\".granary.v1.RetryDeadLetterRequest\x1a#.granary.v1.RetryDeadLetterResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12g\n" +
 	"\x0fInvalidateCache\x12\".granary.v1.InvalidateCacheRequest\x1a#.granary.v1.InvalidateCacheResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12a\n" +
-	"\rFinishUpgrade\x12 .granary.v1.FinishUpgradeRequest\x1a!.granary.v1.FinishUpgradeResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\rFinishUpgrade\x12 .granary.v1.FinishUpgradeRequest\x1a!.granary.v1.FinishUpgradeResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12a\n" +
+	"\rResumeCluster\x12 .granary.v1.ResumeClusterRequest\x1a!.granary.v1.ResumeClusterResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12m\n" +
+	"\x11AcknowledgeRewind\x12$.granary.v1.AcknowledgeRewindRequest\x1a%.granary.v1.AcknowledgeRewindResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_cluster_proto_rawDescOnce sync.Once
@@ -3840,86 +4011,90 @@ func file_granary_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_granary_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_granary_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_granary_v1_cluster_proto_goTypes = []any{
-	(NodeState)(0),                   // 0: granary.v1.NodeState
-	(GossipState)(0),                 // 1: granary.v1.GossipState
-	(HealthState)(0),                 // 2: granary.v1.HealthState
-	(BreakerState)(0),                // 3: granary.v1.BreakerState
-	(SharedCacheState)(0),            // 4: granary.v1.SharedCacheState
-	(*Node)(nil),                     // 5: granary.v1.Node
-	(*ListNodesRequest)(nil),         // 6: granary.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),        // 7: granary.v1.ListNodesResponse
-	(*ViewMember)(nil),               // 8: granary.v1.ViewMember
-	(*ViewOverride)(nil),             // 9: granary.v1.ViewOverride
-	(*ClusterView)(nil),              // 10: granary.v1.ClusterView
-	(*GetViewRequest)(nil),           // 11: granary.v1.GetViewRequest
-	(*GetViewResponse)(nil),          // 12: granary.v1.GetViewResponse
-	(*Placement)(nil),                // 13: granary.v1.Placement
-	(*GetPlacementRequest)(nil),      // 14: granary.v1.GetPlacementRequest
-	(*GetPlacementResponse)(nil),     // 15: granary.v1.GetPlacementResponse
-	(*Activation)(nil),               // 16: granary.v1.Activation
-	(*ListActivationsRequest)(nil),   // 17: granary.v1.ListActivationsRequest
-	(*ListActivationsResponse)(nil),  // 18: granary.v1.ListActivationsResponse
-	(*HealthProblem)(nil),            // 19: granary.v1.HealthProblem
-	(*Breaker)(nil),                  // 20: granary.v1.Breaker
-	(*ClusterHealth)(nil),            // 21: granary.v1.ClusterHealth
-	(*GetClusterHealthRequest)(nil),  // 22: granary.v1.GetClusterHealthRequest
-	(*GetClusterHealthResponse)(nil), // 23: granary.v1.GetClusterHealthResponse
-	(*GetClusterMapRequest)(nil),     // 24: granary.v1.GetClusterMapRequest
-	(*GetClusterMapResponse)(nil),    // 25: granary.v1.GetClusterMapResponse
-	(*MappedNode)(nil),               // 26: granary.v1.MappedNode
-	(*GenerationBuild)(nil),          // 27: granary.v1.GenerationBuild
-	(*Advice)(nil),                   // 28: granary.v1.Advice
-	(*GetAdviceRequest)(nil),         // 29: granary.v1.GetAdviceRequest
-	(*GetAdviceResponse)(nil),        // 30: granary.v1.GetAdviceResponse
-	(*GetUsageReportRequest)(nil),    // 31: granary.v1.GetUsageReportRequest
-	(*GetUsageReportResponse)(nil),   // 32: granary.v1.GetUsageReportResponse
-	(*UsageFigures)(nil),             // 33: granary.v1.UsageFigures
-	(*DrainNodeRequest)(nil),         // 34: granary.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),        // 35: granary.v1.DrainNodeResponse
-	(*RelocateTenantRequest)(nil),    // 36: granary.v1.RelocateTenantRequest
-	(*RelocateTenantResponse)(nil),   // 37: granary.v1.RelocateTenantResponse
-	(*PlacementScore)(nil),           // 38: granary.v1.PlacementScore
-	(*TenantMove)(nil),               // 39: granary.v1.TenantMove
-	(*RebalanceRequest)(nil),         // 40: granary.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),        // 41: granary.v1.RebalanceResponse
-	(*DeadLetter)(nil),               // 42: granary.v1.DeadLetter
-	(*ListDeadLettersRequest)(nil),   // 43: granary.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),  // 44: granary.v1.ListDeadLettersResponse
-	(*RetryDeadLetterRequest)(nil),   // 45: granary.v1.RetryDeadLetterRequest
-	(*RetryDeadLetterResponse)(nil),  // 46: granary.v1.RetryDeadLetterResponse
-	(*InvalidateCacheRequest)(nil),   // 47: granary.v1.InvalidateCacheRequest
-	(*InvalidateCacheResponse)(nil),  // 48: granary.v1.InvalidateCacheResponse
-	(*FinishUpgradeRequest)(nil),     // 49: granary.v1.FinishUpgradeRequest
-	(*FinishUpgradeResponse)(nil),    // 50: granary.v1.FinishUpgradeResponse
-	(*durationpb.Duration)(nil),      // 51: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 52: google.protobuf.Timestamp
-	(GenerationState)(0),             // 53: granary.v1.GenerationState
-	(*GetScalingPlanRequest)(nil),    // 54: granary.v1.GetScalingPlanRequest
-	(*GetScalingPlanResponse)(nil),   // 55: granary.v1.GetScalingPlanResponse
+	(NodeState)(0),                    // 0: granary.v1.NodeState
+	(GossipState)(0),                  // 1: granary.v1.GossipState
+	(HealthState)(0),                  // 2: granary.v1.HealthState
+	(BreakerState)(0),                 // 3: granary.v1.BreakerState
+	(SharedCacheState)(0),             // 4: granary.v1.SharedCacheState
+	(*Node)(nil),                      // 5: granary.v1.Node
+	(*ListNodesRequest)(nil),          // 6: granary.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),         // 7: granary.v1.ListNodesResponse
+	(*ViewMember)(nil),                // 8: granary.v1.ViewMember
+	(*ViewOverride)(nil),              // 9: granary.v1.ViewOverride
+	(*ClusterView)(nil),               // 10: granary.v1.ClusterView
+	(*GetViewRequest)(nil),            // 11: granary.v1.GetViewRequest
+	(*GetViewResponse)(nil),           // 12: granary.v1.GetViewResponse
+	(*Placement)(nil),                 // 13: granary.v1.Placement
+	(*GetPlacementRequest)(nil),       // 14: granary.v1.GetPlacementRequest
+	(*GetPlacementResponse)(nil),      // 15: granary.v1.GetPlacementResponse
+	(*Activation)(nil),                // 16: granary.v1.Activation
+	(*ListActivationsRequest)(nil),    // 17: granary.v1.ListActivationsRequest
+	(*ListActivationsResponse)(nil),   // 18: granary.v1.ListActivationsResponse
+	(*HealthProblem)(nil),             // 19: granary.v1.HealthProblem
+	(*Breaker)(nil),                   // 20: granary.v1.Breaker
+	(*ClusterHealth)(nil),             // 21: granary.v1.ClusterHealth
+	(*GetClusterHealthRequest)(nil),   // 22: granary.v1.GetClusterHealthRequest
+	(*GetClusterHealthResponse)(nil),  // 23: granary.v1.GetClusterHealthResponse
+	(*GetClusterMapRequest)(nil),      // 24: granary.v1.GetClusterMapRequest
+	(*GetClusterMapResponse)(nil),     // 25: granary.v1.GetClusterMapResponse
+	(*MappedNode)(nil),                // 26: granary.v1.MappedNode
+	(*GenerationBuild)(nil),           // 27: granary.v1.GenerationBuild
+	(*Advice)(nil),                    // 28: granary.v1.Advice
+	(*GetAdviceRequest)(nil),          // 29: granary.v1.GetAdviceRequest
+	(*GetAdviceResponse)(nil),         // 30: granary.v1.GetAdviceResponse
+	(*GetUsageReportRequest)(nil),     // 31: granary.v1.GetUsageReportRequest
+	(*GetUsageReportResponse)(nil),    // 32: granary.v1.GetUsageReportResponse
+	(*UsageFigures)(nil),              // 33: granary.v1.UsageFigures
+	(*DrainNodeRequest)(nil),          // 34: granary.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),         // 35: granary.v1.DrainNodeResponse
+	(*RelocateTenantRequest)(nil),     // 36: granary.v1.RelocateTenantRequest
+	(*RelocateTenantResponse)(nil),    // 37: granary.v1.RelocateTenantResponse
+	(*PlacementScore)(nil),            // 38: granary.v1.PlacementScore
+	(*TenantMove)(nil),                // 39: granary.v1.TenantMove
+	(*RebalanceRequest)(nil),          // 40: granary.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),         // 41: granary.v1.RebalanceResponse
+	(*DeadLetter)(nil),                // 42: granary.v1.DeadLetter
+	(*ListDeadLettersRequest)(nil),    // 43: granary.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),   // 44: granary.v1.ListDeadLettersResponse
+	(*RetryDeadLetterRequest)(nil),    // 45: granary.v1.RetryDeadLetterRequest
+	(*RetryDeadLetterResponse)(nil),   // 46: granary.v1.RetryDeadLetterResponse
+	(*InvalidateCacheRequest)(nil),    // 47: granary.v1.InvalidateCacheRequest
+	(*InvalidateCacheResponse)(nil),   // 48: granary.v1.InvalidateCacheResponse
+	(*FinishUpgradeRequest)(nil),      // 49: granary.v1.FinishUpgradeRequest
+	(*FinishUpgradeResponse)(nil),     // 50: granary.v1.FinishUpgradeResponse
+	(*ResumeClusterRequest)(nil),      // 51: granary.v1.ResumeClusterRequest
+	(*ResumeClusterResponse)(nil),     // 52: granary.v1.ResumeClusterResponse
+	(*AcknowledgeRewindRequest)(nil),  // 53: granary.v1.AcknowledgeRewindRequest
+	(*AcknowledgeRewindResponse)(nil), // 54: granary.v1.AcknowledgeRewindResponse
+	(*durationpb.Duration)(nil),       // 55: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 56: google.protobuf.Timestamp
+	(GenerationState)(0),              // 57: granary.v1.GenerationState
+	(*GetScalingPlanRequest)(nil),     // 58: granary.v1.GetScalingPlanRequest
+	(*GetScalingPlanResponse)(nil),    // 59: granary.v1.GetScalingPlanResponse
 }
 var file_granary_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Node.state:type_name -> granary.v1.NodeState
 	1,  // 1: granary.v1.Node.gossip:type_name -> granary.v1.GossipState
-	51, // 2: granary.v1.Node.lease_age:type_name -> google.protobuf.Duration
-	52, // 3: granary.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	55, // 2: granary.v1.Node.lease_age:type_name -> google.protobuf.Duration
+	56, // 3: granary.v1.Node.start_time:type_name -> google.protobuf.Timestamp
 	5,  // 4: granary.v1.ListNodesResponse.nodes:type_name -> granary.v1.Node
 	0,  // 5: granary.v1.ViewMember.state:type_name -> granary.v1.NodeState
 	8,  // 6: granary.v1.ClusterView.members:type_name -> granary.v1.ViewMember
 	9,  // 7: granary.v1.ClusterView.overrides:type_name -> granary.v1.ViewOverride
-	52, // 8: granary.v1.ClusterView.commit_time:type_name -> google.protobuf.Timestamp
+	56, // 8: granary.v1.ClusterView.commit_time:type_name -> google.protobuf.Timestamp
 	10, // 9: granary.v1.GetViewResponse.view:type_name -> granary.v1.ClusterView
-	52, // 10: granary.v1.Placement.since_time:type_name -> google.protobuf.Timestamp
+	56, // 10: granary.v1.Placement.since_time:type_name -> google.protobuf.Timestamp
 	13, // 11: granary.v1.GetPlacementResponse.placement:type_name -> granary.v1.Placement
-	52, // 12: granary.v1.Activation.start_time:type_name -> google.protobuf.Timestamp
-	51, // 13: granary.v1.Activation.idle:type_name -> google.protobuf.Duration
+	56, // 12: granary.v1.Activation.start_time:type_name -> google.protobuf.Timestamp
+	55, // 13: granary.v1.Activation.idle:type_name -> google.protobuf.Duration
 	16, // 14: granary.v1.ListActivationsResponse.activations:type_name -> granary.v1.Activation
 	2,  // 15: granary.v1.HealthProblem.state:type_name -> granary.v1.HealthState
 	3,  // 16: granary.v1.Breaker.state:type_name -> granary.v1.BreakerState
-	52, // 17: granary.v1.Breaker.since_time:type_name -> google.protobuf.Timestamp
-	52, // 18: granary.v1.Breaker.next_try_time:type_name -> google.protobuf.Timestamp
-	52, // 19: granary.v1.Breaker.last_failure_time:type_name -> google.protobuf.Timestamp
+	56, // 17: granary.v1.Breaker.since_time:type_name -> google.protobuf.Timestamp
+	56, // 18: granary.v1.Breaker.next_try_time:type_name -> google.protobuf.Timestamp
+	56, // 19: granary.v1.Breaker.last_failure_time:type_name -> google.protobuf.Timestamp
 	2,  // 20: granary.v1.ClusterHealth.state:type_name -> granary.v1.HealthState
 	19, // 21: granary.v1.ClusterHealth.problems:type_name -> granary.v1.HealthProblem
 	20, // 22: granary.v1.ClusterHealth.breakers:type_name -> granary.v1.Breaker
@@ -3930,18 +4105,18 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	5,  // 27: granary.v1.MappedNode.node:type_name -> granary.v1.Node
 	16, // 28: granary.v1.MappedNode.activations:type_name -> granary.v1.Activation
 	27, // 29: granary.v1.MappedNode.builds:type_name -> granary.v1.GenerationBuild
-	53, // 30: granary.v1.GenerationBuild.state:type_name -> granary.v1.GenerationState
-	52, // 31: granary.v1.GenerationBuild.begin_time:type_name -> google.protobuf.Timestamp
+	57, // 30: granary.v1.GenerationBuild.state:type_name -> granary.v1.GenerationState
+	56, // 31: granary.v1.GenerationBuild.begin_time:type_name -> google.protobuf.Timestamp
 	28, // 32: granary.v1.GetAdviceResponse.advice:type_name -> granary.v1.Advice
 	33, // 33: granary.v1.GetUsageReportResponse.days:type_name -> granary.v1.UsageFigures
 	33, // 34: granary.v1.GetUsageReportResponse.total:type_name -> granary.v1.UsageFigures
 	38, // 35: granary.v1.TenantMove.from_score:type_name -> granary.v1.PlacementScore
 	38, // 36: granary.v1.TenantMove.to_score:type_name -> granary.v1.PlacementScore
 	39, // 37: granary.v1.RebalanceResponse.moves:type_name -> granary.v1.TenantMove
-	52, // 38: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
+	56, // 38: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
 	42, // 39: granary.v1.ListDeadLettersResponse.dead_letters:type_name -> granary.v1.DeadLetter
 	4,  // 40: granary.v1.InvalidateCacheResponse.shared_cache:type_name -> granary.v1.SharedCacheState
-	52, // 41: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
+	56, // 41: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
 	6,  // 42: granary.v1.ClusterService.ListNodes:input_type -> granary.v1.ListNodesRequest
 	11, // 43: granary.v1.ClusterService.GetView:input_type -> granary.v1.GetViewRequest
 	14, // 44: granary.v1.ClusterService.GetPlacement:input_type -> granary.v1.GetPlacementRequest
@@ -3949,7 +4124,7 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	22, // 46: granary.v1.ClusterService.GetClusterHealth:input_type -> granary.v1.GetClusterHealthRequest
 	24, // 47: granary.v1.ClusterService.GetClusterMap:input_type -> granary.v1.GetClusterMapRequest
 	29, // 48: granary.v1.ClusterService.GetAdvice:input_type -> granary.v1.GetAdviceRequest
-	54, // 49: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
+	58, // 49: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
 	31, // 50: granary.v1.ClusterService.GetUsageReport:input_type -> granary.v1.GetUsageReportRequest
 	34, // 51: granary.v1.ClusterService.DrainNode:input_type -> granary.v1.DrainNodeRequest
 	36, // 52: granary.v1.ClusterService.RelocateTenant:input_type -> granary.v1.RelocateTenantRequest
@@ -3958,24 +4133,28 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	45, // 55: granary.v1.ClusterService.RetryDeadLetter:input_type -> granary.v1.RetryDeadLetterRequest
 	47, // 56: granary.v1.ClusterService.InvalidateCache:input_type -> granary.v1.InvalidateCacheRequest
 	49, // 57: granary.v1.ClusterService.FinishUpgrade:input_type -> granary.v1.FinishUpgradeRequest
-	7,  // 58: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
-	12, // 59: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
-	15, // 60: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
-	18, // 61: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
-	23, // 62: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
-	25, // 63: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
-	30, // 64: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
-	55, // 65: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
-	32, // 66: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
-	35, // 67: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
-	37, // 68: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
-	41, // 69: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
-	44, // 70: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
-	46, // 71: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
-	48, // 72: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
-	50, // 73: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
-	58, // [58:74] is the sub-list for method output_type
-	42, // [42:58] is the sub-list for method input_type
+	51, // 58: granary.v1.ClusterService.ResumeCluster:input_type -> granary.v1.ResumeClusterRequest
+	53, // 59: granary.v1.ClusterService.AcknowledgeRewind:input_type -> granary.v1.AcknowledgeRewindRequest
+	7,  // 60: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
+	12, // 61: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
+	15, // 62: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
+	18, // 63: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
+	23, // 64: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
+	25, // 65: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
+	30, // 66: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
+	59, // 67: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
+	32, // 68: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
+	35, // 69: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
+	37, // 70: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
+	41, // 71: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
+	44, // 72: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
+	46, // 73: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
+	48, // 74: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
+	50, // 75: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
+	52, // 76: granary.v1.ClusterService.ResumeCluster:output_type -> granary.v1.ResumeClusterResponse
+	54, // 77: granary.v1.ClusterService.AcknowledgeRewind:output_type -> granary.v1.AcknowledgeRewindResponse
+	60, // [60:78] is the sub-list for method output_type
+	42, // [42:60] is the sub-list for method input_type
 	42, // [42:42] is the sub-list for extension type_name
 	42, // [42:42] is the sub-list for extension extendee
 	0,  // [0:42] is the sub-list for field type_name
@@ -3997,7 +4176,7 @@ func file_granary_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_cluster_proto_rawDesc), len(file_granary_v1_cluster_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   46,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -286,7 +286,8 @@ class HealthProblem(Message):
     """A problem with the cluster."""
 
     # A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
-    # (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY (dependency unavailable).
+    # (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
+    # CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time) or GRAINS_FAILING.
     # Later versions may add values.
     reason: str = ""
     # Human-readable description.
@@ -401,7 +402,7 @@ class Advice(Message):
     """A recommendation for the operator."""
 
     # A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
-    # CONNECTIONS_SHORT or RERANKING_IDLE. Later versions may add values.
+    # CONNECTIONS_SHORT, RERANKING_IDLE or REPLICATION_ASYNCHRONOUS. Later versions may add values.
     reason: str = ""
     # The affected database index or table, nodes/{node}, or tenants/{tenant}/knowledgeBases/{id}.
     # Empty for the whole cluster.
@@ -634,3 +635,25 @@ class FinishUpgradeResponse(Message):
     older_nodes: list[str] = []
     # When the upgrade will be finalized automatically. Unset while nodes run the previous release.
     finish_time: datetime.datetime | None = None
+
+
+class ResumeClusterRequest(Message):
+    """The request of the method with this name."""
+
+
+class ResumeClusterResponse(Message):
+    """The response of the method with this name."""
+
+    # False if the cluster was not paused.
+    resumed: bool = False
+
+
+class AcknowledgeRewindRequest(Message):
+    """The request of the method with this name."""
+
+
+class AcknowledgeRewindResponse(Message):
+    """The response of the method with this name."""
+
+    # Number of reports that were cleared. Each node reports a rewind separately.
+    report_count: int = 0

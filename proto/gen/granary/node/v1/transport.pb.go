@@ -1671,7 +1671,9 @@ type NodeDescription struct {
 	Rerankings []*NodeReranking `protobuf:"bytes,19,rep,name=rerankings,proto3" json:"rerankings,omitempty"`
 	Work       *NodeWork        `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`
 	// Generations that it builds, those that began first.
-	Builds        []*v1.GenerationBuild `protobuf:"bytes,21,rep,name=builds,proto3" json:"builds,omitempty"`
+	Builds []*v1.GenerationBuild `protobuf:"bytes,21,rep,name=builds,proto3" json:"builds,omitempty"`
+	// Grains whose last load or commit failed recently, as "kind/tenant/id".
+	FailingGrains []string `protobuf:"bytes,22,rep,name=failing_grains,json=failingGrains,proto3" json:"failing_grains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1849,6 +1851,13 @@ func (x *NodeDescription) GetWork() *NodeWork {
 func (x *NodeDescription) GetBuilds() []*v1.GenerationBuild {
 	if x != nil {
 		return x.Builds
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetFailingGrains() []string {
+	if x != nil {
+		return x.FailingGrains
 	}
 	return nil
 }
@@ -2311,7 +2320,7 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x05total\x18\x01 \x01(\x01R\x05total\x12\x1a\n" +
 	"\blocality\x18\x02 \x01(\x01R\blocality\x12\x1a\n" +
 	"\bheadroom\x18\x03 \x01(\x01R\bheadroom\x12\x1a\n" +
-	"\bnearness\x18\x04 \x01(\x01R\bnearness\"\xf4\x05\n" +
+	"\bnearness\x18\x04 \x01(\x01R\bnearness\"\x9b\x06\n" +
 	"\x0fNodeDescription\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -2340,7 +2349,8 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"rerankings\x18\x13 \x03(\v2\x1e.granary.node.v1.NodeRerankingR\n" +
 	"rerankings\x12-\n" +
 	"\x04work\x18\x14 \x01(\v2\x19.granary.node.v1.NodeWorkR\x04work\x123\n" +
-	"\x06builds\x18\x15 \x03(\v2\x1b.granary.v1.GenerationBuildR\x06builds\"\xc8\x01\n" +
+	"\x06builds\x18\x15 \x03(\v2\x1b.granary.v1.GenerationBuildR\x06builds\x12%\n" +
+	"\x0efailing_grains\x18\x16 \x03(\tR\rfailingGrains\"\xc8\x01\n" +
 	"\bNodeWork\x12\x12\n" +
 	"\x04used\x18\x01 \x03(\x02R\x04used\x12\x14\n" +
 	"\x05calls\x18\x02 \x01(\x03R\x05calls\x12!\n" +

@@ -67,6 +67,12 @@ const (
 	// ClusterServiceFinishUpgradeProcedure is the procedure name of the ClusterService's FinishUpgrade
 	// RPC.
 	ClusterServiceFinishUpgradeProcedure = "/granary.v1.ClusterService/FinishUpgrade"
+	// ClusterServiceResumeClusterProcedure is the procedure name of the ClusterService's ResumeCluster
+	// RPC.
+	ClusterServiceResumeClusterProcedure = "/granary.v1.ClusterService/ResumeCluster"
+	// ClusterServiceAcknowledgeRewindProcedure is the procedure name of the ClusterService's
+	// AcknowledgeRewind RPC.
+	ClusterServiceAcknowledgeRewindProcedure = "/granary.v1.ClusterService/AcknowledgeRewind"
 )
 
 var (
@@ -198,6 +204,22 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	clusterServiceResumeClusterSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("ResumeCluster"),
+			Procedure:        ClusterServiceResumeClusterProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	clusterServiceAcknowledgeRewindSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("AcknowledgeRewind"),
+			Procedure:        ClusterServiceAcknowledgeRewindProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
 )
 
 // ClusterServiceClient is a client for the granary.v1.ClusterService service.
@@ -257,6 +279,13 @@ type ClusterServiceClient interface {
 	// replaced. Errors: FAILED_PRECONDITION (NODE_STATE) while a node of the previous release is
 	// running.
 	FinishUpgrade(context.Context, *v1.FinishUpgradeRequest) (*v1.FinishUpgradeResponse, error)
+	// Resumes a cluster that is paused because it runs on a restored backup or on a copy of another
+	// cluster's database. It starts to send webhooks, run scheduled syncs and use Qdrant and Redis.
+	// Succeeds if the cluster is not paused.
+	ResumeCluster(context.Context, *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error)
+	// Clears the DATABASE_REWOUND problems from the cluster's health, after an operator has dealt with
+	// the lost writes.
+	AcknowledgeRewind(context.Context, *v1.AcknowledgeRewindRequest) (*v1.AcknowledgeRewindResponse, error)
 }
 
 // NewClusterServiceClient constructs a client for the granary.v1.ClusterService service. Multiple
@@ -322,6 +351,13 @@ type ClusterServiceHandler interface {
 	// replaced. Errors: FAILED_PRECONDITION (NODE_STATE) while a node of the previous release is
 	// running.
 	FinishUpgrade(context.Context, *v1.FinishUpgradeRequest) (*v1.FinishUpgradeResponse, error)
+	// Resumes a cluster that is paused because it runs on a restored backup or on a copy of another
+	// cluster's database. It starts to send webhooks, run scheduled syncs and use Qdrant and Redis.
+	// Succeeds if the cluster is not paused.
+	ResumeCluster(context.Context, *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error)
+	// Clears the DATABASE_REWOUND problems from the cluster's health, after an operator has dealt with
+	// the lost writes.
+	AcknowledgeRewind(context.Context, *v1.AcknowledgeRewindRequest) (*v1.AcknowledgeRewindResponse, error)
 }
 
 // RegisterClusterServiceHandler registers svc as the granary.v1.ClusterService implementation on
@@ -345,6 +381,8 @@ func RegisterClusterServiceHandler(server *connect.Server, svc ClusterServiceHan
 		connect.Method{Spec: clusterServiceRetryDeadLetterSpec(), Handler: adapter.retryDeadLetter},
 		connect.Method{Spec: clusterServiceInvalidateCacheSpec(), Handler: adapter.invalidateCache},
 		connect.Method{Spec: clusterServiceFinishUpgradeSpec(), Handler: adapter.finishUpgrade},
+		connect.Method{Spec: clusterServiceResumeClusterSpec(), Handler: adapter.resumeCluster},
+		connect.Method{Spec: clusterServiceAcknowledgeRewindSpec(), Handler: adapter.acknowledgeRewind},
 	)
 }
 
@@ -413,6 +451,14 @@ func (UnimplementedClusterServiceHandler) InvalidateCache(context.Context, *v1.I
 
 func (UnimplementedClusterServiceHandler) FinishUpgrade(context.Context, *v1.FinishUpgradeRequest) (*v1.FinishUpgradeResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ClusterService.FinishUpgrade is not implemented")
+}
+
+func (UnimplementedClusterServiceHandler) ResumeCluster(context.Context, *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ClusterService.ResumeCluster is not implemented")
+}
+
+func (UnimplementedClusterServiceHandler) AcknowledgeRewind(context.Context, *v1.AcknowledgeRewindRequest) (*v1.AcknowledgeRewindResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ClusterService.AcknowledgeRewind is not implemented")
 }
 
 type clusterServiceClient struct {
@@ -542,6 +588,22 @@ func (c *clusterServiceClient) InvalidateCache(ctx context.Context, req *v1.Inva
 func (c *clusterServiceClient) FinishUpgrade(ctx context.Context, req *v1.FinishUpgradeRequest) (*v1.FinishUpgradeResponse, error) {
 	var res v1.FinishUpgradeResponse
 	if err := c.client.CallUnary(ctx, clusterServiceFinishUpgradeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) ResumeCluster(ctx context.Context, req *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error) {
+	var res v1.ResumeClusterResponse
+	if err := c.client.CallUnary(ctx, clusterServiceResumeClusterSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) AcknowledgeRewind(ctx context.Context, req *v1.AcknowledgeRewindRequest) (*v1.AcknowledgeRewindResponse, error) {
+	var res v1.AcknowledgeRewindResponse
+	if err := c.client.CallUnary(ctx, clusterServiceAcknowledgeRewindSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -735,6 +797,30 @@ func (h clusterServiceHandler) finishUpgrade(ctx context.Context, _ connect.Spec
 		return err
 	}
 	res, err := h.svc.FinishUpgrade(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) resumeCluster(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ResumeClusterRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ResumeCluster(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) acknowledgeRewind(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AcknowledgeRewindRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.AcknowledgeRewind(ctx, &req)
 	if err != nil {
 		return err
 	}

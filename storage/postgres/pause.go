@@ -1,0 +1,37 @@
+package postgres
+
+import (
+	"context"
+
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// Pause implements journal.PauseStore.
+func (s *Store) Pause(ctx context.Context, reason journal.PauseReason) error {
+	return s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
+		_, err := q.Exec(ctx, `
+			INSERT INTO cluster_pause (reason) VALUES ($1)
+			ON CONFLICT (one) DO UPDATE SET reason = excluded.reason, since = excluded.since`, string(reason))
+		return err
+	})
+}
+
+// Paused implements journal.PauseStore.
+func (s *Store) Paused(ctx context.Context) (p journal.Pause, err error) {
+	err = rowOf(ctx, s.across(forSecrets), `SELECT reason, since FROM cluster_pause`, nil, &p.Reason, &p.Since)
+	if isNoRows(err) {
+		return journal.Pause{}, nil
+	}
+	p.Since = p.Since.UTC()
+	return p, err
+}
+
+// Resume implements journal.PauseStore.
+func (s *Store) Resume(ctx context.Context) (resumed bool, err error) {
+	err = s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
+		tag, err := q.Exec(ctx, `DELETE FROM cluster_pause`)
+		resumed = tag.RowsAffected() > 0
+		return err
+	})
+	return resumed, err
+}

@@ -1,0 +1,24 @@
+package qdrant
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc"
+)
+
+// pausedRetry is how long work that needs the store waits before it checks the pause again.
+const pausedRetry = 2 * time.Second
+
+var errPaused = errors.New("the cluster is paused")
+
+func (s *Store) isPaused() bool { return s.cfg.Paused != nil && s.cfg.Paused() }
+
+// refuseWhilePaused keeps a copy of a cluster away from the original's collections.
+func (s *Store) refuseWhilePaused(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	if s.isPaused() {
+		return errPaused
+	}
+	return invoke(ctx, method, req, reply, cc, opts...)
+}
