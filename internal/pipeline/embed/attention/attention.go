@@ -1,79 +1,110 @@
 // Package attention computes transformer self-attention, softmax(q·kᵀ)·v.
 package attention
 
-import "granary.dev/granary/internal/pipeline/embed/gemm"
+import (
+	"math"
+
+	"granary.dev/granary/internal/pipeline/embed/gemm"
+)
+
+// queryRows is how many queries are scored together. Their scores stay in the first-level cache,
+// and with a sliding window they share most of their keys.
+const queryRows = 2 * gemm.TileRows
+
+// Shape describes the attention over one text.
+type Shape struct {
+	Tokens       int
+	Queries      int // leading tokens whose output is needed
+	Width, Heads int
+	Window       int // how far a token attends to each side; 0 for no limit
+}
 
 // Space is the scratch memory for one head over one text. It serves one call at a time.
 type Space struct {
-	keys   []float32 // packed kᵀ: depth × tokens, later packed v: tokens × depth
-	scores []float32 // tokens × tokens, both rounded up to tiles
-	out    []float32 // tokens × depth
+	keys   []float32 // packed kᵀ: depth × tokens
+	values []float32 // packed v: tokens × depth
+	scores []float32 // queryRows × tokens, rounded up to tiles
+	out    []float32 // queryRows × depth
 }
 
 // NewSpace allocates for texts of so many tokens, and heads of this depth or less.
 func NewSpace(tokens, depth int) Space {
-	rows, cols := gemm.RoundUp(tokens, gemm.TileRows), gemm.RoundUp(tokens, gemm.TileCols)
+	cols := gemm.RoundUp(tokens, gemm.TileCols)
 	return Space{
 		keys:   make([]float32, cols*depth),
-		scores: make([]float32, rows*cols),
-		out:    make([]float32, rows*depth),
+		values: make([]float32, cols*depth),
+		scores: make([]float32, queryRows*cols),
+		out:    make([]float32, queryRows*depth),
 	}
 }
 
-// Attend computes softmax(q·kᵀ)·v for the tokens [first, first+n) of a batch, from wide (q, k
-// and v side by side, each of the given width) to attended. The factor 1/√depth is already
-// part of q.
-func (s *Space) Attend(kernel gemm.Kernel, wide, attended []float32, first, n, width, heads int) {
-	stride, depth := 3*width, width/heads
-	rows, cols := gemm.RoundUp(n, gemm.TileRows), gemm.RoundUp(n, gemm.TileCols)
-	scores := s.scores[:rows*cols]
-	out := s.out[:rows*depth]
-	for head := range heads {
-		// Tiles may extend into the next text's rows. Those results land in rows of scores and out
-		// that are never read.
-		q := wide[first*stride+head*depth:]
-		k := q[width:]
-		v := k[width:]
-
-		clear(scores)
-		keys := packTransposed(s.keys, k, n, depth, stride)
-		kernel.MultiplyAdd(rows, q, stride, keys, scores, cols)
-		for r := range n {
-			kernel.Softmax(scores[r*cols:(r+1)*cols], n)
+// Attend computes softmax(q·kᵀ)·v from qkv, whose rows hold q, k and v side by side, to attended.
+// The factor 1/√depth is already part of q. qkv must extend to a whole tile of rows; the results
+// of those extra rows are discarded.
+func (s *Space) Attend(kernel gemm.Kernel, qkv, attended []float32, shape Shape) {
+	stride, depth := 3*shape.Width, shape.Width/shape.Heads
+	if shape.Window == 0 {
+		shape.Window = shape.Tokens
+	}
+	for head := range shape.Heads {
+		q := qkv[head*depth:]
+		packTransposed(s.keys, q[shape.Width:], shape.Tokens, depth, stride)
+		packRows(s.values, q[2*shape.Width:], shape.Tokens, depth, stride)
+		for first := 0; first < shape.Queries; first += queryRows {
+			n := min(queryRows, shape.Queries-first)
+			s.attendRows(kernel, q[first*stride:], first, n, shape)
+			for r := range n {
+				copy(attended[(first+r)*shape.Width+head*depth:][:depth], s.out[r*depth:])
+			}
 		}
+	}
+}
 
-		clear(out)
-		values := packRows(s.keys, v, n, depth, stride)
-		kernel.MultiplyAdd(rows, scores, cols, values, out, depth)
-		for r := range n {
-			to := (first+r)*width + head*depth
-			copy(attended[to:to+depth], out[r*depth:(r+1)*depth])
+// attendRows computes s.out for the n queries from first on.
+func (s *Space) attendRows(kernel gemm.Kernel, q []float32, first, n int, shape Shape) {
+	depth, rows := shape.Width/shape.Heads, gemm.RoundUp(n, gemm.TileRows)
+	// The keys [from, to) are in reach of any of these queries. from is the start of a panel.
+	from, to := max(0, first-shape.Window)/gemm.TileCols*gemm.TileCols, min(shape.Tokens, first+n+shape.Window)
+	cols := gemm.RoundUp(to-from, gemm.TileCols)
+	scores, out := s.scores[:rows*cols], s.out[:rows*depth]
+	clear(scores)
+	kernel.MultiplyAdd(rows, q, 3*shape.Width, gemm.Panels{Rows: depth, Cols: cols, Data: s.keys[from*depth:]}, scores, cols)
+	for r := range n {
+		row := scores[r*cols:][:cols]
+		start, end := max(0, first+r-shape.Window-from), min(to, first+r+shape.Window+1)-from
+		for i := range row[:start] {
+			row[i] = -math.MaxFloat32
 		}
+		kernel.Softmax(row, end)
+		// Softmax leaves tiny numbers outside the window, whose products would be subnormal and slow.
+		clear(row[:start])
+		clear(row[end:])
+	}
+	clear(out)
+	for col := 0; col < depth; col += gemm.TileCols {
+		values := gemm.Panels{Rows: to - from, Cols: gemm.TileCols, Data: s.values[col*shape.Tokens+from*gemm.TileCols:]}
+		kernel.MultiplyAdd(rows, scores, cols, values, out[col:], depth)
 	}
 }
 
 // packTransposed packs n rows of src as columns: the result is depth × n.
-func packTransposed(dst, src []float32, n, depth, stride int) gemm.Panels {
-	p := gemm.Panels{Rows: depth, Cols: gemm.RoundUp(n, gemm.TileCols)}
-	p.Data = dst[:p.Rows*p.Cols]
-	clear(p.Data[(p.Cols-gemm.TileCols)*depth:]) // the last panel may not be full
+func packTransposed(dst, src []float32, n, depth, stride int) {
+	cols := gemm.RoundUp(n, gemm.TileCols)
+	clear(dst[(cols-gemm.TileCols)*depth : cols*depth]) // the last panel may not be full
 	for r := range n {
-		to := p.Data[(r/gemm.TileCols)*depth*gemm.TileCols+r%gemm.TileCols:]
+		to := dst[(r/gemm.TileCols)*depth*gemm.TileCols+r%gemm.TileCols:]
 		for i, v := range src[r*stride : r*stride+depth] {
 			to[i*gemm.TileCols] = v
 		}
 	}
-	return p
 }
 
 // packRows packs n rows of src as rows: the result is n × depth, where depth is
 // a multiple of gemm.TileCols.
-func packRows(dst, src []float32, n, depth, stride int) gemm.Panels {
-	p := gemm.Panels{Rows: n, Cols: depth, Data: dst[:n*depth]}
+func packRows(dst, src []float32, n, depth, stride int) {
 	for col := 0; col < depth; col += gemm.TileCols {
 		for r := range n {
-			copy(p.Data[col*n+r*gemm.TileCols:][:gemm.TileCols], src[r*stride+col:])
+			copy(dst[col*n+r*gemm.TileCols:][:gemm.TileCols], src[r*stride+col:])
 		}
 	}
-	return p
 }

@@ -54,6 +54,19 @@ const (
 
 var expNumbers = broadcast(1.0/5040, 1.0/720, 1.0/120, 1.0/24, 1.0/6, 0.5, 1, 1, expMin, log2e, ln2Hi, ln2Lo)
 
+// Silu applies SiLU, x/(1 + e^−x), in place. len(values) must be a multiple of 16.
+func (k Kernel) Silu(values []float32) { k.rows.silu(values) }
+
+func genericSilu(values []float32) {
+	for i, x := range values {
+		e := expNegative(min(x, -x))
+		if x < 0 {
+			x *= e
+		}
+		values[i] = x / (1 + e)
+	}
+}
+
 // Softmax replaces the first n values of a row with their softmax. The padding up to a multiple of
 // 16 becomes negligible.
 func (k Kernel) Softmax(row []float32, n int) {

@@ -2,7 +2,7 @@
 
 #include "textflag.h"
 
-// Both take n times 8 numbers, and the constants of activations.go in AX.
+// All take n times 8 numbers, and the constants of activations.go in AX.
 
 // func geluAVX2(values *float32, n int, numbers *[8]float32)
 TEXT ·geluAVX2(SB), NOSPLIT, $0-24
@@ -48,6 +48,38 @@ gelu:
 	VZEROUPPER
 	RET
 
+#define EXPNUMBERS \
+	VMOVUPS (AX), Y15 \
+	VMOVUPS 32(AX), Y14 \
+	VMOVUPS 64(AX), Y13 \
+	VMOVUPS 96(AX), Y12 \
+	VMOVUPS 128(AX), Y11 \
+	VMOVUPS 160(AX), Y10 \
+	VMOVUPS 192(AX), Y9 \
+	VMOVUPS 256(AX), Y8 \
+	VMOVUPS 288(AX), Y7 \
+	VMOVUPS 320(AX), Y6 \
+	VMOVUPS 352(AX), Y5
+
+// Y3 = e^Y1, as a polynomial times a power of two. Y9 holds 1.
+#define EXP \
+	VMAXPS       Y8, Y1, Y1 \
+	VMULPS       Y7, Y1, Y2 \
+	VROUNDPS     $0, Y2, Y2 \
+	VFNMADD231PS Y6, Y2, Y1 \
+	VFNMADD231PS Y5, Y2, Y1 \
+	VCVTPS2DQ    Y2, Y2 \
+	VPSLLD       $23, Y2, Y2 \
+	VMOVAPS      Y15, Y3 \
+	VFMADD213PS  Y14, Y1, Y3 \
+	VFMADD213PS  Y13, Y1, Y3 \
+	VFMADD213PS  Y12, Y1, Y3 \
+	VFMADD213PS  Y11, Y1, Y3 \
+	VFMADD213PS  Y10, Y1, Y3 \
+	VFMADD213PS  Y9, Y1, Y3 \
+	VFMADD213PS  Y9, Y1, Y3 \
+	VPADDD       Y2, Y3, Y3
+
 // func softmaxAVX2(row *float32, n int, numbers *[8]float32)
 TEXT ·softmaxAVX2(SB), NOSPLIT, $0-24
 	MOVQ    row+0(FP), DI
@@ -70,17 +102,7 @@ largest:
 	VPERMILPS  $0xB1, Y0, Y1
 	VMAXPS     Y1, Y0, Y0
 
-	VMOVUPS (AX), Y15
-	VMOVUPS 32(AX), Y14
-	VMOVUPS 64(AX), Y13
-	VMOVUPS 96(AX), Y12
-	VMOVUPS 128(AX), Y11
-	VMOVUPS 160(AX), Y10
-	VMOVUPS 192(AX), Y9
-	VMOVUPS 256(AX), Y8
-	VMOVUPS 288(AX), Y7
-	VMOVUPS 320(AX), Y6
-	VMOVUPS 352(AX), Y5
+	EXPNUMBERS
 	VXORPS  Y4, Y4, Y4           // the total
 	MOVQ    DI, SI
 	MOVQ    CX, BX
@@ -88,22 +110,7 @@ largest:
 powers:
 	VMOVUPS      (SI), Y1
 	VSUBPS       Y0, Y1, Y1
-	VMAXPS       Y8, Y1, Y1
-	VMULPS       Y7, Y1, Y2
-	VROUNDPS     $0, Y2, Y2
-	VFNMADD231PS Y6, Y2, Y1
-	VFNMADD231PS Y5, Y2, Y1
-	VCVTPS2DQ    Y2, Y2
-	VPSLLD       $23, Y2, Y2
-	VMOVAPS      Y15, Y3
-	VFMADD213PS  Y14, Y1, Y3
-	VFMADD213PS  Y13, Y1, Y3
-	VFMADD213PS  Y12, Y1, Y3
-	VFMADD213PS  Y11, Y1, Y3
-	VFMADD213PS  Y10, Y1, Y3
-	VFMADD213PS  Y9, Y1, Y3
-	VFMADD213PS  Y9, Y1, Y3
-	VPADDD       Y2, Y3, Y3      // times a power of two
+	EXP
 	VMOVUPS      Y3, (SI)
 	VADDPS       Y3, Y4, Y4
 	ADDQ         $32, SI
@@ -124,5 +131,27 @@ share:
 	ADDQ    $32, DI
 	DECQ    CX
 	JNZ     share
+	VZEROUPPER
+	RET
+
+// func siluAVX2(values *float32, n int, numbers *[8]float32)
+TEXT ·siluAVX2(SB), NOSPLIT, $0-24
+	MOVQ   values+0(FP), DI
+	MOVQ   n+8(FP), CX
+	MOVQ   numbers+16(FP), AX
+	EXPNUMBERS
+	VXORPS Y4, Y4, Y4
+
+silu:
+	VMOVUPS (DI), Y0
+	VMAXPS  Y8, Y0, Y1 // so that e^−x stays finite
+	VSUBPS  Y1, Y4, Y1
+	EXP
+	VADDPS  Y9, Y3, Y3
+	VDIVPS  Y3, Y0, Y0
+	VMOVUPS Y0, (DI)
+	ADDQ    $32, DI
+	DECQ    CX
+	JNZ     silu
 	VZEROUPPER
 	RET

@@ -7,10 +7,6 @@ import (
 	"testing"
 )
 
-func (b Bytes) at(row, col int) *byte {
-	return &b.Data[col/TileCols*TileCols*b.Rows+row*TileCols+col%TileCols]
-}
-
 // checkApplied compares with plain sums. tolerance is a share of what a product's terms would add
 // up to if they all had the same sign and the row had the direction of the column.
 func checkApplied(t *testing.T, k Kernel, rows int, a []float32, lda int, b Bytes, tolerance float64) {

@@ -9,12 +9,16 @@ type rowKernel struct {
 	addNormal  func(sum, row []float32, mean, factor float32)
 	rectifyAdd func(row, other []float32)
 	gelu       func(values []float32)
+	silu       func(values []float32)
 	softmax    func(row []float32)
+	multiply   func(row, other []float32)
+	rotate     func(row, angles []float32)
 }
 
 // Moments returns the mean of a row and one over its standard deviation.
-func (k Kernel) Moments(row []float32) (mean, factor float32) {
-	const epsilon = 1e-12
+func (k Kernel) Moments(row []float32) (mean, factor float32) { return k.moments(row, 1e-12) }
+
+func (k Kernel) moments(row []float32, epsilon float64) (mean, factor float32) {
 	sum, squares := k.rows.moments(row)
 	inverse := 1 / float32(len(row))
 	mean = sum * inverse
@@ -25,6 +29,29 @@ func (k Kernel) Moments(row []float32) (mean, factor float32) {
 func (k Kernel) Normalise(row, scale, bias []float32) {
 	mean, factor := k.Moments(row)
 	k.rows.normalise(row, mean, factor, scale[:len(row)], bias[:len(row)])
+}
+
+// LayerNorm is [Kernel.Normalise] with a given epsilon, which is added to the variance.
+func (k Kernel) LayerNorm(row, scale, bias []float32, epsilon float64) {
+	mean, factor := k.moments(row, epsilon)
+	k.rows.normalise(row, mean, factor, scale[:len(row)], bias[:len(row)])
+}
+
+// Multiply multiplies a row by another, number by number.
+func (k Kernel) Multiply(row, other []float32) { k.rows.multiply(row, other[:len(row)]) }
+
+// Rotate applies rotary position embedding to each attention head in a row. angles is as long as a
+// head, and holds cosines and then sines. Number i of a head is paired with number i of its second half.
+func (k Kernel) Rotate(row, angles []float32) { k.rows.rotate(row, angles) }
+
+func genericRotate(row, angles []float32) {
+	half := len(angles) / 2
+	for ; len(row) > 0; row = row[len(angles):] {
+		for i, cos := range angles[:half] {
+			x, y, sin := row[i], row[half+i], angles[half+i]
+			row[i], row[half+i] = x*cos-y*sin, y*cos+x*sin
+		}
+	}
 }
 
 // ScaleAdd multiplies a row by scale and adds bias, number by number.
@@ -69,7 +96,14 @@ func genericRows() rowKernel {
 				row[i] = max(v, 0) + other[i]
 			}
 		},
+		multiply: func(row, other []float32) {
+			for i, v := range other {
+				row[i] *= v
+			}
+		},
+		rotate:  genericRotate,
 		gelu:    genericGelu,
+		silu:    genericSilu,
 		softmax: genericSoftmax,
 	}
 }

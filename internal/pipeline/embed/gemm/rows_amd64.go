@@ -14,7 +14,13 @@ func avx2Rows() rowKernel {
 		},
 		rectifyAdd: func(row, other []float32) { rectifyAddAVX2(&row[0], &other[0], len(row)/TileCols) },
 		gelu:       func(values []float32) { geluAVX2(&values[0], len(values)/8, &geluNumbers[0]) },
-		softmax:    func(row []float32) { softmaxAVX2(&row[0], len(row)/8, &expNumbers[0]) },
+		silu:       func(values []float32) { siluAVX2(&values[0], len(values)/8, &expNumbers[0]) },
+		multiply:   func(row, other []float32) { multiplyAVX2(&row[0], &other[0], len(row)/TileCols) },
+		rotate: func(row, angles []float32) {
+			_ = row[len(angles)-1]
+			rotateAVX2(&row[0], len(row)/len(angles), &angles[0], len(angles)/TileCols)
+		},
+		softmax: func(row []float32) { softmaxAVX2(&row[0], len(row)/8, &expNumbers[0]) },
 	}
 }
 
@@ -35,3 +41,12 @@ func geluAVX2(values *float32, n int, numbers *[8]float32)
 
 //go:noescape
 func softmaxAVX2(row *float32, n int, numbers *[8]float32)
+
+//go:noescape
+func siluAVX2(values *float32, n int, numbers *[8]float32)
+
+//go:noescape
+func multiplyAVX2(row, other *float32, n int)
+
+//go:noescape
+func rotateAVX2(row *float32, heads int, angles *float32, n int)

@@ -112,3 +112,53 @@ rectify:
 	JNZ     rectify
 	VZEROUPPER
 	RET
+
+// func multiplyAVX2(row, other *float32, n int)
+TEXT ·multiplyAVX2(SB), NOSPLIT, $0-24
+	MOVQ row+0(FP), DI
+	MOVQ other+8(FP), SI
+	MOVQ n+16(FP), CX
+
+multiply:
+	VMOVUPS (DI), Y0
+	VMOVUPS 32(DI), Y1
+	VMULPS  (SI), Y0, Y0
+	VMULPS  32(SI), Y1, Y1
+	VMOVUPS Y0, (DI)
+	VMOVUPS Y1, 32(DI)
+	ADDQ    $64, DI
+	ADDQ    $64, SI
+	DECQ    CX
+	JNZ     multiply
+	VZEROUPPER
+	RET
+
+// func rotateAVX2(row *float32, heads int, angles *float32, n int)
+TEXT ·rotateAVX2(SB), NOSPLIT, $0-32
+	MOVQ row+0(FP), DI
+	MOVQ heads+8(FP), DX
+	MOVQ n+24(FP), R8
+	SHLQ $5, R8            // bytes of half a head
+
+head:
+	MOVQ angles+16(FP), SI
+	MOVQ n+24(FP), CX
+
+pairs:
+	VMOVUPS      (DI), Y0
+	VMOVUPS      (DI)(R8*1), Y1
+	VMULPS       (SI), Y0, Y2
+	VMULPS       (SI), Y1, Y3
+	VFNMADD231PS (SI)(R8*1), Y1, Y2
+	VFMADD231PS  (SI)(R8*1), Y0, Y3
+	VMOVUPS      Y2, (DI)
+	VMOVUPS      Y3, (DI)(R8*1)
+	ADDQ         $32, DI
+	ADDQ         $32, SI
+	DECQ         CX
+	JNZ          pairs
+	ADDQ         R8, DI
+	DECQ         DX
+	JNZ          head
+	VZEROUPPER
+	RET

@@ -106,7 +106,8 @@ func (m *Model) layer(ws *Workspace, l *packedLayer, in []float32, batch [][]int
 
 	first := 0
 	for _, ids := range batch {
-		ws.attention.Attend(m.kernel, ws.wide, ws.attended, first, len(ids), l.width, heads)
+		shape := attention.Shape{Tokens: len(ids), Queries: len(ids), Width: l.width, Heads: heads}
+		ws.attention.Attend(m.kernel, ws.wide[first*3*l.width:], ws.attended[first*l.width:], shape)
 		first += len(ids)
 	}
 	clear(ws.attended[first*l.width : rows*l.width])
