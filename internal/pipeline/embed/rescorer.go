@@ -5,38 +5,20 @@ import (
 	"sync"
 
 	"granary.dev/granary/internal/pipeline/embed/minilm"
+	"granary.dev/granary/internal/pipeline/transformer"
 )
 
 // RescoringModel is the stable id of the rescoring model. It changes whenever its vectors do.
 const RescoringModel = "all-minilm-l6-2/1"
 
-// rescoreQueryTokens is the token limit of a query.
-const rescoreQueryTokens = 64
-
 // Rescorer is the rescoring model. It is more accurate for English than [BuiltinModel], at several
 // times the cost. It loads lazily, starts no goroutines and needs no Close.
 type Rescorer struct {
-	load     func() (*loadedRescorer, error)
-	passages workspaces[minilm.Workspace]
-	queries  workspaces[minilm.Workspace] // separate, so that a query never waits for a passage
-}
-
-type loadedRescorer struct {
-	tokenizer *minilm.Tokenizer
-	model     *minilm.Model
+	load func() (*transformer.Model, error)
 }
 
 // NewRescorer returns the rescoring model. It embeds one passage at a time, as background work for idle CPUs.
-func NewRescorer() *Rescorer {
-	return &Rescorer{
-		load: sync.OnceValues(func() (*loadedRescorer, error) {
-			tokenizer, model, err := minilm.Open()
-			return &loadedRescorer{tokenizer, model}, err
-		}),
-		passages: newWorkspaces(1, func() *minilm.Workspace { return minilm.NewWorkspace(minilm.MaxTokens) }),
-		queries:  newWorkspaces(0, func() *minilm.Workspace { return minilm.NewWorkspace(rescoreQueryTokens) }),
-	}
-}
+func NewRescorer() *Rescorer { return &Rescorer{load: sync.OnceValues(minilm.Open)} }
 
 // Model returns the stable id of the model.
 func (s *Rescorer) Model() string { return RescoringModel }
@@ -52,28 +34,22 @@ func (s *Rescorer) SupportsQuery(in Input) bool {
 
 // Passage embeds the beginning of a passage, some 180 words.
 func (s *Rescorer) Passage(ctx context.Context, text string) ([]float32, error) {
-	return s.run(ctx, s.passages, text, minilm.MaxTokens)
-}
-
-// Query embeds the beginning of a question.
-func (s *Rescorer) Query(ctx context.Context, text string) ([]float32, error) {
-	return s.run(ctx, s.queries, text, rescoreQueryTokens)
-}
-
-func (s *Rescorer) run(ctx context.Context, from workspaces[minilm.Workspace], text string, limit int) ([]float32, error) {
-	loaded, err := s.load()
+	model, err := s.load()
 	if err != nil {
 		return nil, err
 	}
-	tokens := loaded.tokenizer.Encode(text, limit)
-	ws, err := from.acquire(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer from.release(ws)
-	vectors, err := loaded.model.Embed(ws, [][]int32{tokens})
+	vectors, err := model.EmbedPassages(ctx, []string{text})
 	if err != nil {
 		return nil, err
 	}
 	return vectors[0], nil
+}
+
+// Query embeds the beginning of a question.
+func (s *Rescorer) Query(ctx context.Context, text string) ([]float32, error) {
+	model, err := s.load()
+	if err != nil {
+		return nil, err
+	}
+	return model.EmbedQuery(ctx, text)
 }

@@ -1,6 +1,7 @@
 package transformer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,7 @@ type Info struct {
 	Architecture string // "bert", "xlm-roberta" or "modernbert"
 	Dims         int    // length of a vector
 	MaxTokens    int    // the model's own limit, at most [MaxTokens]
+	QueryTokens  int    // the limit of a query; 0 for [MaxQueryTokens]
 
 	// The prefixes that the model declares. The methods of [Model] add them.
 	QueryPrefix, PassagePrefix string
@@ -92,9 +94,9 @@ func (m *Model) Close() error {
 	return m.unmap()
 }
 
-// EmbedQuery returns the unit vector of a query, truncated to [MaxQueryTokens].
+// EmbedQuery returns the unit vector of a query, truncated to Info.QueryTokens.
 func (m *Model) EmbedQuery(ctx context.Context, text string) ([]float32, error) {
-	return m.embed(ctx, m.queries, m.info.QueryPrefix, text, min(MaxQueryTokens, m.info.MaxTokens))
+	return m.embed(ctx, m.queries, m.info.QueryPrefix, text, min(cmp.Or(m.info.QueryTokens, MaxQueryTokens), m.info.MaxTokens))
 }
 
 // EmbedPassages returns a unit vector for each text, truncated to Info.MaxTokens. It embeds one

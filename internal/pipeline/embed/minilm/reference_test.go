@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/embed/gemm"
+	"granary.dev/granary/internal/pipeline/transformer"
 )
 
 // sample is a text with what the published model makes of it.
@@ -33,18 +34,18 @@ func readSamples(t testing.TB) []sample {
 	return reference.Texts
 }
 
-func openTest(t testing.TB, k gemm.Kernel) (*Tokenizer, *Model) {
+func openTest(t testing.TB, k gemm.Kernel) *transformer.Model {
 	t.Helper()
-	tokenizer, model, err := open(weights, k)
+	model, err := open(weights, k)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return tokenizer, model
+	return model
 }
 
-func embedOne(t testing.TB, m *Model, tokens []int32) []float32 {
+func embedOne(t testing.TB, m *transformer.Model, text string) []float32 {
 	t.Helper()
-	vectors, err := m.Embed(NewWorkspace(len(tokens)), [][]int32{tokens})
+	vectors, err := m.EmbedPassages(t.Context(), []string{text})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,9 +63,9 @@ func cosine(a, b []float32) float64 {
 }
 
 func TestTokensEqualThePublishedOnes(t *testing.T) {
-	tokenizer, _ := openTest(t, gemm.Best())
+	m := openTest(t, gemm.Best())
 	for _, s := range readSamples(t) {
-		if got := tokenizer.Encode(s.Text, MaxTokens); !slices.Equal(got, s.Tokens) {
+		if got, _ := m.Tokens(s.Text); !slices.Equal(got, s.Tokens) {
 			t.Errorf("%q\n got %v\nwant %v", s.Text, got, s.Tokens)
 		}
 	}
@@ -73,14 +74,14 @@ func TestTokensEqualThePublishedOnes(t *testing.T) {
 // The model was made for English; what it makes of other texts matters less.
 func TestVectorsMatchThePublishedModel(t *testing.T) {
 	for _, k := range []gemm.Kernel{gemm.Best().Exact(), gemm.Generic().Exact()} {
-		_, m := openTest(t, k)
+		m := openTest(t, k)
 		samples := readSamples(t)
 		if k.Name() == gemm.Generic().Name() {
 			samples = samples[:8] // plain Go is slow
 		}
 		lowest := 1.0
 		for _, s := range samples {
-			got := embedOne(t, m, s.Tokens)
+			got := embedOne(t, m, s.Text)
 			squares := 0.0
 			for _, v := range got {
 				squares += float64(v) * float64(v)
@@ -101,16 +102,16 @@ func TestVectorsMatchThePublishedModel(t *testing.T) {
 // Vectors that were stored without rounding to bytes, or by another kind of processor, are
 // compared with these.
 func TestKernelsAgree(t *testing.T) {
-	_, exact := openTest(t, gemm.Best().Exact())
+	exact := openTest(t, gemm.Best().Exact())
 	for _, k := range []gemm.Kernel{gemm.Best(), gemm.Generic()} {
-		_, fast := openTest(t, k)
+		fast := openTest(t, k)
 		samples := readSamples(t)
 		if k.Name() == gemm.Generic().Name() {
 			samples = samples[:8] // plain Go is slow
 		}
 		lowest, mean := 1.0, 0.0
 		for _, s := range samples {
-			near := cosine(embedOne(t, fast, s.Tokens), embedOne(t, exact, s.Tokens))
+			near := cosine(embedOne(t, fast, s.Text), embedOne(t, exact, s.Text))
 			lowest, mean = min(lowest, near), mean+near/float64(len(samples))
 		}
 		t.Logf("%s: lowest cosine %.6f, mean %.6f", k.Name(), lowest, mean)
