@@ -55,7 +55,7 @@ type Config struct {
 	// EmbedSlots schedules calls to a remote embedder, so that keyword indexing does not wait for them.
 	// Nil means Slots.
 	EmbedSlots    *sched.Scheduler
-	Meters        ingest.Meters  // nil: no rate limits
+	Meters        Meters         // nil: no rate limits
 	WebhookSender webhook.Sender // nil: webhooks are unavailable
 	Logger        *slog.Logger
 	Receipts      journal.ReceiptStore
@@ -122,4 +122,10 @@ func (c *Config) setDefaults() {
 	if c.ReceiptKey == nil {
 		_, c.ReceiptKey, _ = ed25519.GenerateKey(nil)
 	}
+}
+
+// Meters enforces a tenant's rate limits on ingestion and on searches.
+type Meters interface {
+	ingest.Meters
+	retrieval.Meters
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -16,7 +16,7 @@ import (
 )
 
 // meters is what the node counts with, if the test wants it to.
-func (w *world) meters() ingest.Meters {
+func (w *world) meters() actors.Meters {
 	if !w.setup.metered {
 		return nil
 	}

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -26,6 +25,7 @@ func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResp
 	for _, g := range p.Grants {
 		out.Grants = append(out.Grants, &v1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase})
 	}
+	out.Scope = p.claims.GetScope()
 	if p.KeyID != "" {
 		out.ApiKey = apiKeysPrefix + p.KeyID
 	}
@@ -38,10 +38,10 @@ func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResp
 // CreateApiKey implements the service. The key's text is made here and stays here:
 // the tenant's grain gets the MAC.
 func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (*v1.CreateApiKeyResponse, error) {
-	if len(s.cfg.KeyPepper) < minPepper {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "API keys are not enabled on this server.")
+	if (req.GetCallsPerMinute() != 0 || req.GetCreateScopedTokens()) && !s.cfg.Upgraded() {
+		return nil, kb.UpgradeUnfinished() // a tenant on an older node would ignore these fields
 	}
-	k, err := apikey.New(callOf(ctx).principal.Tenant, s.cfg.KeyPepper)
+	k, err := s.newKey(callOf(ctx).principal.Tenant)
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,7 @@ type Auditor interface {
 const (
 	credentialToken    = "token"
 	credentialAPIKey   = "api_key"
+	credentialScoped   = "scoped_token"
 	credentialOperator = "operator"
 )
 
@@ -129,6 +130,8 @@ func (s *auditedStream) record(phase string, err error) error {
 	switch {
 	case c.operator.Subject != "":
 		a.Tenant, a.Principal, a.Credential = s.tenant, c.operator.Subject, credentialOperator
+	case c.principal.Scoped:
+		a.Credential, a.KeyID = credentialScoped, c.principal.parentID()
 	case c.principal.KeyID != "":
 		a.Credential, a.KeyID = credentialAPIKey, c.principal.KeyID
 	case c.principal.Subject != "":

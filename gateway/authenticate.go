@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/gateway/scopedtoken"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -98,6 +99,9 @@ func (g *Gateway) admit(next connect.ServerFunc, who caller) connect.ServerFunc 
 			}
 			return err
 		}
+		if err := confine(callOf(ctx), info); err != nil {
+			return err
+		}
 		if who.count != nil {
 			if err := who.count(ctx, info); err != nil {
 				return err
@@ -164,6 +168,9 @@ func (g *Gateway) principal(ctx context.Context, spec connect.Spec, token string
 			return Principal{}, err
 		}
 		return g.admitKey(ctx, k)
+	}
+	if strings.HasPrefix(token, scopedtoken.Prefix) {
+		return g.admitScoped(ctx, token)
 	}
 	p, err := g.cfg.Verifier.Verify(ctx, token)
 	if err != nil || !p.Valid() {

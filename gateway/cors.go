@@ -4,8 +4,9 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
+
+	"granary.dev/granary/gateway/origin"
 )
 
 const (
@@ -52,14 +53,14 @@ func (g *Gateway) cors(next http.Handler) http.Handler {
 	})
 }
 
-func (g *Gateway) originAllowed(origin string) bool {
-	if slices.Contains(g.cfg.AllowedOrigins, origin) {
+func (g *Gateway) originAllowed(sent string) bool {
+	if origin.Match(g.cfg.AllowedOrigins, sent) {
 		return true
 	}
 	if !g.cfg.AllowLocalOrigins {
 		return false
 	}
-	u, err := url.Parse(origin)
+	u, err := url.Parse(sent)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.User != nil || u.Path != "" {
 		return false
 	}

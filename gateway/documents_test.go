@@ -288,7 +288,7 @@ func TestWhatIsDeletedTogetherIsOfOneKnowledgeBase_K1(t *testing.T) {
 func TestNamesThatAreNoNames(t *testing.T) {
 	w := start(t)
 	w.grains.answer(knowledgeBaseReply("x", 1))
-	for _, name := range []string{"", "Handbook", "knowledgeBases/", "knowledgeBases/knowledgeBases/x", strings.Repeat("a", 64), "a-", "../x", "a/b", "1a"} {
+	for _, name := range []string{"", "Handbook", "knowledgeBases/", "knowledgeBases/knowledgeBases/x", strings.Repeat("a", 64), "a-", "../x", "a/b", "-1"} {
 		res, body := w.post(w.token("editor"), "/granary.v1.KnowledgeBaseService/UpdateKnowledgeBase",
 			`{"knowledgeBase":{"name":"`+name+`"},"updateMask":"displayName"}`)
 		if res.StatusCode != 400 || !strings.Contains(body, "knowledge_base.name") {

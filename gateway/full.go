@@ -7,6 +7,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 // A full disk refuses what adds to the store and nothing else, and what frees room is served
@@ -31,7 +32,8 @@ func hasVerb(procedure string, verbs []string) bool {
 // refuseWhenFull refuses what adds while the disk is full, before any of it travels.
 func (g *Gateway) refuseWhenFull(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
-		if hasVerb(spec.Procedure, adding) && g.cfg.Full() {
+		// A scoped token is not stored, and searches depend on it.
+		if hasVerb(spec.Procedure, adding) && spec.Procedure != granaryv1connect.AccessServiceCreateScopedTokenProcedure && g.cfg.Full() {
 			return kb.StoreFullError()
 		}
 		return next(ctx, spec, stream)

@@ -71,6 +71,12 @@ type Config struct {
 	// KeyPepper makes the MACs of API keys: at least 32 random bytes, the same on all
 	// nodes and for ever. Without it no API key is good, nor can be made.
 	KeyPepper Secret
+	// CheckScopeFilter validates the filter of a new scoped token; the error is a *kb.Error. Without
+	// it or KeyPepper, which signs them, no scoped token can be created.
+	CheckScopeFilter func(filter string) error
+	// Upgraded reports whether format 3 is in force, so that no node ignores the restrictions of a
+	// scoped token or an API key; nil: it is.
+	Upgraded func() bool
 	// RefuseUnknownTenants refuses tenants that no operator created, as bad
 	// credentials; else one comes to be by its first use.
 	RefuseUnknownTenants bool
@@ -121,7 +127,7 @@ type Config struct {
 	// Issuers are the addresses at which people log in to get a token for this server, and
 	// Scopes what their programs have to ask for there. Both are told to anybody.
 	Issuers, Scopes []string
-	// AllowedOrigins are web origins, such as https://console.example.com, whose
+	// AllowedOrigins are web origins, see package origin, whose
 	// pages may call. AllowLocalOrigins adds every port of this machine, for development.
 	AllowedOrigins    []string
 	AllowLocalOrigins bool
@@ -159,6 +165,9 @@ func (c *Config) complete() error {
 	}
 	if c.Ready == nil {
 		c.Ready = func(context.Context) error { return nil }
+	}
+	if c.Upgraded == nil {
+		c.Upgraded = func() bool { return true }
 	}
 	if c.Full == nil {
 		c.Full = func() bool { return false }

@@ -121,7 +121,7 @@ func header(ctx context.Context, key string) (*nodev1.Header, error) {
 	h := &nodev1.Header{
 		Tenant: c.principal.Tenant, Principal: c.principal.Subject, Roles: c.principal.Roles, RequestId: c.requestID,
 		Remote: c.remote, Unproven: c.principal.unproven,
-		Grants: grantProtos(c.principal.Grants),
+		Grants: grantProtos(c.principal.Grants), ScopedCaller: c.principal.scopedCaller(),
 	}
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
 		h.RequiredRole = permissions[info.Spec.Procedure].role

@@ -290,6 +290,8 @@ func startOn(t *testing.T, addr string, turn func(*gateway.Gateway), change ...f
 		Grains: w.grains, Blobs: w.blobs, Verifier: authority, Operators: authority, Version: "test",
 		UploadKey: gateway.Secret(strings.Repeat("k", 32)), KeyPepper: gateway.Secret(strings.Repeat("p", 32)), WebhookSecrets: hookSecrets{}, Grace: 20 * time.Millisecond,
 		Logger: slog.New(slog.NewJSONHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+
+		CheckScopeFilter: func(string) error { return nil },
 	}
 	for _, c := range change {
 		c(&cfg)

@@ -26,6 +26,9 @@ func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 		if m.IsStreamingClient() || !strings.HasPrefix(service, "Tenant") && service != "AccessService" || readsOnly(m) {
 			continue
 		}
+		if m.Name() == "CreateScopedToken" {
+			continue // it stores nothing
+		}
 		if m.Input().Fields().ByName("request_id") == nil {
 			t.Errorf("%s has no request_id", m.FullName())
 			continue

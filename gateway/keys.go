@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -38,6 +39,14 @@ func (g *Gateway) readKey(text string) (apikey.Key, error) {
 	return k, nil
 }
 
+// newKey generates the text of an API key.
+func (g *Gateway) newKey(tenant string) (apikey.Key, error) {
+	if len(g.cfg.KeyPepper) < minPepper {
+		return apikey.Key{}, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "API keys are not enabled on this server.")
+	}
+	return apikey.New(tenant, g.cfg.KeyPepper)
+}
+
 // admitKey finds out who holds an API key. A tenant that cannot be asked lets nobody
 // in: a key may have been revoked.
 func (g *Gateway) admitKey(ctx context.Context, k apikey.Key) (Principal, error) {
@@ -53,7 +62,8 @@ func (g *Gateway) admitKey(ctx context.Context, k apikey.Key) (Principal, error)
 	case !k.Matches(a.GetKey().GetMac(), g.cfg.KeyPepper):
 		return Principal{}, errKey
 	}
-	p := Principal{Tenant: k.Tenant, Subject: a.GetKey().GetSubject(), Grants: accessGrants(a), KeyID: k.ID, calls: t.calls}
+	p := Principal{Tenant: k.Tenant, Subject: a.GetKey().GetSubject(), Grants: accessGrants(a), KeyID: k.ID, calls: t.calls,
+		keyLimit: a.GetKey().GetCallsPerMinute()}
 	p.meet(a, t.asked)
 	if end := a.GetKey().GetExpireTime(); end != nil {
 		p.Expires = end.AsTime()

@@ -27,9 +27,8 @@ func ValidTenant(id string) bool {
 	return id != "" && len(id) <= 63
 }
 
-// validKnowledgeBase reports whether id may name a knowledge base: as a tenant, but with a
-// letter in front.
-func validKnowledgeBase(id string) bool { return ValidTenant(id) && id[0] >= 'a' }
+// validKnowledgeBase reports whether id may name a knowledge base. The rule is that of tenants.
+func validKnowledgeBase(id string) bool { return ValidTenant(id) }
 
 // recordable reports whether the name of a resource may be recorded: one of ids, no free text.
 func recordable(name string) bool {

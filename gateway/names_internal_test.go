@@ -12,7 +12,7 @@ func TestNames(t *testing.T) {
 		valid   func(string) bool
 	}{
 		"tenant":         {regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`), ValidTenant},
-		"knowledge base": {regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`), validKnowledgeBase},
+		"knowledge base": {regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`), validKnowledgeBase},
 		"resource":       {regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9/._#-]{0,255}$`), recordable},
 	}
 	names := []string{""}

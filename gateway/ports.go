@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // Kinds of grains.
@@ -68,6 +69,8 @@ type Account interface {
 	// Take counts one. The error is a *kb.Error when the limit is reached or cannot be
 	// read, or the context's; what is known comes with it.
 	Take(ctx context.Context) (kb.TokenState, error)
+	// TakeForEndUser is like Take, but leaves the share that is reserved for editors and admins.
+	TakeForEndUser(ctx context.Context) (kb.TokenState, error)
 	// Ended reports whether there is another account by now. This one still counts, slowly.
 	Ended() bool
 }
@@ -105,7 +108,7 @@ type Principal struct {
 	// workspace if it names one, and what the tenant bound to its subject; an API
 	// key's are the key's.
 	Grants []kb.Grant
-	KeyID  string // of the API key that was shown; "" for a token
+	KeyID  string // of the API key that was shown, or that created the scoped token; "" for an access token
 
 	User   string   // the end user that the credential acts for; empty if none
 	Groups []string // the user's groups, as the credential states them
@@ -113,6 +116,9 @@ type Principal struct {
 
 	calls    Account // counts the tenant's calls; nil when it is not at hand
 	unproven bool    // a token whose tenant could not be asked
+
+	claims   *nodev1.ScopedTokenClaims // of a scoped token
+	keyLimit int32                     // calls per minute of the API key; 0: no limit
 
 	asked time.Time // when the tenant was asked for what it says of the caller
 	since time.Time // when a former tenant of the same name was erased; zero: there was none

@@ -2,12 +2,14 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"time"
 
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 // Headers that tell a client how its tenant's calls stand (IETF draft
@@ -32,36 +34,75 @@ func (g *Gateway) countCall(ctx context.Context, info *connect.CallInfo) error {
 		return nil
 	}
 	p := &callOf(ctx).principal
-	if uncounted[info.Spec.Procedure] {
+	if uncounted[info.Spec.Procedure] && !p.Scoped { // an end user must not use up the allowance of the parent key
 		if now := g.now(); g.standings.of(p.caller(), now).spare(now) {
 			return nil
 		}
+	}
+	var limits [3]rateLimit
+	for i, l := range g.appendRateLimits(limits[:0], p, info.Spec.Procedure) {
+		take := l.account.Take
+		if l.endUser {
+			take = l.account.TakeForEndUser
+		}
+		s, err := take(ctx)
+		if s.Base > 0 && s.Base < kb.Unlimited && (i == 0 || !p.Scoped) { // end users see only their token's usage
+			l.report(info.ResponseHeader(), s)
+		}
+		if e, ok := errors.AsType[*kb.Error](err); ok && e.Reason == kb.ReasonCallLimit {
+			return e.With("policy", l.policy)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A rateLimit is one of the limits that a call counts against.
+type rateLimit struct {
+	policy  string // its name in headers and errors
+	period  time.Duration
+	account Account
+	endUser bool // the call must leave the share that is reserved for editors and admins
+}
+
+// appendRateLimits appends the limits of a call. The narrowest comes first, so that a call which it
+// rejects costs the others nothing.
+func (g *Gateway) appendRateLimits(limits []rateLimit, p *Principal, procedure string) []rateLimit {
+	own := func(policy, id string, callsPerMinute int32, endUser bool) {
+		m := kb.CredentialMeter(id, callsPerMinute)
+		limits = append(limits, rateLimit{policy, m.Period(), g.cfg.Meters.Account(p.Tenant, m), endUser})
+	}
+	if p.Scoped {
+		own(credentialScoped, p.claims.GetId(), p.claims.GetScope().GetCallsPerMinute(), false)
+	}
+	if p.keyLimit > 0 {
+		own(credentialAPIKey, p.KeyID, p.keyLimit, p.Scoped)
 	}
 	calls := p.calls
 	if calls == nil {
 		calls = g.cfg.Meters.Account(p.Tenant, kb.MeterCalls)
 	}
-	s, err := calls.Take(ctx)
-	if s.Base > 0 && s.Base < kb.Unlimited {
-		h := info.ResponseHeader()
-		h.Set(headerPolicy, ratePolicy(s))
-		h.Set(headerRateLimit, rateLimit(s))
+	// End users decide how often a backend creates tokens, whatever the role of its key.
+	endUser := kb.IsEndUser(p.Grants) || procedure == granaryv1connect.AccessServiceCreateScopedTokenProcedure
+	return append(limits, rateLimit{"calls", kb.MeterCalls.Period(), calls, endUser})
+}
+
+// report adds the limit to the headers: its quota, what is left, and the seconds until it is renewed.
+// Burst capacity comes on top of the quota, but no more than the quota is shown.
+func (l rateLimit) report(h *connect.Header, s kb.TokenState) {
+	if l.endUser {
+		reserve := kb.AdminReserve(s.Base)
+		s.Base, s.Remaining = s.Base-reserve, max(0, s.Remaining-reserve)
 	}
-	return err
-}
-
-func ratePolicy(s kb.TokenState) string {
-	b := make([]byte, 0, 40)
-	b = strconv.AppendInt(append(b, `"calls";q=`...), s.Base, 10)
-	b = strconv.AppendInt(append(b, `;w=`...), int64(kb.MeterCalls.Period()/time.Second), 10)
-	return string(b)
-}
-
-// rateLimit tells what is left and in how many seconds it is renewed. What a tenant has
-// saved comes on top of its limit, but no more is shown than the policy says.
-func rateLimit(s kb.TokenState) string {
-	b := make([]byte, 0, 40)
-	b = strconv.AppendInt(append(b, `"calls";r=`...), min(s.Remaining, s.Base), 10)
-	b = strconv.AppendInt(append(b, `;t=`...), int64((s.Reset+time.Second-1)/time.Second), 10)
-	return string(b)
+	add := func(header, first string, a int64, second string, b time.Duration) {
+		text := make([]byte, 0, 80)
+		if before := h.Get(header); before != "" {
+			text = append(append(text, before...), ", "...)
+		}
+		text = strconv.AppendInt(append(strconv.AppendQuote(text, l.policy), first...), a, 10)
+		h.Set(header, string(strconv.AppendInt(append(text, second...), int64((b+time.Second-1)/time.Second), 10)))
+	}
+	add(headerPolicy, ";q=", s.Base, ";w=", l.period)
+	add(headerRateLimit, ";r=", min(s.Remaining, s.Base), ";t=", s.Reset)
 }

@@ -63,6 +63,8 @@ func (a *account) Take(context.Context) (kb.TokenState, error) {
 	return s, nil
 }
 
+func (a *account) TakeForEndUser(ctx context.Context) (kb.TokenState, error) { return a.Take(ctx) }
+
 func (m *meter) of(tenant string) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -161,11 +163,15 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 		}
 	}
 	for range 500 { // of what was saved no more is shown than the policy says
-		res, _ := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`)
+		res, _ := w.post(w.token("editor"), getKB, `{"name":"handbook"}`)
 		check(res, "1000")
 	}
-	res, _ := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`)
+	res, _ := w.post(w.token("editor"), getKB, `{"name":"handbook"}`)
 	check(res, "999")
+	res, _ = w.post(w.token("viewer"), getKB, `{"name":"handbook"}`)
+	if got := res.Header.Get("RateLimit-Policy") + " " + res.Header.Get("RateLimit"); got != `"calls";q=900;w=3600 "calls";r=898;t=90` {
+		t.Errorf("a viewer is shown %s, not the share of end users", got)
+	}
 	res, _ = w.do(http.MethodOptions, getKB, "", "Origin", "https://console.example.com", "Access-Control-Request-Method", "POST")
 	if res.Header.Get("RateLimit") != "" {
 		t.Error("a preflight counts")

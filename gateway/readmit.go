@@ -31,9 +31,12 @@ func (g *Gateway) readmit(ctx context.Context) error {
 		c.authFailure = authFailure(err)
 		return unauthenticated()
 	}
-	if p.KeyID != "" {
+	switch {
+	case p.Scoped:
+		p.Grants = scopedGrants(p.claims, a)
+	case p.KeyID != "":
 		p.Grants = accessGrants(a)
-	} else {
+	default:
 		p.Grants = append(tokenGrants(p), boundGrants(p, a)...)
 	}
 	p.asked = t.asked

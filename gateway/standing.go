@@ -33,10 +33,13 @@ const (
 // about, so no flood of it wakes a grain or drives out who is remembered.
 type callerID struct{ tenant, key, subject string }
 
-// caller names the credential of a principal.
+// caller names the credential of a principal; for a scoped token, its parent.
 func (p Principal) caller() callerID {
 	if p.KeyID != "" {
 		return callerID{tenant: p.Tenant, key: p.KeyID}
+	}
+	if p.Scoped {
+		return callerID{tenant: p.Tenant, subject: p.claims.GetParentSubject()}
 	}
 	return callerID{tenant: p.Tenant, subject: p.Subject}
 }

@@ -70,11 +70,37 @@ func operatorHeader(ctx context.Context, tenant, key string) (*nodev1.Header, er
 // CreateTenant implements the service.
 func (s tenantAdmin) CreateTenant(ctx context.Context, req *v1.CreateTenantRequest) (*v1.CreateTenantResponse, error) {
 	s.record(ctx, slog.String("tenant", req.GetTenantId()))
+	if req.GetCreateAdminKey() {
+		return s.onboard(ctx, req)
+	}
 	t, err := s.ask(ctx, req.GetTenantId(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: req}}, taken(&req.RequestId))
 	if err != nil {
 		return nil, err
 	}
 	return &v1.CreateTenantResponse{Tenant: t}, nil
+}
+
+// onboard creates a tenant with its first admin key. As in CreateApiKey, the secret stays in the gateway.
+func (s tenantAdmin) onboard(ctx context.Context, req *v1.CreateTenantRequest) (*v1.CreateTenantResponse, error) {
+	k, err := s.newKey(req.GetTenantId())
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.askAny(ctx, req.GetTenantId(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_OnboardTenant{
+		OnboardTenant: &nodev1.OnboardTenant{Request: req, KeyId: k.ID, KeyMac: k.MAC(s.cfg.KeyPepper)}}}, taken(&req.RequestId))
+	created := reply.GetOnboarded()
+	switch name := created.GetAdminKey().GetName(); {
+	case kb.Is(err, kb.ReasonUnknownOperation): // the tenant is on an older node
+		return nil, kb.UpgradeUnfinished()
+	case err != nil:
+		return nil, err
+	case created == nil:
+		return nil, errReply
+	case name != apiKeysPrefix+k.ID:
+		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonKeyExists, "This request already created the tenant and its admin key. The key is returned "+
+			"only once: if you lost it, delete the tenant with undelete_for 0s and create it again with a new request id.").With("api_key", name)
+	}
+	return &v1.CreateTenantResponse{Tenant: created.GetTenant(), AdminKey: created.GetAdminKey(), AdminKeySecret: k.Reveal()}, nil
 }
 
 // DescribeTenant implements the service.

@@ -49,7 +49,7 @@ const (
 	tenantPattern   = `[a-z0-9]([a-z0-9-]*[a-z0-9])?`
 	documentPattern = `[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?`
 	labelPattern    = `[A-Za-z0-9][A-Za-z0-9._-]*`
-	inKnowledgeBase = `knowledgeBases/` + slugPattern
+	inKnowledgeBase = `knowledgeBases/` + tenantPattern
 
 	slugRule     = "contain only lower-case letters, digits and hyphens, start with a letter, and not end with a hyphen"
 	tenantRule   = "contain only lower-case letters, digits and hyphens, and not start or end with a hyphen"
@@ -57,6 +57,8 @@ const (
 	documentRule = nameRule + ", and start and end with a letter or digit"
 	labelRule    = nameRule + ", and start with a letter or digit"
 	randomRule   = "contain only lower-case letters and digits"
+
+	knowledgeBaseRule = "a knowledge base id must " + tenantRule
 )
 
 // patternRules has every pattern of the API's requests, without anchors. A test fails
@@ -69,22 +71,24 @@ var patternRules = map[string]string{
 	`[A-Za-z0-9._-]*`: "must " + nameRule,
 	`[a-z0-9]*`:       "must " + randomRule,
 
-	`(knowledgeBases/)?` + slugPattern: idOrName("knowledgeBases", slugRule),
-	`(workspaces/)?` + slugPattern:     idOrName("workspaces", slugRule),
-	`(tenants/)?` + tenantPattern:      idOrName("tenants", tenantRule),
-	`(files/)?` + documentPattern:      idOrName("files", documentRule),
-	`(nodes/)?[A-Za-z0-9._-]+`:         idOrName("nodes", nameRule),
-	`(webhooks/)?[a-z0-9]+`:            idOrName("webhooks", randomRule),
-	`(apiKeys/)?[a-z0-9]+`:             idOrName("apiKeys", randomRule),
+	`(knowledgeBases/)?` + tenantPattern: idOrName("knowledgeBases", tenantRule),
+	`(workspaces/)?` + slugPattern:       idOrName("workspaces", slugRule),
+	`(tenants/)?` + tenantPattern:        idOrName("tenants", tenantRule),
+	`(files/)?` + documentPattern:        idOrName("files", documentRule),
+	`(nodes/)?[A-Za-z0-9._-]+`:           idOrName("nodes", nameRule),
+	`(webhooks/)?[a-z0-9]+`:              idOrName("webhooks", randomRule),
+	`(apiKeys/)?[a-z0-9]+`:               idOrName("apiKeys", randomRule),
 
-	`(knowledgeBases/[a-z][a-z0-9-]*/documents/)?` + labelPattern: idOrName("knowledgeBases/{knowledge base}/documents", labelRule),
+	`(knowledgeBases/[a-z0-9][a-z0-9-]*/documents/)?` + labelPattern: idOrName("knowledgeBases/{knowledge base}/documents", labelRule),
 
 	inKnowledgeBase + `/documents/` + documentPattern: "must have the form knowledgeBases/{knowledge base}/documents/{document}; " +
-		"a knowledge base id must " + slugRule + "; a document id must " + documentRule,
-	inKnowledgeBase + `/drafts/` + slugPattern: "must have the form knowledgeBases/{knowledge base}/drafts/{draft}; both ids must " + slugRule,
-	inKnowledgeBase + `/sites/` + slugPattern:  "must have the form knowledgeBases/{knowledge base}/sites/{site}; both ids must " + slugRule,
+		knowledgeBaseRule + "; a document id must " + documentRule,
+	inKnowledgeBase + `/drafts/` + slugPattern: "must have the form knowledgeBases/{knowledge base}/drafts/{draft}; " +
+		knowledgeBaseRule + "; a draft id must " + slugRule,
+	inKnowledgeBase + `/sites/` + slugPattern: "must have the form knowledgeBases/{knowledge base}/sites/{site}; " +
+		knowledgeBaseRule + "; a site id must " + slugRule,
 	inKnowledgeBase + `/drafts/` + slugPattern + `/sources/[0-9]+`: "must have the form " +
-		"knowledgeBases/{knowledge base}/drafts/{draft}/sources/{number}; both ids must " + slugRule,
+		"knowledgeBases/{knowledge base}/drafts/{draft}/sources/{number}; " + knowledgeBaseRule + "; a draft id must " + slugRule,
 
 	`erasureReceipts/[0-9a-f]{32}`: "must have the form erasureReceipts/{id}, where the id is 32 lower-case hexadecimal digits",
 	`[0-9a-f]{64}`:                 "must be a SHA-256 hash of 64 lower-case hexadecimal digits",

@@ -56,7 +56,7 @@ func TestAnInvalidFieldIsReportedOnceAndInWords(t *testing.T) {
 		request     proto.Message
 		field, want string
 	}{
-		{&v1.GetKnowledgeBaseRequest{Name: "My KB"}, "name", "must be an id or knowledgeBases/{id}; the id must " + slugRule},
+		{&v1.GetKnowledgeBaseRequest{Name: "My KB"}, "name", "must be an id or knowledgeBases/{id}; the id must " + tenantRule},
 		{&v1.GetKnowledgeBaseRequest{}, "name", "must not be empty"},
 		{&v1.SearchRequest{KnowledgeBase: "handbook", Query: "q", Language: "EN"}, "language", "must be a language code of 2 or 3 lower-case letters, such as en"},
 		{&v1.DocumentSpec{KnowledgeBase: "handbook", Metadata: map[string]string{"a\n": "b"}}, `metadata["a\n"]`, "the key must not contain control characters"},

@@ -532,7 +532,7 @@ paths:
                 knowledgeBase:
                   description: "Format: knowledgeBases/{id} or {id}."
                   type: string
-                  pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+                  pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
                   minLength: 1
                   maxLength: 78
                 documentId:
@@ -2920,6 +2920,45 @@ paths:
                 type: object
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.AccessService/CreateScopedToken:
+    post:
+      tags:
+        - AccessService
+      operationId: createScopedToken
+      summary: Creates a short-lived token for one end user, which is safe to send to a browser
+      description: |-
+        Creates a short-lived token for one end user, which is safe to send to a browser. It can search,
+        ask, give feedback and open the documents that it can find. The server stores nothing: the token
+        ends when it expires or when the caller's API key is revoked. The caller must be an admin of
+        the knowledge bases, or an API key with createScopedTokens that can view them. Errors:
+        PERMISSION_DENIED, NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID),
+        FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CreateScopedTokenRequest"
+            example:
+              scope:
+                knowledgeBases:
+                  - handbook
+                user: u17
+                groups:
+                  - ops
+              ttl: 600s
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/CreateScopedTokenResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.AccessService/SetRoleBinding:
     post:
       tags:
@@ -3510,7 +3549,7 @@ paths:
       description: |-
         Creates a tenant, or adopts one that was created automatically on first use.
 
-        Errors: ALREADY_EXISTS (TENANT_EXISTS).
+        Errors: ALREADY_EXISTS (TENANT_EXISTS, API_KEY_EXISTS).
 
         Required role: operator.
       x-granary-role: operator
@@ -3525,6 +3564,7 @@ paths:
             example:
               tenantId: acme
               tier: professional
+              createAdminKey: true
       responses:
         "200":
           description: Success.
@@ -4636,7 +4676,7 @@ components:
         knowledgeBase:
           description: Id of the knowledge base that the role applies to. It does not have to exist yet.
           type: string
-          pattern: ^([a-z]([a-z0-9-]*[a-z0-9])?)?$
+          pattern: ^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 63
     Activation:
       description: A grain (virtual actor) that is loaded on a node.
@@ -4691,7 +4731,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{kb}/drafts/{draft}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
         spec:
@@ -4837,6 +4877,13 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        callsPerMinute:
+          description: The key's rate limit. 0 if only the tenant's limit applies.
+          type: integer
+          format: int32
+        createScopedTokens:
+          description: The key can create scoped tokens without the admin role.
+          type: boolean
     AppendUploadRequest:
       type: object
       properties:
@@ -4869,7 +4916,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         question:
@@ -4965,10 +5012,12 @@ components:
           description: The subject of the caller's credential. Empty if authentication failed.
           type: string
         credential:
-          description: "The credential type: token, apiKey or operator."
+          description: "The credential type: token, apiKey, scoped_token or operator."
           type: string
         keyId:
-          description: Id of the API key.
+          description: |-
+            Id of the API key. For a scoped token, the id of the key that created it, or token:{subject} if
+            an access token did.
           type: string
         method:
           type: string
@@ -5124,7 +5173,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         batch:
@@ -5153,7 +5202,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         names:
@@ -5163,7 +5212,7 @@ components:
           type: array
           items:
             type: string
-            pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+            pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
             minLength: 1
             maxLength: 256
           maxItems: 1000
@@ -5222,7 +5271,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         documents:
@@ -5261,7 +5310,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         names:
@@ -5269,7 +5318,7 @@ components:
           type: array
           items:
             type: string
-            pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+            pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
             minLength: 1
             maxLength: 256
           minItems: 1
@@ -5339,7 +5388,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
         requestId:
@@ -5359,7 +5408,7 @@ components:
         name:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         repair:
@@ -5571,7 +5620,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/drafts/{draft}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
         chunking:
@@ -5643,7 +5692,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         action:
@@ -5681,6 +5730,17 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        callsPerMinute:
+          description: "A rate limit for the key and its scoped tokens together. Default: only the tenant's limit."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000000
+        createScopedTokens:
+          description: |-
+            Lets the key create scoped tokens without the admin role. It can then act for any user and
+            group, in the knowledge bases that it can view.
+          type: boolean
     CreateApiKeyResponse:
       type: object
       properties:
@@ -5751,7 +5811,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         draftId:
@@ -5817,7 +5877,7 @@ components:
         knowledgeBaseId:
           description: "Id of the new knowledge base: lowercase letters, digits and hyphens."
           type: string
-          pattern: ^[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 63
         displayName:
@@ -5874,6 +5934,34 @@ components:
       properties:
         knowledgeBase:
           $ref: "#/components/schemas/KnowledgeBase"
+    CreateScopedTokenRequest:
+      type: object
+      required:
+        - scope
+      properties:
+        scope:
+          $ref: "#/components/schemas/TokenScope"
+        ttl:
+          description: |-
+            The token's lifetime: 1 second to 24 hours. Default: 10 minutes. The token never outlives the
+            caller's credential.
+
+            At least `1s`. At most `86400s`.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
+    CreateScopedTokenResponse:
+      type: object
+      properties:
+        token:
+          description: "The token, to be sent as \"Authorization: Bearer ...\". Its holder can read its scope."
+          type: string
+        expireTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     CreateSiteRequest:
       type: object
       required:
@@ -5883,7 +5971,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         siteId:
@@ -5918,13 +6006,14 @@ components:
           type: string
           maxLength: 200
         tier:
-          description: "The tier: starter, professional or enterprise. Default: the server's default tier."
+          description: "The tier: starter, professional, enterprise or unlimited. Default: the server's default tier."
           type: string
           enum:
             - ""
             - starter
             - professional
             - enterprise
+            - unlimited
         limitOverrides:
           $ref: "#/components/schemas/TenantLimits"
           description: Limits for this tenant only. 0 means the tier's limit.
@@ -5932,11 +6021,22 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        createAdminKey:
+          description: |-
+            Also creates the tenant's first API key, with the admin role. The tenant must be new: one that
+            was created on first use is not adopted, so that an operator gains no access to its data. A
+            retry with the same requestId cannot return the secret, and fails with API_KEY_EXISTS.
+          type: boolean
     CreateTenantResponse:
       type: object
       properties:
         tenant:
           $ref: "#/components/schemas/Tenant"
+        adminKey:
+          $ref: "#/components/schemas/ApiKey"
+          description: "With createAdminKey only: the key, and its secret, which is returned only once."
+        adminKeySecret:
+          type: string
     CreateTestRunRequest:
       type: object
       required:
@@ -5945,7 +6045,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         retrieval:
@@ -6035,7 +6135,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
         requestId:
@@ -6050,7 +6150,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/drafts/{draft}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
     DeleteFileRequest:
@@ -6075,7 +6175,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         etag:
@@ -6094,7 +6194,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/sites/{site}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
         deleteDocuments:
@@ -6145,7 +6245,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         ids:
@@ -6170,7 +6270,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         queries:
@@ -6452,7 +6552,7 @@ components:
           type: array
           items:
             type: string
-            pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+            pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
             minLength: 1
             maxLength: 256
           maxItems: 1000
@@ -6468,7 +6568,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         documentId:
@@ -6590,7 +6690,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/documents/{doc}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
         version:
@@ -6948,6 +7048,7 @@ components:
                       - NODE_NOT_FOUND
                       - NODE_STATE
                       - NODE_UNREACHABLE
+                      - ORIGIN_NOT_ALLOWED
                       - OUTCOME_UNKNOWN
                       - PAGE_TOKEN_INVALID
                       - PERMISSION_DENIED
@@ -7000,7 +7101,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/drafts/{draft}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
         chunking:
@@ -7220,7 +7321,7 @@ components:
         name:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         compression:
@@ -7294,7 +7395,7 @@ components:
         document:
           description: "Format: knowledgeBases/{kb}/documents/{doc} or {doc}."
           type: string
-          pattern: ^((knowledgeBases/[a-z][a-z0-9-]*/documents/)?[A-Za-z0-9][A-Za-z0-9._-]*)?$
+          pattern: ^((knowledgeBases/[a-z0-9][a-z0-9-]*/documents/)?[A-Za-z0-9][A-Za-z0-9._-]*)?$
           maxLength: 256
         chunk:
           description: Ordinal of the chunk within the document.
@@ -7615,7 +7716,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
     GetAnalyticsResponse:
@@ -7729,7 +7830,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/documents/{doc}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
     GetDocumentResponse:
@@ -7744,7 +7845,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
         offset:
@@ -7794,7 +7895,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/drafts/{draft}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
     GetDraftResponse:
@@ -7840,7 +7941,7 @@ components:
         name:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
     GetKnowledgeBaseResponse:
@@ -7862,7 +7963,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}. Leave empty for the tenant's own grain."
           type: string
-          pattern: ^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$
+          pattern: ^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 78
     GetPlacementResponse:
       type: object
@@ -7910,7 +8011,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/sites/{site}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
     GetSiteResponse:
@@ -7956,7 +8057,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         number:
@@ -8048,7 +8149,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         feedback:
@@ -8261,7 +8362,7 @@ components:
         knowledgeBaseId:
           description: "Id of the new knowledge base: lowercase letters, digits and hyphens."
           type: string
-          pattern: ^[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 63
         validateOnly:
@@ -8662,7 +8763,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{kb}/documents/{doc}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
         pageSize:
@@ -8741,7 +8842,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/documents/{doc}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
     ListDocumentEventsResponse:
@@ -8763,7 +8864,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         pageSize:
@@ -8858,7 +8959,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
     ListDraftsResponse:
@@ -8885,14 +8986,14 @@ components:
         knowledgeBase:
           description: "Returns only receipts of this knowledge base and its documents: knowledgeBases/{id}."
           type: string
-          pattern: ^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$
+          pattern: ^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 78
         document:
           description: |-
             Returns only receipts of this document: knowledgeBases/{kb}/documents/{doc}. Receipts written
             by the first release can be found only by knowledgeBase.
           type: string
-          pattern: ^(knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$
+          pattern: ^(knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$
           maxLength: 256
     ListErasureReceiptsResponse:
       type: object
@@ -8912,7 +9013,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         pageSize:
@@ -9025,7 +9126,7 @@ components:
             may have been deleted in the last few minutes. An unknown name fails with INVALID_ARGUMENT
             (PAGE_TOKEN_INVALID).
           type: string
-          pattern: ^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$
+          pattern: ^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 78
         full:
           description: Returns all fields, as GetKnowledgeBase does. Limits the page size to 100.
@@ -9085,7 +9186,7 @@ components:
         name:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         pageSize:
@@ -9159,7 +9260,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{kb}/sites/{site}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
     ListSiteRunsResponse:
@@ -9177,7 +9278,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
     ListSitesResponse:
@@ -9278,7 +9379,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
     ListTestQuestionsResponse:
@@ -9302,7 +9403,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
     ListTestRunsResponse:
@@ -9320,7 +9421,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
     ListUnansweredQuestionsResponse:
@@ -9619,7 +9720,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?/sources/[0-9]+$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?/sources/[0-9]+$
           minLength: 1
           maxLength: 180
         chunking:
@@ -9688,7 +9789,7 @@ components:
         parent:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         address:
@@ -9776,7 +9877,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         requestId:
@@ -9877,7 +9978,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         model:
@@ -10041,7 +10142,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/drafts/{draft}/sources/{source}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?/sources/[0-9]+$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?/sources/[0-9]+$
           minLength: 1
           maxLength: 180
     RemoveRoleBindingRequest:
@@ -10059,7 +10160,7 @@ components:
           maxLength: 63
         knowledgeBase:
           type: string
-          pattern: ^([a-z]([a-z0-9-]*[a-z0-9])?)?$
+          pattern: ^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 63
         requestId:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
@@ -10072,7 +10173,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
         chunking:
@@ -10118,7 +10219,7 @@ components:
         name:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         revision:
@@ -10314,7 +10415,7 @@ components:
         document:
           description: "Format: knowledgeBases/{kb}/documents/{doc}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 256
     RetryDeadLetterResponse:
@@ -10379,7 +10480,7 @@ components:
       properties:
         name:
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         requestId:
@@ -10462,7 +10563,7 @@ components:
         name:
           description: "Format: knowledgeBases/{kb}/sites/{site}."
           type: string
-          pattern: ^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 160
         force:
@@ -10649,7 +10750,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         query:
@@ -10784,7 +10885,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         questions:
@@ -10978,7 +11079,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
     SuggestTestQuestionsResponse:
@@ -11023,7 +11124,7 @@ components:
           description: "Format: tenants/{id}."
           type: string
         tier:
-          description: "The tier: starter, professional or enterprise."
+          description: "The tier: starter, professional, enterprise or unlimited."
           type: string
         limits:
           $ref: "#/components/schemas/TenantLimits"
@@ -11274,6 +11375,56 @@ components:
       properties:
         delivery:
           $ref: "#/components/schemas/WebhookDelivery"
+    TokenScope:
+      description: The end user of a scoped token, and the token's restrictions.
+      type: object
+      required:
+        - knowledgeBases
+      properties:
+        knowledgeBases:
+          description: "The knowledge bases that the token can search. Format: knowledgeBases/{id} or {id}."
+          type: array
+          items:
+            type: string
+            pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+            minLength: 1
+            maxLength: 78
+          minItems: 1
+          maxItems: 32
+        user:
+          description: |-
+            Your id of the end user, for access rules and the audit log. Empty for an anonymous visitor.
+
+            At most 250 bytes in UTF-8.
+          type: string
+        groups:
+          description: The user's groups, for access rules.
+          type: array
+          items:
+            type: string
+            minLength: 1
+          maxItems: 1000
+        filter:
+          description: |-
+            A filter expression, as in SearchRequest but without the field page. Documents that do not
+            match appear not to exist. The filter of a request can only narrow the results further.
+
+            At most 4 KiB in UTF-8.
+          type: string
+        allowedOrigins:
+          description: |-
+            Web origins, such as https://app.example.com or https://*.example.com. If set, the Origin header
+            of each request must match one of them.
+          type: array
+          items:
+            type: string
+          maxItems: 32
+        callsPerMinute:
+          description: "The token's rate limit. Default: 120."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000000
     Turn:
       description: "One turn of a conversation: a question and its answer."
       type: object
@@ -11456,6 +11607,7 @@ components:
             - starter
             - professional
             - enterprise
+            - unlimited
         limitOverrides:
           $ref: "#/components/schemas/TenantLimits"
           description: Replaces all limit overrides. 0 means the tier's limit.
@@ -11715,7 +11867,7 @@ components:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
           minLength: 1
           maxLength: 78
         resumeToken:
@@ -11780,7 +11932,7 @@ components:
           type: array
           items:
             type: string
-            pattern: ^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$
+            pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
             maxLength: 78
           maxItems: 100
         disabled:
@@ -11890,6 +12042,9 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        scope:
+          $ref: "#/components/schemas/TokenScope"
+          description: The restrictions of a scoped token. Unset for other credentials.
     Workspace:
       description: A group of knowledge bases.
       type: object

@@ -100,8 +100,9 @@ func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	reply := func(out *granaryv1.GetDocumentTextResponse) *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Text{Text: out}}
 	}
-	live := cmp.Or(d.FormerContent(r.GetVersion()).Live, d.Live)
-	if v := r.GetVersion(); v != 0 && (live == nil || live.Version != v) {
+	v := readableVersion(m, d, r.GetVersion())
+	live := cmp.Or(d.FormerContent(v).Live, d.Live)
+	if v != 0 && (live == nil || live.Version != v) {
 		if rows, ok := g.texts.find(d.ID, v); ok {
 			g.reply(c, reply(textPart(rows, v, r)))
 			return

@@ -99,7 +99,7 @@ func (g *kbGrain) authorize(m *nodev1.KnowledgeBaseCall) error {
 			}
 		}
 	}
-	return nil
+	return g.authorizeScoped(m)
 }
 
 // Refusal implements [grain.Behavior].

@@ -66,8 +66,9 @@ func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 		return wire.ErrorReply(err)
 	}
 	var found *nodev1.FoundSource
-	previous := d.FormerContent(r.GetVersion())
-	switch v := r.GetVersion(); {
+	v := readableVersion(m, d, r.GetVersion())
+	previous := d.FormerContent(v)
+	switch {
 	case v == 0 || v == d.Version:
 		found = &nodev1.FoundSource{Blob: d.Source.Blob, Version: d.Version, MediaType: cmp.Or(d.Content.MediaType, d.MediaType)}
 	case d.Live != nil && v == d.Live.Version:

@@ -180,7 +180,10 @@ func (s *searchCall) awaitExpiry() bool {
 // parse validates the request.
 func (s *searchCall) parse() bool {
 	var err error
-	if s.request, err = retrieval.Parse(s.msg.GetSearch()); err != nil {
+	if s.request, err = retrieval.Parse(s.msg.GetSearch()); err == nil {
+		err = s.request.Restrict(s.msg.GetHeader())
+	}
+	if err != nil {
 		s.call.Reply(wire.ErrorReply(err), nil)
 	}
 	return err == nil

@@ -38,11 +38,23 @@ func newAccount(h *Holder, tenant string, m kb.Meter) *Account {
 
 // Take spends a token, see [Holder.Take].
 func (a *Account) Take(ctx context.Context) (kb.TokenState, error) {
+	return a.takeAs(ctx, priorityFull)
+}
+
+// TakeForEndUser spends a token, see [Holder.TakeForEndUser].
+func (a *Account) TakeForEndUser(ctx context.Context) (kb.TokenState, error) {
+	return a.takeAs(ctx, priorityEndUser)
+}
+
+func (a *Account) takeAs(ctx context.Context, p priority) (kb.TokenState, error) {
 	now := a.h.now()
-	if left, ok := a.spend(now); ok {
-		return a.state(now, left), nil
+	a.touch(now)
+	if a.hasHeadroom(p) {
+		if left, ok := a.spend(now); ok {
+			return a.state(now, left), nil
+		}
 	}
-	return a.h.takeSlow(ctx, a.bucket, false)
+	return a.h.takeSlow(ctx, a.bucket, p)
 }
 
 // Ended reports whether the account was evicted for being idle. It still works by forwarding to its
@@ -51,7 +63,6 @@ func (a *Account) Ended() bool { return a.ends.Load() == ended }
 
 // spend is the fast path of a request. It returns the tokens left.
 func (a *Account) spend(now int64) (left int64, ok bool) {
-	a.touch(now)
 	if left, ok = a.take(now); ok && left <= a.low.Load() {
 		a.h.prefetch(a.bucket)
 	}
@@ -78,11 +89,6 @@ func (a *Account) take(now int64) (left int64, ok bool) {
 			return n - 1, true
 		}
 	}
-}
-
-// hasHeadroom reports whether more tokens remain than background work must leave for requests.
-func (a *Account) hasHeadroom() bool {
-	return a.remaining.Load()+a.left.Load() > a.base.Load()/kb.SearchShare
 }
 
 // state returns the rate limit state to report, given the local tokens left.

@@ -19,11 +19,11 @@ type bucket struct {
 	flight  *flight // the lease request in flight, or nil
 	waiting int64   // requests that wait for it
 
-	lessor                       string
-	window, held                 int64 // the current window, and the tokens leased in it
-	block                        int64 // size of the last lease
-	leasedAt                     int64
-	rejected, rejectedBackground rejection // cached rejections
+	lessor       string
+	window, held int64 // the current window, and the tokens leased in it
+	block        int64 // size of the last lease
+	leasedAt     int64
+	rejected     [priorities]rejection // cached rejections
 
 	unreachable  bool  // the last lease request failed
 	retryAt      int64 // when to retry it
@@ -37,6 +37,10 @@ type bucket struct {
 type rejection struct {
 	until int64 // valid until this time
 	retry int64 // when the client should retry
+}
+
+func newRejection(now int64, retryAfter time.Duration) rejection {
+	return rejection{until: now + int64(min(retryAfter, rejectionTTL)), retry: now + int64(retryAfter)}
 }
 
 // request builds the next lease request. The caller holds mu.
@@ -87,7 +91,7 @@ func (b *bucket) applyLease(a kb.TokenLease, lessor string, sent, now int64) (gr
 		if granted >= minPrefetchBlock {
 			b.low.Store(granted / 2)
 		}
-		b.rejectedBackground, b.rejected = rejection{}, rejection{}
+		b.rejected = [priorities]rejection{}
 	}
 	return granted
 }
@@ -117,12 +121,19 @@ func (b *bucket) spendOnCredit(now int64) bool {
 }
 
 // limitError returns the error of a request that exceeds the rate limit.
-func (b *bucket) limitError(l rejection, now int64) *kb.Error {
-	base, what := b.base.Load(), "API calls an hour"
-	if b.meter == kb.MeterVectors {
+func (b *bucket) limitError(p priority, now int64) *kb.Error {
+	l, base, what := b.rejected[p], b.base.Load(), "API calls an hour"
+	switch b.meter.Kind() {
+	case kb.MeterVectors:
 		what = "vector operations a minute"
+	case kb.MeterCredential:
+		what = "API calls a minute for this credential"
 	}
-	return kb.Errorf(kb.CodeResourceExhausted, b.meter.Reason(), "The limit of %d %s is reached.", base, what).
+	format := "The limit of %d %s is reached."
+	if p == priorityEndUser {
+		format = "The limit of %d %s is reached for end users. What is left is reserved for editors and admins."
+	}
+	return kb.Errorf(kb.CodeResourceExhausted, b.meter.Reason(), format, base, what).
 		With("limit", itoa(base)).With("window_seconds", itoa(int64(b.meter.Period()/time.Second))).
 		After(max(time.Second, time.Duration(math.Ceil(time.Duration(l.retry-now).Seconds()))*time.Second))
 }

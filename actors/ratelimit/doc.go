@@ -1,5 +1,5 @@
-// Package ratelimit enforces a tenant's rate limits on one node: API calls per hour and vector
-// operations per minute.
+// Package ratelimit enforces a tenant's rate limits on one node: API calls per hour, vector
+// operations per minute, and the calls per minute of single credentials.
 //
 // # Authority
 //
@@ -19,6 +19,9 @@
 //     when the lease was requested, so clocks need not agree.
 //   - The next block is prefetched when half of the current one is spent. Blocks grow with use,
 //     and shrink to single tokens near the limit. Tokens unused for [idleReturn] are returned.
+//   - End users are rejected once the tokens of the node and the tenant together are down to
+//     [kb.AdminReserve]. The node knows the tenant's as of its last lease, so it can overshoot by
+//     at most the block that it holds.
 //   - Rejections are cached for [rejectionTTL]. A client that keeps calling at the limit costs
 //     the tenant two messages per second and node.
 //

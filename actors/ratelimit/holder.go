@@ -45,7 +45,7 @@ type Holder struct {
 	began    time.Time // origin of the monotonic clock
 	seed     maphash.Seed
 	seq      atomic.Int64
-	meters   [2][shards]shard
+	shards   [shards]shard
 	count    atomic.Int64
 	credit   atomic.Int64
 	inflight sync.WaitGroup
@@ -53,7 +53,12 @@ type Holder struct {
 
 type shard struct {
 	mu       sync.RWMutex
-	accounts map[string]*Account
+	accounts map[accountKey]*Account
+}
+
+type accountKey struct {
+	tenant string
+	meter  kb.Meter
 }
 
 // New returns a holder. id must be unique to this incarnation of the node.
@@ -76,12 +81,17 @@ func (h *Holder) Take(ctx context.Context, tenant string, m kb.Meter) (kb.TokenS
 	return h.Account(tenant, m).Take(ctx)
 }
 
+// TakeForEndUser is like Take, but fails once only the tokens of [kb.AdminReserve] are left.
+func (h *Holder) TakeForEndUser(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error) {
+	return h.Account(tenant, m).TakeForEndUser(ctx)
+}
+
 // Wait spends a token for background work. It leaves a share of each window to requests, and blocks where
 // Take would fail. It calls waits with the expected end of each wait, and with the zero time when the wait
 // is over.
 func (h *Holder) Wait(ctx context.Context, tenant string, m kb.Meter, waits func(until time.Time)) error {
 	for waited := false; ; waited = true {
-		err := h.takeWaiting(ctx, tenant, m)
+		_, err := h.Account(tenant, m).takeAs(ctx, priorityBackground)
 		if err == nil {
 			if waited {
 				waits(time.Time{})
@@ -107,44 +117,25 @@ func (h *Holder) Wait(ctx context.Context, tenant string, m kb.Meter, waits func
 // maxWait is the longest time between two attempts of background work.
 const maxWait = 5 * time.Second
 
-func (h *Holder) takeWaiting(ctx context.Context, tenant string, m kb.Meter) error {
-	a, now := h.Account(tenant, m), h.now()
-	a.touch(now)
-	if a.hasHeadroom() {
-		if _, ok := a.spend(now); ok {
-			return nil
-		}
-	}
-	_, err := h.takeSlow(ctx, a.bucket, true)
-	return err
-}
-
-func (h *Holder) shard(tenant string, m kb.Meter) *shard {
-	meter := 0
-	if m == kb.MeterVectors {
-		meter = 1
-	}
-	return &h.meters[meter][maphash.String(h.seed, tenant)%shards]
-}
-
 // Account returns a tenant's account, creating it if necessary. A new account leases tokens on first use.
 func (h *Holder) Account(tenant string, m kb.Meter) *Account {
-	s := h.shard(tenant, m)
+	key := accountKey{tenant, m}
+	s := &h.shards[maphash.Comparable(h.seed, key)%shards]
 	s.mu.RLock()
-	a := s.accounts[tenant]
+	a := s.accounts[key]
 	s.mu.RUnlock()
 	if a != nil {
 		return a
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a = s.accounts[tenant]; a == nil {
+	if a = s.accounts[key]; a == nil {
 		if s.accounts == nil {
-			s.accounts = make(map[string]*Account)
+			s.accounts = make(map[accountKey]*Account)
 		}
 		a = newAccount(h, tenant, m)
 		a.seen.Store(h.now())
-		s.accounts[tenant] = a
+		s.accounts[key] = a
 		h.count.Add(1)
 	}
 	return a

@@ -16,10 +16,10 @@ type flight struct {
 }
 
 // takeSlow is the slow path of a request that found no local token.
-func (h *Holder) takeSlow(ctx context.Context, b *bucket, background bool) (kb.TokenState, error) {
+func (h *Holder) takeSlow(ctx context.Context, b *bucket, p priority) (kb.TokenState, error) {
 	var failed *flight // a flight that failed
 	for {
-		f, done, err := h.tryTake(b, background, failed)
+		f, done, err := h.tryTake(b, p, failed)
 		if done {
 			return b.state(h.now(), b.left.Load()), err
 		}
@@ -41,33 +41,33 @@ func (h *Holder) takeSlow(ctx context.Context, b *bucket, background bool) (kb.T
 }
 
 // tryTake makes one attempt under the bucket's lock. It returns an outcome, or a flight to wait for.
-func (h *Holder) tryTake(b *bucket, background bool, failed *flight) (f *flight, done bool, err error) {
+func (h *Holder) tryTake(b *bucket, p priority, failed *flight) (f *flight, done bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.Ended() {
 		return nil, false, nil
 	}
 	now := h.now()
-	if !background || b.hasHeadroom() {
+	if b.hasHeadroom(p) {
 		if _, ok := b.take(now); ok {
 			return nil, true, nil
 		}
 	}
-	l := b.rejected
-	if background {
-		l = b.rejectedBackground
+	if now < b.rejected[p].until {
+		return nil, true, b.limitError(p, now)
 	}
-	if now < l.until {
-		return nil, true, b.limitError(l, now)
+	want, reserved := b.nextBlockSize(now), b.isReserved(p, now)
+	if reserved {
+		want = 0 // only check for a raised limit or returned tokens: a block would deprive other nodes
 	}
 	if b.unreachable {
 		// The tenant is unavailable. Requests continue on credit while the lease is retried; background
 		// work waits.
 		if b.flight == nil && now >= b.retryAt {
-			h.startLease(b, b.nextBlockSize(now), background)
+			h.startLease(b, want, p)
 		}
 		switch {
-		case !background && b.spendOnCredit(now):
+		case p != priorityBackground && !reserved && b.spendOnCredit(now):
 			h.credit.Add(1)
 			return nil, true, nil
 		case b.flight == nil || failed != nil:
@@ -75,7 +75,7 @@ func (h *Holder) tryTake(b *bucket, background bool, failed *flight) (f *flight,
 		}
 	}
 	if b.flight == nil {
-		h.startLease(b, b.nextBlockSize(now), background)
+		h.startLease(b, want, p)
 	}
 	b.waiting++
 	return b.flight, false, nil
@@ -99,16 +99,16 @@ func (h *Holder) prefetch(b *bucket) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.flight == nil && !b.Ended() && !b.unreachable {
-		h.startLease(b, b.nextBlockSize(h.now()), false)
+		h.startLease(b, b.nextBlockSize(h.now()), priorityFull)
 	}
 }
 
 // startLease sends a lease request in the background. The caller holds the bucket's lock. Only one request
 // is in flight at a time, so answers are applied in order.
-func (h *Holder) startLease(b *bucket, want int64, background bool) {
+func (h *Holder) startLease(b *bucket, want int64, p priority) {
 	f := &flight{done: make(chan struct{})}
 	b.flight, b.waiting = f, 0
-	q, lessor, sent := b.request(h.id, h.seq.Add(1), want, background), b.lessor, h.now()
+	q, lessor, sent := b.request(h.id, h.seq.Add(1), want, p == priorityBackground), b.lessor, h.now()
 	h.inflight.Add(1)
 	go func() {
 		defer h.inflight.Done()
@@ -131,11 +131,14 @@ func (h *Holder) finishLease(b *bucket, f *flight, q kb.TokenRequest, a kb.Token
 		return
 	}
 	if granted := b.applyLease(a, from, sent, now); granted == 0 && q.Want > 0 {
-		l := rejection{until: now + min(int64(a.RetryAfter), int64(rejectionTTL)), retry: now + int64(a.RetryAfter)}
-		b.rejectedBackground = l
+		l := newRejection(now, a.RetryAfter)
+		b.rejected[priorityBackground] = l
 		if !q.Background {
-			b.rejected = l
+			b.rejected[priorityFull], b.rejected[priorityEndUser] = l, l
 		}
+	}
+	if !b.hasHeadroom(priorityEndUser) {
+		b.rejected[priorityEndUser] = newRejection(now, a.Left)
 	}
 	close(f.done)
 }

@@ -31,10 +31,8 @@ func (h *Holder) sweep(part int) {
 	if h.count.Load() > maxAccounts {
 		drop = int64(crowdedDrop)
 	}
-	for m := range h.meters {
-		for i := part; i < shards; i += sweepParts {
-			h.sweepShard(&h.meters[m][i], now, drop)
-		}
+	for i := part; i < shards; i += sweepParts {
+		h.sweepShard(&h.shards[i], now, drop)
 	}
 }
 
@@ -61,7 +59,7 @@ func (h *Holder) sweepShard(s *shard, now, drop int64) {
 	defer s.mu.Unlock()
 	for _, b := range gone {
 		if h.evict(b, now, drop) {
-			delete(s.accounts, b.tenant)
+			delete(s.accounts, accountKey{b.tenant, b.meter})
 			h.count.Add(-1)
 		}
 	}
@@ -76,7 +74,7 @@ func (h *Holder) returnTokens(b *bucket) {
 	}
 	over := h.now() >= b.ends.Load()
 	if b.dropUnspent(); !over { // tokens of a past window are worthless
-		h.startLease(b, 0, false)
+		h.startLease(b, 0, priorityFull)
 	}
 }
 
@@ -92,7 +90,7 @@ func (h *Holder) evict(b *bucket, now, drop int64) bool {
 	if b.left.Load() > 0 && now < b.ends.Load() {
 		if !b.unreachable {
 			b.dropUnspent()
-			h.startLease(b, 0, false)
+			h.startLease(b, 0, priorityFull)
 		}
 		return false
 	}
@@ -105,17 +103,15 @@ func (h *Holder) evict(b *bucket, now, drop int64) bool {
 // afterwards.
 func (h *Holder) Close(ctx context.Context) {
 	var list []*bucket
-	for m := range h.meters {
-		for i := range h.meters[m] {
-			s := &h.meters[m][i]
-			s.mu.RLock()
-			for _, a := range s.accounts {
-				if a.left.Load() > 0 || a.bucket.isLeasing() {
-					list = append(list, a.bucket)
-				}
+	for i := range h.shards {
+		s := &h.shards[i]
+		s.mu.RLock()
+		for _, a := range s.accounts {
+			if a.left.Load() > 0 || a.bucket.isLeasing() {
+				list = append(list, a.bucket)
 			}
-			s.mu.RUnlock()
 		}
+		s.mu.RUnlock()
 	}
 	sem := make(chan struct{}, closers)
 	for _, b := range list {

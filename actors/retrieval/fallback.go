@@ -26,7 +26,11 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	takeCtx, cancel := context.WithTimeout(ctx, rateLimitTimeout)
 	defer cancel()
 	start := time.Now()
-	_, err := q.searcher.Meters.Take(takeCtx, q.scope.Tenant, kb.MeterVectors)
+	take := q.searcher.Meters.Take
+	if q.endUser {
+		take = q.searcher.Meters.TakeForEndUser
+	}
+	_, err := take(takeCtx, q.scope.Tenant, kb.MeterVectors)
 	if err == nil {
 		return nil
 	}

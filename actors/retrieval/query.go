@@ -25,6 +25,9 @@ type Query struct {
 	request  *granaryv1.SearchRequest
 	filter   *search.Filter
 
+	scopeFilter string // see [Request.Restrict]
+	endUser     bool
+
 	// The state of the knowledge base when the search began. See [Target].
 	kbID                         string
 	scope                        journal.Scope

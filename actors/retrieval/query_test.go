@@ -161,6 +161,10 @@ func (f *fixture) Take(context.Context, string, kb.Meter) (kb.TokenState, error)
 	return kb.TokenState{}, nil
 }
 
+func (f *fixture) TakeForEndUser(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error) {
+	return f.Take(ctx, tenant, m)
+}
+
 type rerankFunc func(texts []string) ([]float64, error)
 
 func (r rerankFunc) Scores(_ context.Context, _ string, texts []string) ([]float64, error) {

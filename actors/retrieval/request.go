@@ -30,6 +30,9 @@ type Request struct {
 	Override kb.Config // settings of this call, which override those of the knowledge base
 	request  *granaryv1.SearchRequest
 	filter   *search.Filter
+
+	scopeFilter string // of a scoped token; included in filter
+	endUser     bool   // see [kb.IsEndUser]
 }
 
 // Parse validates a search request. The error is a *kb.Error.
@@ -80,6 +83,9 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 		config: t.Config, configVersion: t.ConfigVersion, tenantVersion: t.TenantVersion, began: t.Began, log: t.Log,
 		pending: t.Pending, results: t.Results, stateHash: t.StateHash, revision: t.Revision}
 	q.useIndex(t.Index, t.Engine)
+	if q.scopeFilter, q.endUser = r.scopeFilter, r.endUser; q.scopeFilter != "" {
+		q.pending = nil // it counts documents that the filter hides
+	}
 	if q.config.Mode != kb.ModeKeyword {
 		q.message = t.Notice
 	}

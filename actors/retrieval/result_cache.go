@@ -40,6 +40,9 @@ func (q *Query) cacheKey() []string {
 	if err != nil {
 		return nil
 	}
+	if q.scopeFilter != "" { // a quote cannot start an encoded request
+		request = append(strconv.AppendQuote(nil, q.scopeFilter), request...)
+	}
 	pending, err := deterministic.Marshal(q.pending)
 	if err != nil {
 		return nil

@@ -37,6 +37,8 @@ type ChunkReader interface {
 type Meters interface {
 	// Take counts one operation. The error is a *kb.Error if the limit is reached or unavailable, or the context's.
 	Take(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error)
+	// TakeForEndUser is like Take, but leaves the share that is reserved for editors and admins.
+	TakeForEndUser(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error)
 }
 
 // searchesPerCore bounds concurrent searches. It is enough to cover their waits for the store.

@@ -34,7 +34,8 @@ func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAcces
 	}
 	if k, ok := g.tenant.Key(q.GetKeyId()); ok {
 		out.Grants = grantProtos(k.Grants)
-		out.Key = &nodev1.KeyRecord{Id: k.ID, Mac: k.MAC, Subject: "key:" + k.ID, ExpireTime: wire.Timestamp(k.Expires)}
+		out.Key = &nodev1.KeyRecord{Id: k.ID, Mac: k.MAC, Subject: "key:" + k.ID, ExpireTime: wire.Timestamp(k.Expires),
+			CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens}
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: out}}
 }
@@ -102,7 +103,8 @@ func parseKeyUses(counters []journal.Counter) map[string]int64 {
 func (g *tenantGrain) createKey(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_CreateKey) {
 	r := op.CreateKey
 	q := r.GetRequest()
-	k := kb.APIKey{ID: r.GetId(), DisplayName: q.GetDisplayName(), MAC: r.GetMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal()}
+	k := kb.APIKey{ID: r.GetId(), DisplayName: q.GetDisplayName(), MAC: r.GetMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal(),
+		CallsPerMinute: q.GetCallsPerMinute(), CreateScopedTokens: q.GetCreateScopedTokens()}
 	for _, a := range q.GetGrants() {
 		k.Grants = append(k.Grants, grantOf(a))
 	}
@@ -133,7 +135,8 @@ func (g *tenantGrain) keyReply(id string) *nodev1.TenantReply {
 
 func (g *tenantGrain) keyProto(k kb.APIKey) *granaryv1.ApiKey {
 	out := &granaryv1.ApiKey{Name: "apiKeys/" + k.ID, DisplayName: k.DisplayName, Grants: accessGrants(k.Grants),
-		CreateTime: wire.Timestamp(k.Created), CreatedBy: k.CreatedBy, ExpireTime: wire.Timestamp(k.Expires)}
+		CreateTime: wire.Timestamp(k.Created), CreatedBy: k.CreatedBy, ExpireTime: wire.Timestamp(k.Expires),
+		CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens}
 	if at := g.keyUses[k.ID]; at > 0 {
 		out.LastUsedTime = timestamppb.New(time.Unix(at, 0))
 	}

@@ -8,16 +8,30 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // defaultUndeleteWindow is how long a deleted tenant can be restored, unless the request sets a window.
 const defaultUndeleteWindow = 30 * 24 * time.Hour
 
 func (g *tenantGrain) createTenant(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_CreateTenant) {
-	r := op.CreateTenant
-	g.administer(c, h, func() ([]kb.Event, error) {
-		return g.tenant.Create(kb.TenantSpec{DisplayName: r.GetDisplayName(), Tier: cmp.Or(kb.Tier(r.GetTier()), g.tenant.Tier()),
-			Overrides: wire.LimitsOf(r.GetLimitOverrides())})
+	g.administer(c, h, func() ([]kb.Event, error) { return g.tenant.Create(g.specOf(op.CreateTenant)) })
+}
+
+func (g *tenantGrain) specOf(r *granaryv1.CreateTenantRequest) kb.TenantSpec {
+	return kb.TenantSpec{DisplayName: r.GetDisplayName(), Tier: cmp.Or(kb.Tier(r.GetTier()), g.tenant.Tier()), Overrides: wire.LimitsOf(r.GetLimitOverrides())}
+}
+
+// onboardTenant creates the tenant and its first admin key in one commit.
+func (g *tenantGrain) onboardTenant(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_OnboardTenant) {
+	r := op.OnboardTenant
+	k := kb.APIKey{ID: r.GetKeyId(), DisplayName: "First admin key", MAC: r.GetKeyMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal()}
+	g.execute(c, h, command{
+		rule: func() ([]kb.Event, error) { return g.tenant.Onboard(g.specOf(r.GetRequest()), k) },
+		reply: func() *nodev1.TenantReply {
+			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Onboarded{Onboarded: &granaryv1.CreateTenantResponse{
+				Tenant: g.describe().GetTenant(), AdminKey: g.keyReply(k.ID).GetKey()}}}
+		},
 	})
 }
 

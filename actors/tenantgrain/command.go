@@ -51,6 +51,9 @@ func requestHash(m *nodev1.TenantCall) string {
 	if k := m.GetCreateKey(); k != nil {
 		k.Id, k.Mac = "", nil
 	}
+	if o := m.GetOnboardTenant(); o != nil {
+		o.KeyId, o.KeyMac = "", nil
+	}
 	if f := m.GetAddFile(); f != nil {
 		f.Source.Blob = ""
 	}

@@ -47,6 +47,7 @@ var operations = []operation{
 	// The tenant's lifecycle.
 	define(kindRead, query((*tenantGrain).describeTenant)).forOperators(),
 	define(kindWrite, (*tenantGrain).createTenant).forOperators(),
+	define(kindWrite, (*tenantGrain).onboardTenant).forOperators(),
 	define(kindWrite, (*tenantGrain).updateTenant).forOperators(),
 	define(kindWrite, (*tenantGrain).suspendTenant).forOperators(),
 	define(kindWrite, (*tenantGrain).resumeTenant).forOperators(),

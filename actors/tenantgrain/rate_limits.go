@@ -2,6 +2,7 @@ package tenantgrain
 
 import (
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -21,6 +22,11 @@ import (
 type rateLimits struct {
 	lessor string // identifies this activation
 	meters map[kb.Meter]*rateMeter
+
+	// The meters of API keys and scoped tokens are kept in memory, for the current window only. So
+	// they have no burst, and start over with a new owner.
+	credentials      map[kb.Meter]*rateMeter
+	credentialWindow time.Time
 }
 
 type rateMeter struct {
@@ -37,12 +43,28 @@ func (g *tenantGrain) meter(m kb.Meter) *rateMeter {
 	if g.rates == nil {
 		g.rates = &rateLimits{lessor: uuid.NewString(), meters: make(map[kb.Meter]*rateMeter)}
 	}
+	if m.Kind() == kb.MeterCredential {
+		return g.rates.credentialMeter(m, g.cfg.Now())
+	}
 	r := g.rates.meters[m]
 	if r == nil {
 		r = &rateMeter{rate: kb.NewRate(m, rateRecord(m, g.counters))}
 		g.rates.meters[m] = r
 	}
 	r.rate.Roll(g.cfg.Now(), m.Base(g.tenant.Limits()))
+	return r
+}
+
+func (l *rateLimits) credentialMeter(m kb.Meter, now time.Time) *rateMeter {
+	if window := now.Truncate(m.Period()); !window.Equal(l.credentialWindow) {
+		l.credentials, l.credentialWindow = make(map[kb.Meter]*rateMeter), window
+	}
+	r := l.credentials[m]
+	if r == nil {
+		r = &rateMeter{rate: kb.NewRate(m, nil)}
+		r.rate.Roll(now, m.Base(kb.Limits{}))
+		l.credentials[m] = r
+	}
 	return r
 }
 
@@ -89,6 +111,11 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 	lease, rec := r.rate.Lease(kb.TokenRequest{Holder: q.GetHolder(), Known: q.GetLessor() == g.rates.lessor, Seq: q.GetSeq(),
 		Window: q.GetWindow(), Held: q.GetHeld(), Used: q.GetUsed(), Want: q.GetWant(), Background: q.GetBackground(),
 		Credit: q.GetCredit(), Charged: q.GetCharged()}, g.cfg.Now(), m.Base(g.tenant.Limits()))
+	if rec != nil && m.Kind() == kb.MeterCredential {
+		r.rate.Committed(*rec)
+		g.grantTokens(c, q)
+		return
+	}
 	if rec != nil {
 		g.reserve(m, r, *rec, grain.OrReply(c, func() {
 			if !grain.ReplyIfExpired(c) {

@@ -207,8 +207,8 @@ func lines[T any](name string, data []byte, most int, take func(T) error) error 
 	return nil
 }
 
-// resourceID is what workspaces and knowledge bases may be called.
-var resourceID = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+// resourceID matches the id of a knowledge base. That of a workspace also starts with a letter.
+var resourceID = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 // defaultWorkspace is in every tenant.
 const defaultWorkspace = "default"
@@ -216,7 +216,7 @@ const defaultWorkspace = "default"
 const maxDisplayName = 800 // bytes; the server takes 200 characters
 
 func (r *tenantReader) workspace(w Workspace) error {
-	if !resourceID.MatchString(w.ID) || len(w.DisplayName) > maxDisplayName || r.workspaces[w.ID] {
+	if !resourceID.MatchString(w.ID) || w.ID[0] < 'a' || len(w.DisplayName) > maxDisplayName || r.workspaces[w.ID] {
 		return invalidf("workspace %.80q is invalid or duplicated", w.ID)
 	}
 	r.workspaces[w.ID] = true

@@ -11,7 +11,7 @@ import (
 const userBytes = 16
 
 // nameUsers says in records who called, as a keyed hash, where that is a user whose call was
-// answered: the subject of a token, or an API key.
+// answered: the subject of an access token or a scoped token, or an API key.
 func (l *Log) nameUsers(batch []journal.Access) {
 	if l.cfg.UserKey == nil {
 		return
@@ -19,12 +19,16 @@ func (l *Log) nameUsers(batch []journal.Access) {
 	mac := hmac.New(sha256.New, l.cfg.UserKey)
 	for i := range batch {
 		a := &batch[i]
-		if a.Code != "ok" && a.Code != "not_modified" || a.Principal == "" || a.Credential != "token" && a.Credential != "api_key" {
+		if a.Code != "ok" && a.Code != "not_modified" || a.Principal == "" || a.Credential == "" || a.Credential == "operator" {
 			continue
 		}
 		mac.Reset()
-		who := journal.AppendField(journal.AppendField(nil, a.Tenant), a.KeyID)
-		if a.KeyID == "" {
+		key := a.KeyID
+		if a.Credential == "scoped_token" { // the same user, whichever key created the token
+			key = ""
+		}
+		who := journal.AppendField(journal.AppendField(nil, a.Tenant), key)
+		if key == "" {
 			who = journal.AppendField(who, a.Principal)
 		}
 		_, _ = mac.Write(who) // never fails

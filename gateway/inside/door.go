@@ -28,7 +28,7 @@ const headerRequestID = "X-Request-Id"
 // passedOn are headers of a request that each call has, too. Idempotency-Key is none of
 // them: a request that led to two changes would use it for both. Who needs it sets the
 // request_id of one of them.
-var passedOn = []string{"Authorization", "Traceparent", "X-Forwarded-For"}
+var passedOn = []string{"Authorization", "Origin", "Traceparent", "X-Forwarded-For"}
 
 // passedBack are headers of calls' answers that the request's answer has, too.
 var passedBack = []string{"RateLimit", "RateLimit-Policy", "Retry-After"}

@@ -26,7 +26,7 @@ const (
 )
 
 var (
-	baseID     = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	baseID     = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 	documentID = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$`)
 	batchID    = regexp.MustCompile(`^[a-z2-7]{24}$`)
 	// madeID is what ids of knowledge bases look like that are made here.

@@ -1,6 +1,9 @@
 package search
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // Filter is a parsed condition on documents and chunks, after AIP-160:
 //
@@ -41,6 +44,27 @@ type Filter struct {
 
 // String returns the text the filter was parsed from.
 func (f *Filter) String() string { return f.source }
+
+// And returns a filter that matches what both filters match. Either may be nil. The parsed trees
+// are joined, so nothing in the text of one can change the meaning of the other.
+func (f *Filter) And(other *Filter) *Filter {
+	if f == nil || other == nil {
+		return cmp.Or(f, other)
+	}
+	return &Filter{root: allOf{f.root, other.root}, paged: f.paged || other.paged, source: "(" + f.source + ") AND (" + other.source + ")"}
+}
+
+// RefersToPages reports whether the filter can match only some chunks of a document.
+func (f *Filter) RefersToPages() bool { return f != nil && f.paged }
+
+// MatchesDocument evaluates a filter that does not refer to pages on a document outside an index.
+func (f *Filter) MatchesDocument(d SegmentDoc) bool {
+	if f == nil {
+		return true
+	}
+	meta := docMeta{id: d.ID, title: d.Title, mediaType: d.MediaType, language: d.Language, created: nanos(d.Created)}
+	return f.root.match(&filterInput{&meta, newDescription(Description{Version: d.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types})}, 0)
+}
 
 // node is a condition on one chunk of a document.
 type node interface {

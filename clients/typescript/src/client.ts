@@ -1,10 +1,11 @@
 import type { DescService } from "@bufbuild/protobuf";
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { type Client, createClient, type Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { AlreadyExists } from "./errors.js";
 import { KnowledgeBase } from "./kb.js";
 import { Repeating } from "./retry.js";
-import { KnowledgeBaseService } from "./v1.js";
+import { AccessService, KnowledgeBaseService, TenantAdminService } from "./v1.js";
 
 export interface Options {
   /** The server URL. Default: the environment variable GRANARY_SERVER, then http://127.0.0.1:8080. */
@@ -15,6 +16,21 @@ export interface Options {
   timeoutMs?: number;
   /** A custom transport, such as one from @connectrpc/connect-node. It must send the token itself. */
   transport?: Transport;
+}
+
+/** The end user of a scoped token, and the token's restrictions. */
+export interface ScopedTokenOptions {
+  /** Your id of the end user. Default: an anonymous visitor. */
+  user?: string;
+  groups?: string[];
+  /** A filter expression that hides all other documents. */
+  filter?: string;
+  /** The web origins that requests must come from, such as `https://*.example.com`. Default: any. */
+  origins?: string[];
+  /** The token's rate limit. Default: 120. */
+  callsPerMinute?: number;
+  /** The lifetime in milliseconds, up to 24 hours. Default: 10 minutes. */
+  ttlMs?: number;
 }
 
 /** A client for a Granary server. */
@@ -79,6 +95,25 @@ export class Granary {
         return;
       }
     }
+  }
+
+  /**
+   * Creates a short-lived token for one end user, which is safe to send to a browser. It can search the
+   * knowledge bases, ask, give feedback and open the documents that it finds.
+   */
+  async scopedToken(kbs: string | string[], options: ScopedTokenOptions = {}): Promise<string> {
+    const { user, groups, filter, origins, callsPerMinute, ttlMs } = options;
+    const created = await this.service(AccessService).createScopedToken({
+      scope: { knowledgeBases: [kbs].flat(), user, groups, filter, allowedOrigins: origins, callsPerMinute },
+      ttl: ttlMs === undefined ? undefined : durationFromMs(ttlMs),
+    });
+    return created.token;
+  }
+
+  /** Creates a tenant and returns its first admin API key. Requires an operator token. */
+  async createTenant(id: string, options: { displayName?: string; tier?: string } = {}): Promise<string> {
+    const request = { ...options, tenantId: id, createAdminKey: true };
+    return (await this.service(TenantAdminService).createTenant(request)).adminKeySecret;
   }
 
   /** Returns a client for any service of "granary-client/v1": `granary.service(TenantService).getUsage({})`. */

@@ -1,4 +1,4 @@
-export { Granary, type Options } from "./client.js";
+export { Granary, type Options, type ScopedTokenOptions } from "./client.js";
 export * from "./errors.js";
 export { type Added, type Answer, type Hit, KnowledgeBase } from "./kb.js";
 export type { AddOptions, Source } from "./sources.js";

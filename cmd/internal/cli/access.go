@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -70,6 +71,20 @@ func grantTexts(grants []*granaryv1.AccessGrant) string {
 	return strings.Join(texts, ", ")
 }
 
+func keyPermissions(k *granaryv1.ApiKey) string {
+	if k.GetCreateScopedTokens() {
+		return grantTexts(k.GetGrants()) + ", can create scoped tokens"
+	}
+	return grantTexts(k.GetGrants())
+}
+
+func rateText(callsPerMinute int32) string {
+	if callsPerMinute == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d calls per minute", callsPerMinute)
+}
+
 func (a *app) whoamiCommand() *cobra.Command {
 	return a.client(&cobra.Command{
 		Use:     "whoami",
@@ -84,6 +99,9 @@ func (a *app) whoamiCommand() *cobra.Command {
 					{"subject", res.GetSubject()},
 					{"API key", shortKey(res.GetApiKey())},
 					{"roles", firstOf(grantTexts(res.GetGrants()), "none")},
+					{"groups", strings.Join(res.GetScope().GetGroups(), ", ")},
+					{"filter", res.GetScope().GetFilter()},
+					{"rate limit", rateText(res.GetScope().GetCallsPerMinute())},
 					{"expires", stamp(res.GetExpireTime())},
 					{"credential", s.token.from},
 				})
@@ -118,8 +136,11 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 	role := cmd.Flags().String("role", "viewer", "role of the key: viewer, editor or admin")
 	places := addPlaces(cmd)
 	expires := cmd.Flags().String("expires", "", "expiry, as a duration (90d, 12h) or a time (2027-03-01T00:00:00Z) (default: never)")
+	rate := cmd.Flags().Int32("rate-limit", 0, "calls per minute, for the key and its scoped tokens together (default: only the tenant's limit)")
+	delegate := cmd.Flags().Bool("scoped-tokens", false, "let the key create scoped tokens for any user, without the admin role")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
-		req := &granaryv1.CreateApiKeyRequest{DisplayName: strings.Join(args, ""), Grants: places.grants(*role), RequestId: requestID()}
+		req := &granaryv1.CreateApiKeyRequest{DisplayName: strings.Join(args, ""), Grants: places.grants(*role), RequestId: requestID(),
+			CallsPerMinute: *rate, CreateScopedTokens: *delegate}
 		var err error
 		if req.ExpireTime, err = endOf(*expires, time.Now()); err != nil {
 			return usagef("--expires: %s", err)
@@ -127,7 +148,7 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 		res, err := call(ctx, s, s.access.CreateApiKey, req)
 		return out.show(res, err, func() error {
 			k := res.GetApiKey()
-			out.notef("created API key %s: %s%s. Store the key now: it is not shown again", shortKey(k.GetName()), grantTexts(k.GetGrants()), untilText(k.GetExpireTime()))
+			out.notef("created API key %s: %s%s. Store the key now: it is not shown again", shortKey(k.GetName()), keyPermissions(k), untilText(k.GetExpireTime()))
 			return out.printf("%s\n", res.GetSecret())
 		})
 	})
@@ -171,7 +192,8 @@ func (a *app) keyGet() *cobra.Command {
 				return out.pairs(nil, [][2]string{
 					{"id", shortKey(k.GetName())},
 					{"display name", k.GetDisplayName()},
-					{"roles", grantTexts(k.GetGrants())},
+					{"roles", keyPermissions(k)},
+					{"rate limit", rateText(k.GetCallsPerMinute())},
 					{"created", stamp(k.GetCreateTime()) + " by " + k.GetCreatedBy()},
 					{"expires", firstOf(stamp(k.GetExpireTime()), "never")},
 					{"last used", firstOf(stamp(k.GetLastUsedTime()), "never")},
@@ -197,7 +219,7 @@ func (a *app) keyList() *cobra.Command {
 				var rows [][]cell
 				for _, k := range all.GetApiKeys() {
 					rows = append(rows, cells(shortKey(k.GetName()), dash(stamp(k.GetExpireTime())), dash(stamp(k.GetLastUsedTime())),
-						dash(k.GetDisplayName()), grantTexts(k.GetGrants())))
+						dash(k.GetDisplayName()), keyPermissions(k)))
 				}
 				return out.table([]string{"ID", "EXPIRES", "LAST USED", "DISPLAY NAME", "ROLES"}, rows)
 			})

@@ -19,6 +19,10 @@ func (f *fake) CreateApiKey(ctx context.Context, r *granaryv1.CreateApiKeyReques
 	return unary[*granaryv1.CreateApiKeyResponse](ctx, f, r)
 }
 
+func (f *fake) CreateScopedToken(ctx context.Context, r *granaryv1.CreateScopedTokenRequest) (*granaryv1.CreateScopedTokenResponse, error) {
+	return unary[*granaryv1.CreateScopedTokenResponse](ctx, f, r)
+}
+
 func (f *fake) GetApiKey(ctx context.Context, r *granaryv1.GetApiKeyRequest) (*granaryv1.GetApiKeyResponse, error) {
 	return unary[*granaryv1.GetApiKeyResponse](ctx, f, r)
 }

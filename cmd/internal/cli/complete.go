@@ -30,7 +30,7 @@ func flagValues() map[string][]string {
 		"roles":        {"gateway", "host"},
 		"says":         enumValues(granaryv1.FeedbackKind(0).Descriptor()),
 		"state":        enumValues(granaryv1.DocumentState(0).Descriptor()),
-		"tier":         {"starter", "professional", "enterprise"},
+		"tier":         {"starter", "professional", "enterprise", "unlimited"},
 		"vectors":      {"embedded", "qdrant"},
 	}
 }

@@ -148,6 +148,7 @@ binary is both the server and its command-line client.`,
 		a.loginCommand(), a.logoutCommand(), a.whoamiCommand(),
 		a.clusterCommand(), a.auditCommand(), a.readyCommand(), a.versionCommand())
 	root.AddCommand(a.env.ExtraCommands...)
+	a.addScopedToken(root)
 	arrange(root)
 	root.SetIn(a.env.Stdin)
 	root.SetOut(a.env.Stdout)

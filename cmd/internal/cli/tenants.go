@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -72,16 +73,21 @@ func (a *app) tenantCreate() *cobra.Command {
 		Long: `Creates a tenant. If the tenant was already created implicitly by its first request, it is adopted
 with all its data.
 
+With --admin-key, the tenant must be new. Its first API key, which has the admin role, is written to
+standard output. Nothing else is, so you can redirect it to a file or a secret manager.
+
 Quotas that --limit can override:` + nameList(limitNames()),
 		Example: `  granary tenant create acme --tier professional --display-name "Acme Inc."
-  granary tenant create acme --limit storage_bytes=50000000000`,
+  granary tenant create acme --limit storage_bytes=50000000000
+  granary tenant create acme --admin-key > acme.key`,
 		Args: exactArgs("NAME"),
 	}
-	tier := cmd.Flags().String("tier", "", "tier: starter, professional or enterprise (default: the server's default tier)")
+	adminKey := cmd.Flags().Bool("admin-key", false, "also create the first admin API key, and print it once")
+	tier := cmd.Flags().String("tier", "", "tier: starter, professional, enterprise or unlimited (default: the server's default tier)")
 	name := cmd.Flags().String("display-name", "", "human-readable name")
 	limits := addLimits(cmd)
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
-		req := &granaryv1.CreateTenantRequest{TenantId: shortTenant(args[0]), Tier: *tier, DisplayName: *name, RequestId: requestID()}
+		req := &granaryv1.CreateTenantRequest{TenantId: shortTenant(args[0]), Tier: *tier, DisplayName: *name, CreateAdminKey: *adminKey, RequestId: requestID()}
 		if len(limits.set) > 0 {
 			req.LimitOverrides = &granaryv1.TenantLimits{}
 			if err := limits.apply(req.GetLimitOverrides()); err != nil {
@@ -89,7 +95,16 @@ Quotas that --limit can override:` + nameList(limitNames()),
 			}
 		}
 		res, err := call(ctx, s, s.admin.CreateTenant, req)
-		return out.oneTenant(res, res.GetTenant(), err)
+		if !*adminKey {
+			return out.oneTenant(res, res.GetTenant(), err)
+		}
+		if err == nil && res.GetAdminKeySecret() == "" {
+			return errors.New("the tenant was created without a key, because the server is too old for --admin-key")
+		}
+		return out.show(res, err, func() error {
+			out.notef("created tenant %s and admin key %s. Store the key now: it is not shown again", req.GetTenantId(), shortKey(res.GetAdminKey().GetName()))
+			return out.printf("%s\n", res.GetAdminKeySecret())
+		})
 	})
 	return cmd
 }
@@ -152,7 +167,7 @@ Quotas that --limit can override:` + nameList(limitNames()),
   granary tenant update acme --limit storage_bytes=50000000000 --limit api_calls_per_hour=0`,
 		Args: exactArgs("NAME"),
 	}
-	tier := cmd.Flags().String("tier", "", "tier: starter, professional or enterprise")
+	tier := cmd.Flags().String("tier", "", "tier: starter, professional, enterprise or unlimited")
 	name := cmd.Flags().String("display-name", "", "human-readable name")
 	limits := addLimits(cmd)
 	cmd.Flags().BoolVar(&limits.clear, "tier-limits", false, "reset all quotas to the tier's values")

@@ -72,7 +72,7 @@ type Leases struct{ requests *prometheus.CounterVec }
 
 func newLeases() *Leases {
 	l := &Leases{prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_token_lease_requests_total",
-		Help: "Requests for rate limit tokens by meter (calls, vector-operations) and outcome: granted, refused, returned (unused tokens), failed."}, []string{"meter", "outcome"})}
+		Help: "Requests for rate limit tokens by meter (calls, vector-operations, credential) and outcome: granted, refused, returned (unused tokens), failed."}, []string{"meter", "outcome"})}
 	for _, m := range []kb.Meter{kb.MeterCalls, kb.MeterVectors} {
 		for _, o := range []string{"granted", "refused", "returned", "failed"} {
 			l.requests.WithLabelValues(string(m), o)
@@ -92,5 +92,5 @@ func (l *Leases) Ended(m kb.Meter, q kb.TokenRequest, a kb.TokenLease, err error
 	case a.Window == q.Window && a.Held <= q.Held, a.Held == 0:
 		outcome = "refused"
 	}
-	l.requests.WithLabelValues(string(m), outcome).Inc()
+	l.requests.WithLabelValues(string(m.Kind()), outcome).Inc()
 }

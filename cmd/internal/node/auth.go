@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
 )
@@ -87,4 +88,10 @@ func (n *Node) openSigningKey(ctx context.Context) (key []byte, err error) {
 		key, err = n.randomSecret(ctx, "upload-secret")
 	}
 	return key, err
+}
+
+// checkScopeFilter lets the gateway validate the filter of a scoped token.
+func checkScopeFilter(text string) error {
+	_, err := retrieval.ParseScopeFilter(text)
+	return err
 }

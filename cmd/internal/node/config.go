@@ -20,6 +20,7 @@ import (
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/origin"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/fetch"
@@ -53,8 +54,7 @@ type Config struct {
 	// StopWait is how long a node that is told to stop goes on serving after it has begun to say
 	// so at /ready, for balancers to notice. Default 5s, none if Listen is a loopback address.
 	StopWait *time.Duration `yaml:"stop_wait"`
-	// Tier of tenants: starter, professional, enterprise. Default starter, with Dev enterprise.
-	// With Dev also unlimited, for load tests.
+	// Tier of tenants: starter, professional, enterprise or unlimited. Default starter, with Dev enterprise.
 	Tier string `yaml:"tier"`
 	// LogLevel: debug, info, warn, error. Default info.
 	LogLevel string `yaml:"log_level"`
@@ -310,8 +310,13 @@ func configErrorf(format string, args ...any) error {
 
 func (c *Completed) checkBasics() error {
 	var errs []error
-	if _, ok := kb.LimitsOf(kb.Tier(c.Tier)); !ok || kb.Tier(c.Tier) == kb.TierUnlimited && !c.Dev {
-		errs = append(errs, configErrorf("tier: %q must be starter, professional or enterprise", c.Tier))
+	if _, ok := kb.LimitsOf(kb.Tier(c.Tier)); !ok {
+		errs = append(errs, configErrorf("tier: %q must be starter, professional, enterprise or unlimited", c.Tier))
+	}
+	for _, pattern := range c.AllowedOrigins {
+		if err := origin.Check(pattern); err != nil {
+			errs = append(errs, configErrorf("allowed_origins: %w", err))
+		}
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		errs = append(errs, configErrorf("listen: %w", err))

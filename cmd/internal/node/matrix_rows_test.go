@@ -195,6 +195,9 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"CreateApiKey": one(func(*matrix) proto.Message {
 		return &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}}
 	}),
+	"CreateScopedToken": one(func(m *matrix) proto.Message {
+		return &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{m.kb}}}
+	}),
 	"GetApiKey":    one(func(m *matrix) proto.Message { return &granaryv1.GetApiKeyRequest{Name: m.apiKey} }),
 	"ListApiKeys":  one(func(*matrix) proto.Message { return &granaryv1.ListApiKeysRequest{} }),
 	"RevokeApiKey": one(func(*matrix) proto.Message { return &granaryv1.RevokeApiKeyRequest{Name: "aaaaaaaaaaaaaaaa"} }),

@@ -367,7 +367,11 @@ func (m *matrix) credentials() {
 func (m *matrix) owners() {
 	m.Helper()
 	for _, rpc := range everyRPC() {
-		a := m.try(rpc, overConnect, m.owner(permissionOf(rpc)))
+		credential := m.owner(permissionOf(rpc))
+		if rpc.Name() == "CreateScopedToken" { // a viewer must be an API key with a permission of its own
+			credential = m.token("acme", "", "admin")
+		}
+		a := m.try(rpc, overConnect, credential)
 		if rpc.Name() == "RetryDeadLetter" && strings.Contains(a.text, "DEAD_LETTER_NOT_FOUND") {
 			continue // it was let in, and the document that it names is well
 		}

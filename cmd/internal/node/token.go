@@ -15,7 +15,7 @@ import (
 func TokenCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "Issue access tokens",
+		Short: "Issue access tokens and scoped tokens",
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(issueCommand())

@@ -31,7 +31,7 @@ type Access struct {
 	Time       time.Time // when the call arrived
 	Phase      string
 	Principal  string        // subject of the credential; "" if unidentified
-	Credential string        // "token", "api_key" or "operator"; "" without a valid credential
+	Credential string        // "token", "api_key", "scoped_token" or "operator"; "" without a valid credential
 	KeyID      string        // id of the API key
 	Method     string        // e.g. granary.v1.SearchService/Search
 	Resource   string        // e.g. knowledgeBases/handbook

@@ -8,12 +8,16 @@ import (
 )
 
 var (
-	kbIDPattern  = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	kbIDPattern  = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 	docIDPattern = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$`)
 )
 
 // ValidID reports whether id may name a knowledge base.
 func ValidID(id string) bool { return kbIDPattern.MatchString(id) }
+
+// ValidSlug reports whether id may name a workspace or a site: like a knowledge base, but starting
+// with a letter. Before [FormatThird], knowledge bases followed this rule too.
+func ValidSlug(id string) bool { return ValidID(id) && id[0] >= 'a' }
 
 // ValidDocumentID reports whether id may name a document.
 func ValidDocumentID(id string) bool { return docIDPattern.MatchString(id) }
@@ -127,7 +131,7 @@ func (k *KB) Move(etag, workspace string) ([]Event, error) {
 		return nil, err
 	}
 	workspace = WorkspaceOr(workspace)
-	if !ValidID(workspace) {
+	if !ValidSlug(workspace) {
 		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid workspace id", workspace)
 	}
 	if workspace == k.Workspace() {

@@ -11,11 +11,14 @@ import (
 func TestIDsFollowTheirPatterns_C1(t *testing.T) {
 	long := strings.Repeat("a", 128)
 	for id, want := range map[string]bool{
-		"a": true, "docs": true, "a-b": true, "a1": true, long[:63]: true,
-		"": false, "A": false, "1a": false, "-a": false, "a-": false, "a_b": false, "a.b": false, "a\n": false, "ä": false, long[:64]: false,
+		"a": true, "docs": true, "a-b": true, "a1": true, "1a": true, long[:63]: true,
+		"": false, "A": false, "-a": false, "a-": false, "a_b": false, "a.b": false, "a\n": false, "ä": false, long[:64]: false,
 	} {
 		if got := kb.ValidID(id); got != want {
 			t.Errorf("knowledge base id %q: %v", id, got)
+		}
+		if got := kb.ValidSlug(id); got != (want && id != "1a") {
+			t.Errorf("workspace id %q: %v", id, got)
 		}
 	}
 	for id, want := range map[string]bool{

@@ -67,6 +67,7 @@ const (
 	ReasonUpgradeUnfinished     = "UPGRADE_UNFINISHED"
 	ReasonUnauthenticated       = "UNAUTHENTICATED"
 	ReasonPermission            = "PERMISSION_DENIED"
+	ReasonOriginNotAllowed      = "ORIGIN_NOT_ALLOWED"
 	ReasonRequestInvalid        = "REQUEST_INVALID"
 	ReasonTenantSuspended       = "TENANT_SUSPENDED"
 	ReasonTenantDeleted         = "TENANT_DELETED"

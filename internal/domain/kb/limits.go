@@ -8,7 +8,7 @@ const (
 	TierStarter      Tier = "starter"
 	TierProfessional Tier = "professional"
 	TierEnterprise   Tier = "enterprise"
-	// TierUnlimited is for development servers only, such as those of load tests.
+	// TierUnlimited has no quotas, for self-hosting and load tests.
 	TierUnlimited Tier = "unlimited"
 )
 

@@ -1,6 +1,10 @@
 package kb
 
-import "time"
+import (
+	"strconv"
+	"strings"
+	"time"
+)
 
 // Meter is a rate-limited quantity, counted in fixed windows that are aligned to UTC.
 type Meter string
@@ -15,12 +19,27 @@ const (
 	MeterVectors Meter = "vector-operations"
 )
 
+// MeterCredential is the kind of the meters that [CredentialMeter] returns.
+const MeterCredential Meter = "credential"
+
+// CredentialMeter returns the meter of the calls of one API key or scoped token. The name includes
+// the limit, because a tenant stores nothing about its scoped tokens.
+func CredentialMeter(id string, callsPerMinute int32) Meter {
+	return MeterCredential + Meter("/"+strconv.Itoa(int(callsPerMinute))+"/"+id)
+}
+
+// Kind returns the meter's name without the limit and id of a credential.
+func (m Meter) Kind() Meter {
+	kind, _, _ := strings.Cut(string(m), "/")
+	return Meter(kind)
+}
+
 // Period returns the length of the meter's windows, or 0 for an unknown meter.
 func (m Meter) Period() time.Duration {
-	switch m {
+	switch m.Kind() {
 	case MeterCalls:
 		return time.Hour
-	case MeterVectors:
+	case MeterVectors, MeterCredential:
 		return time.Minute
 	}
 	return 0
@@ -28,7 +47,11 @@ func (m Meter) Period() time.Duration {
 
 // Base is the meter's limit in one window, before any burst.
 func (m Meter) Base(l Limits) int64 {
-	switch m {
+	switch m.Kind() {
+	case MeterCredential:
+		limit, _, _ := strings.Cut(strings.TrimPrefix(string(m), string(MeterCredential)+"/"), "/")
+		n, _ := strconv.ParseInt(limit, 10, 32) // a malformed name admits nothing
+		return max(0, n)
 	case MeterCalls:
 		return max(0, l.APICallsPerHour)
 	case MeterVectors:
@@ -67,6 +90,8 @@ const (
 	reserveShare = 32
 	// SearchShare reserves 1/SearchShare of a window for searches; ingestion cannot use it.
 	SearchShare = 5
+	// AdminShare reserves 1/AdminShare of a window for editors and admins; end users cannot use it.
+	AdminShare = 10
 	// maxSkewWindows is how many windows the clock may lag behind the stored window, because the
 	// previous owner's clock may have been ahead. Beyond that, the previous clock is assumed
 	// wrong.
@@ -76,6 +101,10 @@ const (
 	// scarceRetry is the retry delay when other nodes hold unused tokens that they may return.
 	scarceRetry = 2 * time.Second
 )
+
+// AdminReserve returns how many tokens of a window end users must leave. It is at least one, unless
+// that is the only token.
+func AdminReserve(base int64) int64 { return max(base/AdminShare, min(1, base-1), 0) }
 
 // RateRecord is the state of a meter that must be durable before tokens are granted.
 type RateRecord struct {

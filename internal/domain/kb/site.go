@@ -112,7 +112,7 @@ func (s *Site) check() error {
 	switch {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Fragment != "":
 		return Errorf(CodeInvalidArgument, ReasonURLNotValid, "the site URL must use http or https, include a host, and contain no credentials or fragment")
-	case s.ID != "" && !ValidID(s.ID):
+	case s.ID != "" && !ValidSlug(s.ID):
 		return invalidField("site_id", "must be 1 to 63 lower-case letters, digits and hyphens")
 	case s.Pages < 0 || s.Pages > MaxSitePages:
 		return invalidField("site.max_pages", "must be between 0 and 100000")

@@ -24,6 +24,9 @@ type APIKey struct {
 	Created     time.Time `json:"created"`
 	CreatedBy   string    `json:"created_by"`
 	Expires     time.Time `json:"expires,omitzero"` // zero: never
+
+	CallsPerMinute     int32 `json:"calls_per_minute,omitempty"`     // 0: only the tenant's limit applies
+	CreateScopedTokens bool  `json:"create_scoped_tokens,omitempty"` // allowed without the admin role
 }
 
 // Binding gives a subject a role, in addition to what its token says.
@@ -247,7 +250,7 @@ func (t *Tenant) Unbind(giver []Grant, b Binding) ([]Event, error) {
 // CreateWorkspace decides a new workspace.
 func (t *Tenant) CreateWorkspace(w Workspace) ([]Event, error) {
 	switch {
-	case !ValidID(w.ID):
+	case !ValidSlug(w.ID):
 		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid workspace id", w.ID)
 	case t.hasWorkspace(w.ID):
 		return nil, Errorf(CodeAlreadyExists, ReasonWorkspaceExists, "workspace %q already exists", w.ID).With("workspace", w.ID)

@@ -48,7 +48,7 @@ type TenantSpec struct {
 
 func (s TenantSpec) check() error {
 	if _, ok := LimitsOf(s.Tier); !ok {
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "tier: %q must be starter, professional or enterprise", s.Tier)
+		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "tier: %q must be starter, professional, enterprise or unlimited", s.Tier)
 	}
 	o := s.Overrides
 	if o.ConcurrentProcessing < 0 || o.DocumentsPerKB < 0 || o.StorageBytes < 0 || o.APICallsPerHour < 0 || o.VectorOperationsPerMinute < 0 {
@@ -99,6 +99,21 @@ func (t *Tenant) Create(s TenantSpec) ([]Event, error) {
 		return nil, err
 	}
 	return []Event{&TenantCreated{DisplayName: s.DisplayName, Tier: s.Tier, Overrides: s.Overrides}}, nil
+}
+
+// Onboard decides to create a tenant together with its first admin key. Unlike [Tenant.Create] it
+// adopts no tenant, because the key would give the operator access to that tenant's data.
+func (t *Tenant) Onboard(s TenantSpec, k APIKey) ([]Event, error) {
+	events, err := t.Create(s)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Known():
+		return nil, Errorf(CodeAlreadyExists, ReasonTenantExists,
+			"tenant %q is already in use, so only its admins can create API keys; to adopt it, create it without an admin key", t.id).With("tenant", t.id)
+	}
+	k.Grants = []Grant{{Role: RoleAdmin}}
+	return append(events, &KeyCreated{Key: k}), nil
 }
 
 // exists fails for a tenant that is unknown or being erased.

@@ -10,6 +10,7 @@ import (
 	_ "buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	emptypb "google.golang.org/protobuf/types/known/emptypb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
@@ -134,7 +135,9 @@ type WhoAmIResponse struct {
 	// The API key that authenticated the call, if any: apiKeys/{id}.
 	ApiKey string `protobuf:"bytes,4,opt,name=api_key,json=apiKey,proto3" json:"api_key,omitempty"`
 	// When the credential expires. Unset if it never expires.
-	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// The restrictions of a scoped token. Unset for other credentials.
+	Scope         *TokenScope `protobuf:"bytes,20,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -204,6 +207,13 @@ func (x *WhoAmIResponse) GetExpireTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *WhoAmIResponse) GetScope() *TokenScope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
 // An API key, without its secret.
 type ApiKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -217,9 +227,13 @@ type ApiKey struct {
 	// When the key expires. Unset if it never expires.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When the key was last used, accurate to about a minute. Unset if it was never used.
-	LastUsedTime  *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last_used_time,json=lastUsedTime,proto3" json:"last_used_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastUsedTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last_used_time,json=lastUsedTime,proto3" json:"last_used_time,omitempty"`
+	// The key's rate limit. 0 if only the tenant's limit applies.
+	CallsPerMinute int32 `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
+	// The key can create scoped tokens without the admin role.
+	CreateScopedTokens bool `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ApiKey) Reset() {
@@ -301,6 +315,20 @@ func (x *ApiKey) GetLastUsedTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *ApiKey) GetCallsPerMinute() int32 {
+	if x != nil {
+		return x.CallsPerMinute
+	}
+	return 0
+}
+
+func (x *ApiKey) GetCreateScopedTokens() bool {
+	if x != nil {
+		return x.CreateScopedTokens
+	}
+	return false
+}
+
 type CreateApiKeyRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	DisplayName string                 `protobuf:"bytes,1,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
@@ -308,9 +336,14 @@ type CreateApiKeyRequest struct {
 	Grants     []*AccessGrant         `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// A rate limit for the key and its scoped tokens together. Default: only the tenant's limit.
+	CallsPerMinute int32 `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
+	// Lets the key create scoped tokens without the admin role. It can then act for any user and
+	// group, in the knowledge bases that it can view.
+	CreateScopedTokens bool `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *CreateApiKeyRequest) Reset() {
@@ -369,6 +402,20 @@ func (x *CreateApiKeyRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *CreateApiKeyRequest) GetCallsPerMinute() int32 {
+	if x != nil {
+		return x.CallsPerMinute
+	}
+	return 0
+}
+
+func (x *CreateApiKeyRequest) GetCreateScopedTokens() bool {
+	if x != nil {
+		return x.CreateScopedTokens
+	}
+	return false
 }
 
 type CreateApiKeyResponse struct {
@@ -673,6 +720,206 @@ func (x *RevokeApiKeyRequest) GetRequestId() string {
 	return ""
 }
 
+// The end user of a scoped token, and the token's restrictions.
+type TokenScope struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The knowledge bases that the token can search. Format: knowledgeBases/{id} or {id}.
+	KnowledgeBases []string `protobuf:"bytes,1,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
+	// Your id of the end user, for access rules and the audit log. Empty for an anonymous visitor.
+	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	// The user's groups, for access rules.
+	Groups []string `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
+	// A filter expression, as in SearchRequest but without the field page. Documents that do not
+	// match appear not to exist. The filter of a request can only narrow the results further.
+	Filter string `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Web origins, such as https://app.example.com or https://*.example.com. If set, the Origin header
+	// of each request must match one of them.
+	AllowedOrigins []string `protobuf:"bytes,5,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`
+	// The token's rate limit. Default: 120.
+	CallsPerMinute int32 `protobuf:"varint,6,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *TokenScope) Reset() {
+	*x = TokenScope{}
+	mi := &file_granary_v1_access_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenScope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenScope) ProtoMessage() {}
+
+func (x *TokenScope) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenScope.ProtoReflect.Descriptor instead.
+func (*TokenScope) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *TokenScope) GetKnowledgeBases() []string {
+	if x != nil {
+		return x.KnowledgeBases
+	}
+	return nil
+}
+
+func (x *TokenScope) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *TokenScope) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *TokenScope) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *TokenScope) GetAllowedOrigins() []string {
+	if x != nil {
+		return x.AllowedOrigins
+	}
+	return nil
+}
+
+func (x *TokenScope) GetCallsPerMinute() int32 {
+	if x != nil {
+		return x.CallsPerMinute
+	}
+	return 0
+}
+
+type CreateScopedTokenRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Scope *TokenScope            `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The token's lifetime: 1 second to 24 hours. Default: 10 minutes. The token never outlives the
+	// caller's credential.
+	Ttl           *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateScopedTokenRequest) Reset() {
+	*x = CreateScopedTokenRequest{}
+	mi := &file_granary_v1_access_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateScopedTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateScopedTokenRequest) ProtoMessage() {}
+
+func (x *CreateScopedTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateScopedTokenRequest.ProtoReflect.Descriptor instead.
+func (*CreateScopedTokenRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CreateScopedTokenRequest) GetScope() *TokenScope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *CreateScopedTokenRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+type CreateScopedTokenResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The token, to be sent as "Authorization: Bearer ...". Its holder can read its scope.
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateScopedTokenResponse) Reset() {
+	*x = CreateScopedTokenResponse{}
+	mi := &file_granary_v1_access_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateScopedTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateScopedTokenResponse) ProtoMessage() {}
+
+func (x *CreateScopedTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateScopedTokenResponse.ProtoReflect.Descriptor instead.
+func (*CreateScopedTokenResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *CreateScopedTokenResponse) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *CreateScopedTokenResponse) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
+}
+
 // Assigns a role to a subject.
 type RoleBinding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -685,7 +932,7 @@ type RoleBinding struct {
 
 func (x *RoleBinding) Reset() {
 	*x = RoleBinding{}
-	mi := &file_granary_v1_access_proto_msgTypes[11]
+	mi := &file_granary_v1_access_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +944,7 @@ func (x *RoleBinding) String() string {
 func (*RoleBinding) ProtoMessage() {}
 
 func (x *RoleBinding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[11]
+	mi := &file_granary_v1_access_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +957,7 @@ func (x *RoleBinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleBinding.ProtoReflect.Descriptor instead.
 func (*RoleBinding) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RoleBinding) GetSubject() string {
@@ -738,7 +985,7 @@ type SetRoleBindingRequest struct {
 
 func (x *SetRoleBindingRequest) Reset() {
 	*x = SetRoleBindingRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[12]
+	mi := &file_granary_v1_access_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -750,7 +997,7 @@ func (x *SetRoleBindingRequest) String() string {
 func (*SetRoleBindingRequest) ProtoMessage() {}
 
 func (x *SetRoleBindingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[12]
+	mi := &file_granary_v1_access_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -763,7 +1010,7 @@ func (x *SetRoleBindingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRoleBindingRequest.ProtoReflect.Descriptor instead.
 func (*SetRoleBindingRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetRoleBindingRequest) GetBinding() *RoleBinding {
@@ -789,7 +1036,7 @@ type SetRoleBindingResponse struct {
 
 func (x *SetRoleBindingResponse) Reset() {
 	*x = SetRoleBindingResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[13]
+	mi := &file_granary_v1_access_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +1048,7 @@ func (x *SetRoleBindingResponse) String() string {
 func (*SetRoleBindingResponse) ProtoMessage() {}
 
 func (x *SetRoleBindingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[13]
+	mi := &file_granary_v1_access_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +1061,7 @@ func (x *SetRoleBindingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRoleBindingResponse.ProtoReflect.Descriptor instead.
 func (*SetRoleBindingResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SetRoleBindingResponse) GetBinding() *RoleBinding {
@@ -837,7 +1084,7 @@ type RemoveRoleBindingRequest struct {
 
 func (x *RemoveRoleBindingRequest) Reset() {
 	*x = RemoveRoleBindingRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[14]
+	mi := &file_granary_v1_access_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +1096,7 @@ func (x *RemoveRoleBindingRequest) String() string {
 func (*RemoveRoleBindingRequest) ProtoMessage() {}
 
 func (x *RemoveRoleBindingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[14]
+	mi := &file_granary_v1_access_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +1109,7 @@ func (x *RemoveRoleBindingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRoleBindingRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRoleBindingRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RemoveRoleBindingRequest) GetSubject() string {
@@ -907,7 +1154,7 @@ type ListRoleBindingsRequest struct {
 
 func (x *ListRoleBindingsRequest) Reset() {
 	*x = ListRoleBindingsRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[15]
+	mi := &file_granary_v1_access_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1166,7 @@ func (x *ListRoleBindingsRequest) String() string {
 func (*ListRoleBindingsRequest) ProtoMessage() {}
 
 func (x *ListRoleBindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[15]
+	mi := &file_granary_v1_access_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1179,7 @@ func (x *ListRoleBindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoleBindingsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoleBindingsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListRoleBindingsRequest) GetSubject() string {
@@ -967,7 +1214,7 @@ type ListRoleBindingsResponse struct {
 
 func (x *ListRoleBindingsResponse) Reset() {
 	*x = ListRoleBindingsResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[16]
+	mi := &file_granary_v1_access_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1226,7 @@ func (x *ListRoleBindingsResponse) String() string {
 func (*ListRoleBindingsResponse) ProtoMessage() {}
 
 func (x *ListRoleBindingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[16]
+	mi := &file_granary_v1_access_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1239,7 @@ func (x *ListRoleBindingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoleBindingsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoleBindingsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListRoleBindingsResponse) GetBindings() []*RoleBinding {
@@ -1024,7 +1271,7 @@ type Workspace struct {
 
 func (x *Workspace) Reset() {
 	*x = Workspace{}
-	mi := &file_granary_v1_access_proto_msgTypes[17]
+	mi := &file_granary_v1_access_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1283,7 @@ func (x *Workspace) String() string {
 func (*Workspace) ProtoMessage() {}
 
 func (x *Workspace) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[17]
+	mi := &file_granary_v1_access_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1296,7 @@ func (x *Workspace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Workspace.ProtoReflect.Descriptor instead.
 func (*Workspace) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Workspace) GetName() string {
@@ -1086,7 +1333,7 @@ type CreateWorkspaceRequest struct {
 
 func (x *CreateWorkspaceRequest) Reset() {
 	*x = CreateWorkspaceRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[18]
+	mi := &file_granary_v1_access_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1345,7 @@ func (x *CreateWorkspaceRequest) String() string {
 func (*CreateWorkspaceRequest) ProtoMessage() {}
 
 func (x *CreateWorkspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[18]
+	mi := &file_granary_v1_access_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1358,7 @@ func (x *CreateWorkspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWorkspaceRequest.ProtoReflect.Descriptor instead.
 func (*CreateWorkspaceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateWorkspaceRequest) GetWorkspaceId() string {
@@ -1144,7 +1391,7 @@ type CreateWorkspaceResponse struct {
 
 func (x *CreateWorkspaceResponse) Reset() {
 	*x = CreateWorkspaceResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[19]
+	mi := &file_granary_v1_access_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1403,7 @@ func (x *CreateWorkspaceResponse) String() string {
 func (*CreateWorkspaceResponse) ProtoMessage() {}
 
 func (x *CreateWorkspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[19]
+	mi := &file_granary_v1_access_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1416,7 @@ func (x *CreateWorkspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWorkspaceResponse.ProtoReflect.Descriptor instead.
 func (*CreateWorkspaceResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CreateWorkspaceResponse) GetWorkspace() *Workspace {
@@ -1189,7 +1436,7 @@ type GetWorkspaceRequest struct {
 
 func (x *GetWorkspaceRequest) Reset() {
 	*x = GetWorkspaceRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[20]
+	mi := &file_granary_v1_access_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1448,7 @@ func (x *GetWorkspaceRequest) String() string {
 func (*GetWorkspaceRequest) ProtoMessage() {}
 
 func (x *GetWorkspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[20]
+	mi := &file_granary_v1_access_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1461,7 @@ func (x *GetWorkspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWorkspaceRequest.ProtoReflect.Descriptor instead.
 func (*GetWorkspaceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetWorkspaceRequest) GetName() string {
@@ -1233,7 +1480,7 @@ type GetWorkspaceResponse struct {
 
 func (x *GetWorkspaceResponse) Reset() {
 	*x = GetWorkspaceResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[21]
+	mi := &file_granary_v1_access_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1492,7 @@ func (x *GetWorkspaceResponse) String() string {
 func (*GetWorkspaceResponse) ProtoMessage() {}
 
 func (x *GetWorkspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[21]
+	mi := &file_granary_v1_access_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1505,7 @@ func (x *GetWorkspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWorkspaceResponse.ProtoReflect.Descriptor instead.
 func (*GetWorkspaceResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetWorkspaceResponse) GetWorkspace() *Workspace {
@@ -1280,7 +1527,7 @@ type ListWorkspacesRequest struct {
 
 func (x *ListWorkspacesRequest) Reset() {
 	*x = ListWorkspacesRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[22]
+	mi := &file_granary_v1_access_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1539,7 @@ func (x *ListWorkspacesRequest) String() string {
 func (*ListWorkspacesRequest) ProtoMessage() {}
 
 func (x *ListWorkspacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[22]
+	mi := &file_granary_v1_access_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1552,7 @@ func (x *ListWorkspacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkspacesRequest.ProtoReflect.Descriptor instead.
 func (*ListWorkspacesRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListWorkspacesRequest) GetPageSize() int32 {
@@ -1333,7 +1580,7 @@ type ListWorkspacesResponse struct {
 
 func (x *ListWorkspacesResponse) Reset() {
 	*x = ListWorkspacesResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[23]
+	mi := &file_granary_v1_access_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1592,7 @@ func (x *ListWorkspacesResponse) String() string {
 func (*ListWorkspacesResponse) ProtoMessage() {}
 
 func (x *ListWorkspacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[23]
+	mi := &file_granary_v1_access_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1605,7 @@ func (x *ListWorkspacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkspacesResponse.ProtoReflect.Descriptor instead.
 func (*ListWorkspacesResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListWorkspacesResponse) GetWorkspaces() []*Workspace {
@@ -1386,7 +1633,7 @@ type UpdateWorkspaceRequest struct {
 
 func (x *UpdateWorkspaceRequest) Reset() {
 	*x = UpdateWorkspaceRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[24]
+	mi := &file_granary_v1_access_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1645,7 @@ func (x *UpdateWorkspaceRequest) String() string {
 func (*UpdateWorkspaceRequest) ProtoMessage() {}
 
 func (x *UpdateWorkspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[24]
+	mi := &file_granary_v1_access_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1658,7 @@ func (x *UpdateWorkspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorkspaceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWorkspaceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UpdateWorkspaceRequest) GetWorkspace() *Workspace {
@@ -1437,7 +1684,7 @@ type UpdateWorkspaceResponse struct {
 
 func (x *UpdateWorkspaceResponse) Reset() {
 	*x = UpdateWorkspaceResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[25]
+	mi := &file_granary_v1_access_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1696,7 @@ func (x *UpdateWorkspaceResponse) String() string {
 func (*UpdateWorkspaceResponse) ProtoMessage() {}
 
 func (x *UpdateWorkspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[25]
+	mi := &file_granary_v1_access_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1709,7 @@ func (x *UpdateWorkspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorkspaceResponse.ProtoReflect.Descriptor instead.
 func (*UpdateWorkspaceResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UpdateWorkspaceResponse) GetWorkspace() *Workspace {
@@ -1484,7 +1731,7 @@ type DeleteWorkspaceRequest struct {
 
 func (x *DeleteWorkspaceRequest) Reset() {
 	*x = DeleteWorkspaceRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[26]
+	mi := &file_granary_v1_access_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1743,7 @@ func (x *DeleteWorkspaceRequest) String() string {
 func (*DeleteWorkspaceRequest) ProtoMessage() {}
 
 func (x *DeleteWorkspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[26]
+	mi := &file_granary_v1_access_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1756,7 @@ func (x *DeleteWorkspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWorkspaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteWorkspaceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteWorkspaceRequest) GetName() string {
@@ -1531,19 +1778,20 @@ var File_granary_v1_access_proto protoreflect.FileDescriptor
 const file_granary_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/access.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\xd8\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\xdb\x01\n" +
 	"\vAccessGrant\x120\n" +
 	"\x04role\x18\x01 \x01(\tB\x1c\xbaH\x19r\x17R\x06viewerR\x06editorR\x05adminR\x04role\x12F\n" +
-	"\tworkspace\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x12O\n" +
-	"\x0eknowledge_base\x18\x03 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\"\x0f\n" +
-	"\rWhoAmIRequest\"\xc9\x01\n" +
+	"\tworkspace\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x12R\n" +
+	"\x0eknowledge_base\x18\x03 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\"\x0f\n" +
+	"\rWhoAmIRequest\"\xf7\x01\n" +
 	"\x0eWhoAmIResponse\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12/\n" +
 	"\x06grants\x18\x03 \x03(\v2\x17.granary.v1.AccessGrantR\x06grants\x12\x17\n" +
 	"\aapi_key\x18\x04 \x01(\tR\x06apiKey\x12;\n" +
 	"\vexpire_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"expireTime\"\xcb\x02\n" +
+	"expireTime\x12,\n" +
+	"\x05scope\x18\x14 \x01(\v2\x16.granary.v1.TokenScopeR\x05scope\"\xa7\x03\n" +
 	"\x06ApiKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12/\n" +
@@ -1554,7 +1802,9 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"created_by\x18\x05 \x01(\tR\tcreatedBy\x12;\n" +
 	"\vexpire_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12@\n" +
-	"\x0elast_used_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\flastUsedTime\"\xe5\x01\n" +
+	"\x0elast_used_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\flastUsedTime\x12(\n" +
+	"\x10calls_per_minute\x18\x14 \x01(\x05R\x0ecallsPerMinute\x120\n" +
+	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\"\xce\x02\n" +
 	"\x13CreateApiKeyRequest\x12+\n" +
 	"\fdisplay_name\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12;\n" +
 	"\x06grants\x18\x02 \x03(\v2\x17.granary.v1.AccessGrantB\n" +
@@ -1562,7 +1812,9 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\vexpire_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12'\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"[\n" +
+	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x125\n" +
+	"\x10calls_per_minute\x18\x14 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\x120\n" +
+	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\"[\n" +
 	"\x14CreateApiKeyResponse\x12+\n" +
 	"\aapi_key\x18\x01 \x01(\v2\x12.granary.v1.ApiKeyR\x06apiKey\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\"I\n" +
@@ -1581,7 +1833,23 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x13RevokeApiKeyRequest\x125\n" +
 	"\x04name\x18\x01 \x01(\tB!\xbaH\x1er\x1c\x10\x01\x18(2\x16^(apiKeys/)?[a-z0-9]+$R\x04name\x12'\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"j\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xd9\x02\n" +
+	"\n" +
+	"TokenScope\x12n\n" +
+	"\x0fknowledge_bases\x18\x01 \x03(\tBE\xbaHB\x92\x01?\b\x01\x10 \"9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x0eknowledgeBases\x12\x1c\n" +
+	"\x04user\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\xfa\x01R\x04user\x12*\n" +
+	"\x06groups\x18\x03 \x03(\tB\x12\xbaH\x0f\x92\x01\f\x10\xe8\a\"\ar\x05\x10\x01(\xfa\x01R\x06groups\x12 \n" +
+	"\x06filter\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x128\n" +
+	"\x0fallowed_origins\x18\x05 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10 \"\x05r\x03(\xac\x02R\x0eallowedOrigins\x125\n" +
+	"\x10calls_per_minute\x18\x06 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\"\x8f\x01\n" +
+	"\x18CreateScopedTokenRequest\x124\n" +
+	"\x05scope\x18\x01 \x01(\v2\x16.granary.v1.TokenScopeB\x06\xbaH\x03\xc8\x01\x01R\x05scope\x12=\n" +
+	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x10\xbaH\r\xaa\x01\n" +
+	"\"\x04\b\x80\xa3\x052\x02\b\x01R\x03ttl\"n\n" +
+	"\x19CreateScopedTokenResponse\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x12;\n" +
+	"\vexpire_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"expireTime\"j\n" +
 	"\vRoleBinding\x12$\n" +
 	"\asubject\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\asubject\x125\n" +
@@ -1591,12 +1859,12 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"K\n" +
 	"\x16SetRoleBindingResponse\x121\n" +
-	"\abinding\x18\x01 \x01(\v2\x17.granary.v1.RoleBindingR\abinding\"\x82\x02\n" +
+	"\abinding\x18\x01 \x01(\v2\x17.granary.v1.RoleBindingR\abinding\"\x85\x02\n" +
 	"\x18RemoveRoleBindingRequest\x12$\n" +
 	"\asubject\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\asubject\x12F\n" +
-	"\tworkspace\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x12O\n" +
-	"\x0eknowledge_base\x18\x03 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12'\n" +
+	"\tworkspace\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x12R\n" +
+	"\x0eknowledge_base\x18\x03 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12'\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\x8f\x01\n" +
 	"\x17ListRoleBindingsRequest\x12\"\n" +
@@ -1643,13 +1911,15 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x16DeleteWorkspaceRequest\x12I\n" +
 	"\x04name\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18J2*^(workspaces/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xf3\t\n" +
-	"\rAccessService\x12N\n" +
-	"\x06WhoAmI\x12\x19.granary.v1.WhoAmIRequest\x1a\x1a.granary.v1.WhoAmIResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x03\x18\x01\x90\x02\x01\x12[\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xe4\n" +
+	"\n" +
+	"\rAccessService\x12P\n" +
+	"\x06WhoAmI\x12\x19.granary.v1.WhoAmIRequest\x1a\x1a.granary.v1.WhoAmIResponse\"\x0f\xda\xd4\x18\b\b\x01\x10\x03\x18\x01P\x01\x90\x02\x01\x12[\n" +
 	"\fCreateApiKey\x12\x1f.granary.v1.CreateApiKeyRequest\x1a .granary.v1.CreateApiKeyResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12W\n" +
 	"\tGetApiKey\x12\x1c.granary.v1.GetApiKeyRequest\x1a\x1d.granary.v1.GetApiKeyResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12]\n" +
 	"\vListApiKeys\x12\x1e.granary.v1.ListApiKeysRequest\x1a\x1f.granary.v1.ListApiKeysResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12V\n" +
-	"\fRevokeApiKey\x12\x1f.granary.v1.RevokeApiKeyRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x02\x12d\n" +
+	"\fRevokeApiKey\x12\x1f.granary.v1.RevokeApiKeyRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x02\x12m\n" +
+	"\x11CreateScopedToken\x12$.granary.v1.CreateScopedTokenRequest\x1a%.granary.v1.CreateScopedTokenResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x02\x12d\n" +
 	"\x0eSetRoleBinding\x12!.granary.v1.SetRoleBindingRequest\x1a\".granary.v1.SetRoleBindingResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x03\x90\x02\x02\x12`\n" +
 	"\x11RemoveRoleBinding\x12$.granary.v1.RemoveRoleBindingRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x03\x18\x01\x90\x02\x02\x12l\n" +
 	"\x10ListRoleBindings\x12#.granary.v1.ListRoleBindingsRequest\x1a$.granary.v1.ListRoleBindingsResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12d\n" +
@@ -1671,91 +1941,101 @@ func file_granary_v1_access_proto_rawDescGZIP() []byte {
 	return file_granary_v1_access_proto_rawDescData
 }
 
-var file_granary_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_granary_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_granary_v1_access_proto_goTypes = []any{
-	(*AccessGrant)(nil),              // 0: granary.v1.AccessGrant
-	(*WhoAmIRequest)(nil),            // 1: granary.v1.WhoAmIRequest
-	(*WhoAmIResponse)(nil),           // 2: granary.v1.WhoAmIResponse
-	(*ApiKey)(nil),                   // 3: granary.v1.ApiKey
-	(*CreateApiKeyRequest)(nil),      // 4: granary.v1.CreateApiKeyRequest
-	(*CreateApiKeyResponse)(nil),     // 5: granary.v1.CreateApiKeyResponse
-	(*GetApiKeyRequest)(nil),         // 6: granary.v1.GetApiKeyRequest
-	(*GetApiKeyResponse)(nil),        // 7: granary.v1.GetApiKeyResponse
-	(*ListApiKeysRequest)(nil),       // 8: granary.v1.ListApiKeysRequest
-	(*ListApiKeysResponse)(nil),      // 9: granary.v1.ListApiKeysResponse
-	(*RevokeApiKeyRequest)(nil),      // 10: granary.v1.RevokeApiKeyRequest
-	(*RoleBinding)(nil),              // 11: granary.v1.RoleBinding
-	(*SetRoleBindingRequest)(nil),    // 12: granary.v1.SetRoleBindingRequest
-	(*SetRoleBindingResponse)(nil),   // 13: granary.v1.SetRoleBindingResponse
-	(*RemoveRoleBindingRequest)(nil), // 14: granary.v1.RemoveRoleBindingRequest
-	(*ListRoleBindingsRequest)(nil),  // 15: granary.v1.ListRoleBindingsRequest
-	(*ListRoleBindingsResponse)(nil), // 16: granary.v1.ListRoleBindingsResponse
-	(*Workspace)(nil),                // 17: granary.v1.Workspace
-	(*CreateWorkspaceRequest)(nil),   // 18: granary.v1.CreateWorkspaceRequest
-	(*CreateWorkspaceResponse)(nil),  // 19: granary.v1.CreateWorkspaceResponse
-	(*GetWorkspaceRequest)(nil),      // 20: granary.v1.GetWorkspaceRequest
-	(*GetWorkspaceResponse)(nil),     // 21: granary.v1.GetWorkspaceResponse
-	(*ListWorkspacesRequest)(nil),    // 22: granary.v1.ListWorkspacesRequest
-	(*ListWorkspacesResponse)(nil),   // 23: granary.v1.ListWorkspacesResponse
-	(*UpdateWorkspaceRequest)(nil),   // 24: granary.v1.UpdateWorkspaceRequest
-	(*UpdateWorkspaceResponse)(nil),  // 25: granary.v1.UpdateWorkspaceResponse
-	(*DeleteWorkspaceRequest)(nil),   // 26: granary.v1.DeleteWorkspaceRequest
-	(*timestamppb.Timestamp)(nil),    // 27: google.protobuf.Timestamp
-	(*emptypb.Empty)(nil),            // 28: google.protobuf.Empty
+	(*AccessGrant)(nil),               // 0: granary.v1.AccessGrant
+	(*WhoAmIRequest)(nil),             // 1: granary.v1.WhoAmIRequest
+	(*WhoAmIResponse)(nil),            // 2: granary.v1.WhoAmIResponse
+	(*ApiKey)(nil),                    // 3: granary.v1.ApiKey
+	(*CreateApiKeyRequest)(nil),       // 4: granary.v1.CreateApiKeyRequest
+	(*CreateApiKeyResponse)(nil),      // 5: granary.v1.CreateApiKeyResponse
+	(*GetApiKeyRequest)(nil),          // 6: granary.v1.GetApiKeyRequest
+	(*GetApiKeyResponse)(nil),         // 7: granary.v1.GetApiKeyResponse
+	(*ListApiKeysRequest)(nil),        // 8: granary.v1.ListApiKeysRequest
+	(*ListApiKeysResponse)(nil),       // 9: granary.v1.ListApiKeysResponse
+	(*RevokeApiKeyRequest)(nil),       // 10: granary.v1.RevokeApiKeyRequest
+	(*TokenScope)(nil),                // 11: granary.v1.TokenScope
+	(*CreateScopedTokenRequest)(nil),  // 12: granary.v1.CreateScopedTokenRequest
+	(*CreateScopedTokenResponse)(nil), // 13: granary.v1.CreateScopedTokenResponse
+	(*RoleBinding)(nil),               // 14: granary.v1.RoleBinding
+	(*SetRoleBindingRequest)(nil),     // 15: granary.v1.SetRoleBindingRequest
+	(*SetRoleBindingResponse)(nil),    // 16: granary.v1.SetRoleBindingResponse
+	(*RemoveRoleBindingRequest)(nil),  // 17: granary.v1.RemoveRoleBindingRequest
+	(*ListRoleBindingsRequest)(nil),   // 18: granary.v1.ListRoleBindingsRequest
+	(*ListRoleBindingsResponse)(nil),  // 19: granary.v1.ListRoleBindingsResponse
+	(*Workspace)(nil),                 // 20: granary.v1.Workspace
+	(*CreateWorkspaceRequest)(nil),    // 21: granary.v1.CreateWorkspaceRequest
+	(*CreateWorkspaceResponse)(nil),   // 22: granary.v1.CreateWorkspaceResponse
+	(*GetWorkspaceRequest)(nil),       // 23: granary.v1.GetWorkspaceRequest
+	(*GetWorkspaceResponse)(nil),      // 24: granary.v1.GetWorkspaceResponse
+	(*ListWorkspacesRequest)(nil),     // 25: granary.v1.ListWorkspacesRequest
+	(*ListWorkspacesResponse)(nil),    // 26: granary.v1.ListWorkspacesResponse
+	(*UpdateWorkspaceRequest)(nil),    // 27: granary.v1.UpdateWorkspaceRequest
+	(*UpdateWorkspaceResponse)(nil),   // 28: granary.v1.UpdateWorkspaceResponse
+	(*DeleteWorkspaceRequest)(nil),    // 29: granary.v1.DeleteWorkspaceRequest
+	(*timestamppb.Timestamp)(nil),     // 30: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 31: google.protobuf.Duration
+	(*emptypb.Empty)(nil),             // 32: google.protobuf.Empty
 }
 var file_granary_v1_access_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.WhoAmIResponse.grants:type_name -> granary.v1.AccessGrant
-	27, // 1: granary.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
-	0,  // 2: granary.v1.ApiKey.grants:type_name -> granary.v1.AccessGrant
-	27, // 3: granary.v1.ApiKey.create_time:type_name -> google.protobuf.Timestamp
-	27, // 4: granary.v1.ApiKey.expire_time:type_name -> google.protobuf.Timestamp
-	27, // 5: granary.v1.ApiKey.last_used_time:type_name -> google.protobuf.Timestamp
-	0,  // 6: granary.v1.CreateApiKeyRequest.grants:type_name -> granary.v1.AccessGrant
-	27, // 7: granary.v1.CreateApiKeyRequest.expire_time:type_name -> google.protobuf.Timestamp
-	3,  // 8: granary.v1.CreateApiKeyResponse.api_key:type_name -> granary.v1.ApiKey
-	3,  // 9: granary.v1.GetApiKeyResponse.api_key:type_name -> granary.v1.ApiKey
-	3,  // 10: granary.v1.ListApiKeysResponse.api_keys:type_name -> granary.v1.ApiKey
-	0,  // 11: granary.v1.RoleBinding.grant:type_name -> granary.v1.AccessGrant
-	11, // 12: granary.v1.SetRoleBindingRequest.binding:type_name -> granary.v1.RoleBinding
-	11, // 13: granary.v1.SetRoleBindingResponse.binding:type_name -> granary.v1.RoleBinding
-	11, // 14: granary.v1.ListRoleBindingsResponse.bindings:type_name -> granary.v1.RoleBinding
-	27, // 15: granary.v1.Workspace.create_time:type_name -> google.protobuf.Timestamp
-	17, // 16: granary.v1.CreateWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
-	17, // 17: granary.v1.GetWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
-	17, // 18: granary.v1.ListWorkspacesResponse.workspaces:type_name -> granary.v1.Workspace
-	17, // 19: granary.v1.UpdateWorkspaceRequest.workspace:type_name -> granary.v1.Workspace
-	17, // 20: granary.v1.UpdateWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
-	1,  // 21: granary.v1.AccessService.WhoAmI:input_type -> granary.v1.WhoAmIRequest
-	4,  // 22: granary.v1.AccessService.CreateApiKey:input_type -> granary.v1.CreateApiKeyRequest
-	6,  // 23: granary.v1.AccessService.GetApiKey:input_type -> granary.v1.GetApiKeyRequest
-	8,  // 24: granary.v1.AccessService.ListApiKeys:input_type -> granary.v1.ListApiKeysRequest
-	10, // 25: granary.v1.AccessService.RevokeApiKey:input_type -> granary.v1.RevokeApiKeyRequest
-	12, // 26: granary.v1.AccessService.SetRoleBinding:input_type -> granary.v1.SetRoleBindingRequest
-	14, // 27: granary.v1.AccessService.RemoveRoleBinding:input_type -> granary.v1.RemoveRoleBindingRequest
-	15, // 28: granary.v1.AccessService.ListRoleBindings:input_type -> granary.v1.ListRoleBindingsRequest
-	18, // 29: granary.v1.AccessService.CreateWorkspace:input_type -> granary.v1.CreateWorkspaceRequest
-	20, // 30: granary.v1.AccessService.GetWorkspace:input_type -> granary.v1.GetWorkspaceRequest
-	22, // 31: granary.v1.AccessService.ListWorkspaces:input_type -> granary.v1.ListWorkspacesRequest
-	24, // 32: granary.v1.AccessService.UpdateWorkspace:input_type -> granary.v1.UpdateWorkspaceRequest
-	26, // 33: granary.v1.AccessService.DeleteWorkspace:input_type -> granary.v1.DeleteWorkspaceRequest
-	2,  // 34: granary.v1.AccessService.WhoAmI:output_type -> granary.v1.WhoAmIResponse
-	5,  // 35: granary.v1.AccessService.CreateApiKey:output_type -> granary.v1.CreateApiKeyResponse
-	7,  // 36: granary.v1.AccessService.GetApiKey:output_type -> granary.v1.GetApiKeyResponse
-	9,  // 37: granary.v1.AccessService.ListApiKeys:output_type -> granary.v1.ListApiKeysResponse
-	28, // 38: granary.v1.AccessService.RevokeApiKey:output_type -> google.protobuf.Empty
-	13, // 39: granary.v1.AccessService.SetRoleBinding:output_type -> granary.v1.SetRoleBindingResponse
-	28, // 40: granary.v1.AccessService.RemoveRoleBinding:output_type -> google.protobuf.Empty
-	16, // 41: granary.v1.AccessService.ListRoleBindings:output_type -> granary.v1.ListRoleBindingsResponse
-	19, // 42: granary.v1.AccessService.CreateWorkspace:output_type -> granary.v1.CreateWorkspaceResponse
-	21, // 43: granary.v1.AccessService.GetWorkspace:output_type -> granary.v1.GetWorkspaceResponse
-	23, // 44: granary.v1.AccessService.ListWorkspaces:output_type -> granary.v1.ListWorkspacesResponse
-	25, // 45: granary.v1.AccessService.UpdateWorkspace:output_type -> granary.v1.UpdateWorkspaceResponse
-	28, // 46: granary.v1.AccessService.DeleteWorkspace:output_type -> google.protobuf.Empty
-	34, // [34:47] is the sub-list for method output_type
-	21, // [21:34] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	30, // 1: granary.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
+	11, // 2: granary.v1.WhoAmIResponse.scope:type_name -> granary.v1.TokenScope
+	0,  // 3: granary.v1.ApiKey.grants:type_name -> granary.v1.AccessGrant
+	30, // 4: granary.v1.ApiKey.create_time:type_name -> google.protobuf.Timestamp
+	30, // 5: granary.v1.ApiKey.expire_time:type_name -> google.protobuf.Timestamp
+	30, // 6: granary.v1.ApiKey.last_used_time:type_name -> google.protobuf.Timestamp
+	0,  // 7: granary.v1.CreateApiKeyRequest.grants:type_name -> granary.v1.AccessGrant
+	30, // 8: granary.v1.CreateApiKeyRequest.expire_time:type_name -> google.protobuf.Timestamp
+	3,  // 9: granary.v1.CreateApiKeyResponse.api_key:type_name -> granary.v1.ApiKey
+	3,  // 10: granary.v1.GetApiKeyResponse.api_key:type_name -> granary.v1.ApiKey
+	3,  // 11: granary.v1.ListApiKeysResponse.api_keys:type_name -> granary.v1.ApiKey
+	11, // 12: granary.v1.CreateScopedTokenRequest.scope:type_name -> granary.v1.TokenScope
+	31, // 13: granary.v1.CreateScopedTokenRequest.ttl:type_name -> google.protobuf.Duration
+	30, // 14: granary.v1.CreateScopedTokenResponse.expire_time:type_name -> google.protobuf.Timestamp
+	0,  // 15: granary.v1.RoleBinding.grant:type_name -> granary.v1.AccessGrant
+	14, // 16: granary.v1.SetRoleBindingRequest.binding:type_name -> granary.v1.RoleBinding
+	14, // 17: granary.v1.SetRoleBindingResponse.binding:type_name -> granary.v1.RoleBinding
+	14, // 18: granary.v1.ListRoleBindingsResponse.bindings:type_name -> granary.v1.RoleBinding
+	30, // 19: granary.v1.Workspace.create_time:type_name -> google.protobuf.Timestamp
+	20, // 20: granary.v1.CreateWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
+	20, // 21: granary.v1.GetWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
+	20, // 22: granary.v1.ListWorkspacesResponse.workspaces:type_name -> granary.v1.Workspace
+	20, // 23: granary.v1.UpdateWorkspaceRequest.workspace:type_name -> granary.v1.Workspace
+	20, // 24: granary.v1.UpdateWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
+	1,  // 25: granary.v1.AccessService.WhoAmI:input_type -> granary.v1.WhoAmIRequest
+	4,  // 26: granary.v1.AccessService.CreateApiKey:input_type -> granary.v1.CreateApiKeyRequest
+	6,  // 27: granary.v1.AccessService.GetApiKey:input_type -> granary.v1.GetApiKeyRequest
+	8,  // 28: granary.v1.AccessService.ListApiKeys:input_type -> granary.v1.ListApiKeysRequest
+	10, // 29: granary.v1.AccessService.RevokeApiKey:input_type -> granary.v1.RevokeApiKeyRequest
+	12, // 30: granary.v1.AccessService.CreateScopedToken:input_type -> granary.v1.CreateScopedTokenRequest
+	15, // 31: granary.v1.AccessService.SetRoleBinding:input_type -> granary.v1.SetRoleBindingRequest
+	17, // 32: granary.v1.AccessService.RemoveRoleBinding:input_type -> granary.v1.RemoveRoleBindingRequest
+	18, // 33: granary.v1.AccessService.ListRoleBindings:input_type -> granary.v1.ListRoleBindingsRequest
+	21, // 34: granary.v1.AccessService.CreateWorkspace:input_type -> granary.v1.CreateWorkspaceRequest
+	23, // 35: granary.v1.AccessService.GetWorkspace:input_type -> granary.v1.GetWorkspaceRequest
+	25, // 36: granary.v1.AccessService.ListWorkspaces:input_type -> granary.v1.ListWorkspacesRequest
+	27, // 37: granary.v1.AccessService.UpdateWorkspace:input_type -> granary.v1.UpdateWorkspaceRequest
+	29, // 38: granary.v1.AccessService.DeleteWorkspace:input_type -> granary.v1.DeleteWorkspaceRequest
+	2,  // 39: granary.v1.AccessService.WhoAmI:output_type -> granary.v1.WhoAmIResponse
+	5,  // 40: granary.v1.AccessService.CreateApiKey:output_type -> granary.v1.CreateApiKeyResponse
+	7,  // 41: granary.v1.AccessService.GetApiKey:output_type -> granary.v1.GetApiKeyResponse
+	9,  // 42: granary.v1.AccessService.ListApiKeys:output_type -> granary.v1.ListApiKeysResponse
+	32, // 43: granary.v1.AccessService.RevokeApiKey:output_type -> google.protobuf.Empty
+	13, // 44: granary.v1.AccessService.CreateScopedToken:output_type -> granary.v1.CreateScopedTokenResponse
+	16, // 45: granary.v1.AccessService.SetRoleBinding:output_type -> granary.v1.SetRoleBindingResponse
+	32, // 46: granary.v1.AccessService.RemoveRoleBinding:output_type -> google.protobuf.Empty
+	19, // 47: granary.v1.AccessService.ListRoleBindings:output_type -> granary.v1.ListRoleBindingsResponse
+	22, // 48: granary.v1.AccessService.CreateWorkspace:output_type -> granary.v1.CreateWorkspaceResponse
+	24, // 49: granary.v1.AccessService.GetWorkspace:output_type -> granary.v1.GetWorkspaceResponse
+	26, // 50: granary.v1.AccessService.ListWorkspaces:output_type -> granary.v1.ListWorkspacesResponse
+	28, // 51: granary.v1.AccessService.UpdateWorkspace:output_type -> granary.v1.UpdateWorkspaceResponse
+	32, // 52: granary.v1.AccessService.DeleteWorkspace:output_type -> google.protobuf.Empty
+	39, // [39:53] is the sub-list for method output_type
+	25, // [25:39] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_access_proto_init() }
@@ -1770,7 +2050,7 @@ func file_granary_v1_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_access_proto_rawDesc), len(file_granary_v1_access_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -779,15 +779,15 @@ var File_granary_v1_archive_proto protoreflect.FileDescriptor
 const file_granary_v1_archive_proto_rawDesc = "" +
 	"\n" +
 	"\x18granary/v1/archive.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x1bgranary/v1/permission.proto\"\xb0\x01\n" +
-	"\x1aExportKnowledgeBaseRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12C\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x1bgranary/v1/permission.proto\"\xb3\x01\n" +
+	"\x1aExportKnowledgeBaseRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12C\n" +
 	"\vcompression\x18\x02 \x01(\x0e2\x17.granary.v1.CompressionB\b\xbaH\x05\x82\x01\x02\x10\x01R\vcompression\"1\n" +
 	"\x1bExportKnowledgeBaseResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xf7\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xfa\x01\n" +
 	"\n" +
-	"ImportSpec\x12S\n" +
-	"\x11knowledge_base_id\x18\x01 \x01(\tB'\xbaH$r\"\x10\x01\x18?2\x1c^[a-z]([a-z0-9-]*[a-z0-9])?$R\x0fknowledgeBaseId\x12#\n" +
+	"ImportSpec\x12V\n" +
+	"\x11knowledge_base_id\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x0fknowledgeBaseId\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12F\n" +

@@ -605,10 +605,10 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xf4\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xf7\x03\n" +
 	"\n" +
-	"AskRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12&\n" +
+	"AskRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12&\n" +
 	"\bquestion\x18\x02 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x80@R\bquestion\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12 \n" +
@@ -651,10 +651,11 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x1aANSWER_OUTCOME_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ANSWER_OUTCOME_ANSWERED\x10\x01\x12\x1c\n" +
 	"\x18ANSWER_OUTCOME_NOT_FOUND\x10\x02\x12\x1a\n" +
-	"\x16ANSWER_OUTCOME_UNCITED\x10\x032P\n" +
+	"\x16ANSWER_OUTCOME_UNCITED\x10\x032R\n" +
 	"\n" +
-	"AskService\x12B\n" +
-	"\x03Ask\x12\x16.granary.v1.AskRequest\x1a\x17.granary.v1.AskResponse\"\b\xda\xd4\x18\x04\b\x01\x10\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"AskService\x12D\n" +
+	"\x03Ask\x12\x16.granary.v1.AskRequest\x1a\x17.granary.v1.AskResponse\"\n" +
+	"\xda\xd4\x18\x06\b\x01\x10\x01P\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_ask_proto_rawDescOnce sync.Once

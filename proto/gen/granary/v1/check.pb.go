@@ -198,9 +198,9 @@ var File_granary_v1_check_proto protoreflect.FileDescriptor
 const file_granary_v1_check_proto_rawDesc = "" +
 	"\n" +
 	"\x16granary/v1/check.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\x82\x01\n" +
-	"\x19CheckKnowledgeBaseRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x16\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\x85\x01\n" +
+	"\x19CheckKnowledgeBaseRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x16\n" +
 	"\x06repair\x18\x02 \x01(\bR\x06repair\"\xd2\x02\n" +
 	"\x1aCheckKnowledgeBaseResponse\x12\x18\n" +
 	"\avectors\x18\x01 \x01(\tR\avectors\x12\x1c\n" +

@@ -3411,9 +3411,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
 	"\x12TypedMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xc5\b\n" +
-	"\fDocumentSpec\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12X\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xc8\b\n" +
+	"\fDocumentSpec\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12X\n" +
 	"\vdocument_id\x18\x02 \x01(\tB7\xbaH4r2\x18\x80\x012-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\n" +
 	"documentId\x12+\n" +
 	"\fdisplay_name\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x12'\n" +
@@ -3454,9 +3454,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x16CreateDocumentResponse\x120\n" +
 	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x18\n" +
-	"\aupdated\x18\x03 \x01(\bR\aupdated\"\xac\x02\n" +
-	"\x1bBatchCreateDocumentsRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12C\n" +
+	"\aupdated\x18\x03 \x01(\bR\aupdated\"\xaf\x02\n" +
+	"\x1bBatchCreateDocumentsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12C\n" +
 	"\tdocuments\x18\x02 \x03(\v2\x18.granary.v1.FileDocumentB\v\xbaH\b\x92\x01\x05\b\x01\x10\xd0\x0fR\tdocuments\x12L\n" +
 	"\x05batch\x18\x03 \x01(\tB6\xbaH3r1\x18@2-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x05batch\x12'\n" +
 	"\n" +
@@ -3477,9 +3477,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\fstate_counts\x18\x02 \x03(\v29.granary.v1.BatchCreateDocumentsResponse.StateCountsEntryR\vstateCounts\x1a>\n" +
 	"\x10StateCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe6\x01\n" +
-	"\x1bBatchCancelDocumentsRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12K\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe9\x01\n" +
+	"\x1bBatchCancelDocumentsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12K\n" +
 	"\x05batch\x18\x02 \x01(\tB5\xbaH2r0\x10\x01\x18@2*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x05batch\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xbc\x01\n" +
@@ -3503,13 +3503,13 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x14AppendUploadResponse\x12!\n" +
 	"\fupload_token\x18\x01 \x01(\tR\vuploadToken\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\"\x94\x01\n" +
-	"\x12GetDocumentRequest\x12~\n" +
-	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"G\n" +
+	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\"\x98\x01\n" +
+	"\x12GetDocumentRequest\x12\x81\x01\n" +
+	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"G\n" +
 	"\x13GetDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x93\x05\n" +
-	"\x14ListDocumentsRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12'\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x96\x05\n" +
+	"\x14ListDocumentsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
 	"\n" +
@@ -3542,26 +3542,26 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12#\n" +
 	"\brevision\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\brevision\"J\n" +
 	"\x16UpdateDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xc0\x01\n" +
-	"\x15DeleteDocumentRequest\x12~\n" +
-	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xc4\x01\n" +
+	"\x15DeleteDocumentRequest\x12\x81\x01\n" +
+	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xa6\x02\n" +
-	"\x1bBatchDeleteDocumentsRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12\x8a\x01\n" +
-	"\x05names\x18\x02 \x03(\tBt\xbaHq\x92\x01n\b\x01\x10\xe8\a\"gre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x05names\x12'\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xac\x02\n" +
+	"\x1bBatchDeleteDocumentsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12\x8d\x01\n" +
+	"\x05names\x18\x02 \x03(\tBw\xbaHt\x92\x01q\b\x01\x10\xe8\a\"jrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x05names\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"8\n" +
 	"\x1cBatchDeleteDocumentsResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x03(\tR\amissing\"\xc2\x02\n" +
+	"\amissing\x18\x01 \x03(\tR\amissing\"\xc5\x02\n" +
 	"\x0eDocumentFilter\x12D\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x19.granary.v1.DocumentStateB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\a\x82\x01\x04\x10\x01 \x00R\x06states\x12-\n" +
 	"\rname_contains\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12#\n" +
-	"\brevision\x18\x03 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\brevision\x12\x95\x01\n" +
-	"\fexcept_names\x18\x04 \x03(\tBr\xbaHo\x92\x01l\x10\xe8\a\"gre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\vexceptNames\"\xd1\x05\n" +
-	"\x1bBatchChangeDocumentsRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12\x88\x01\n" +
-	"\x05names\x18\x02 \x03(\tBr\xbaHo\x92\x01l\x10\xe8\a\"gre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x05names\x122\n" +
+	"\brevision\x18\x03 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\brevision\x12\x98\x01\n" +
+	"\fexcept_names\x18\x04 \x03(\tBu\xbaHr\x92\x01o\x10\xe8\a\"jrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\vexceptNames\"\xd7\x05\n" +
+	"\x1bBatchChangeDocumentsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12\x8b\x01\n" +
+	"\x05names\x18\x02 \x03(\tBu\xbaHr\x92\x01o\x10\xe8\a\"jrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x05names\x122\n" +
 	"\x06filter\x18\x03 \x01(\v2\x1a.granary.v1.DocumentFilterR\x06filter\x12>\n" +
 	"\x06action\x18\x04 \x01(\x0e2\x1a.granary.v1.DocumentActionB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00R\x06action\x12x\n" +
@@ -3578,15 +3578,15 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x1cBatchChangeDocumentsResponse\x12#\n" +
 	"\rchanged_count\x18\x01 \x01(\x05R\fchangedCount\x12#\n" +
 	"\rskipped_count\x18\x02 \x01(\x05R\fskippedCount\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xc0\x01\n" +
-	"\x15CancelDocumentRequest\x12~\n" +
-	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xc4\x01\n" +
+	"\x15CancelDocumentRequest\x12\x81\x01\n" +
+	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"J\n" +
 	"\x16CancelDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xfb\x01\n" +
-	"\x18ReprocessDocumentRequest\x12~\n" +
-	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x126\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xff\x01\n" +
+	"\x18ReprocessDocumentRequest\x12\x81\x01\n" +
+	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x126\n" +
 	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"M\n" +
@@ -3600,9 +3600,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x04page\x18\x05 \x01(\x05R\x04page\x12\x1a\n" +
 	"\bheadings\x18\x06 \x03(\tR\bheadings\x12\x1a\n" +
 	"\blanguage\x18\a \x01(\tR\blanguage\x12\x1a\n" +
-	"\bembedded\x18\b \x01(\bR\bembedded\"\xf4\x02\n" +
-	"\x11ListChunksRequest\x12\x82\x01\n" +
-	"\x06parent\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x06parent\x12'\n" +
+	"\bembedded\x18\b \x01(\bR\bembedded\"\xf7\x02\n" +
+	"\x11ListChunksRequest\x12\x85\x01\n" +
+	"\x06parent\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xf4\x03(\x00R\bpageSize\x12'\n" +
 	"\n" +
@@ -3617,9 +3617,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x03R\aversion\x12\x1d\n" +
 	"\n" +
-	"total_size\x18\x04 \x01(\x05R\ttotalSize\"\x86\x02\n" +
-	"\x16GetDocumentTextRequest\x12~\n" +
-	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12\x1f\n" +
+	"total_size\x18\x04 \x01(\x05R\ttotalSize\"\x8a\x02\n" +
+	"\x16GetDocumentTextRequest\x12\x81\x01\n" +
+	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12\x1f\n" +
 	"\x06offset\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\x06offset\x12(\n" +
 	"\tmax_bytes\x18\x03 \x01(\x05B\v\xbaH\b\x1a\x06\x18\x80\x80@(\x00R\bmaxBytes\x12!\n" +
 	"\aversion\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\aversion\"\x80\x01\n" +
@@ -3628,9 +3628,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1f\n" +
 	"\vtotal_bytes\x18\x03 \x01(\x03R\n" +
 	"totalBytes\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\x03R\aversion\"\xbc\x01\n" +
-	"\x17DownloadDocumentRequest\x12~\n" +
-	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12!\n" +
+	"\aversion\x18\x04 \x01(\x03R\aversion\"\xc0\x01\n" +
+	"\x17DownloadDocumentRequest\x12\x81\x01\n" +
+	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12!\n" +
 	"\aversion\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\aversion\"\x86\x01\n" +
 	"\x18DownloadDocumentResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
@@ -3664,13 +3664,13 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x19DOCUMENT_ACTION_REPROCESS\x10\x02\x12\x1a\n" +
 	"\x16DOCUMENT_ACTION_CANCEL\x10\x03\x12\x1a\n" +
 	"\x16DOCUMENT_ACTION_DELETE\x10\x04\x12!\n" +
-	"\x1dDOCUMENT_ACTION_EDIT_METADATA\x10\x052\x9f\r\n" +
+	"\x1dDOCUMENT_ACTION_EDIT_METADATA\x10\x052\xa7\r\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
 	"\x0eUploadDocument\x12!.granary.v1.UploadDocumentRequest\x1a\".granary.v1.UploadDocumentResponse\"\b\xda\xd4\x18\x04\b\x02\x10\x01(\x01\x12^\n" +
-	"\fAppendUpload\x12\x1f.granary.v1.AppendUploadRequest\x1a .granary.v1.AppendUploadResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x03\x90\x02\x02\x12[\n" +
-	"\vGetDocument\x12\x1e.granary.v1.GetDocumentRequest\x1a\x1f.granary.v1.GetDocumentResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12a\n" +
+	"\fAppendUpload\x12\x1f.granary.v1.AppendUploadRequest\x1a .granary.v1.AppendUploadResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x03\x90\x02\x02\x12]\n" +
+	"\vGetDocument\x12\x1e.granary.v1.GetDocumentRequest\x1a\x1f.granary.v1.GetDocumentResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12a\n" +
 	"\rListDocuments\x12 .granary.v1.ListDocumentsRequest\x1a!.granary.v1.ListDocumentsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12d\n" +
 	"\x0eUpdateDocument\x12!.granary.v1.UpdateDocumentRequest\x1a\".granary.v1.UpdateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12X\n" +
 	"\x0eDeleteDocument\x12!.granary.v1.DeleteDocumentRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
@@ -3678,11 +3678,12 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x14BatchChangeDocuments\x12'.granary.v1.BatchChangeDocumentsRequest\x1a(.granary.v1.BatchChangeDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12d\n" +
 	"\x0eCancelDocument\x12!.granary.v1.CancelDocumentRequest\x1a\".granary.v1.CancelDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCancelDocuments\x12'.granary.v1.BatchCancelDocumentsRequest\x1a(.granary.v1.BatchCancelDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12m\n" +
-	"\x11ReprocessDocument\x12$.granary.v1.ReprocessDocumentRequest\x1a%.granary.v1.ReprocessDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12X\n" +
+	"\x11ReprocessDocument\x12$.granary.v1.ReprocessDocumentRequest\x1a%.granary.v1.ReprocessDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12Z\n" +
 	"\n" +
-	"ListChunks\x12\x1d.granary.v1.ListChunksRequest\x1a\x1e.granary.v1.ListChunksResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12g\n" +
-	"\x0fGetDocumentText\x12\".granary.v1.GetDocumentTextRequest\x1a#.granary.v1.GetDocumentTextResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12i\n" +
-	"\x10DownloadDocument\x12#.granary.v1.DownloadDocumentRequest\x1a$.granary.v1.DownloadDocumentResponse\"\b\xda\xd4\x18\x04\b\x01\x10\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"ListChunks\x12\x1d.granary.v1.ListChunksRequest\x1a\x1e.granary.v1.ListChunksResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12i\n" +
+	"\x0fGetDocumentText\x12\".granary.v1.GetDocumentTextRequest\x1a#.granary.v1.GetDocumentTextResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12k\n" +
+	"\x10DownloadDocument\x12#.granary.v1.DownloadDocumentRequest\x1a$.granary.v1.DownloadDocumentResponse\"\n" +
+	"\xda\xd4\x18\x06\b\x01\x10\x01P\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_document_proto_rawDescOnce sync.Once

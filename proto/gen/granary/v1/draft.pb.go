@@ -1571,9 +1571,9 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"\x05error\x18\x0f \x01(\v2\x19.granary.v1.DocumentErrorR\x05error\x12\x1f\n" +
 	"\vchunk_count\x18\x10 \x01(\x05R\n" +
 	"chunkCount\x12/\n" +
-	"\x06effect\x18\x11 \x01(\x0e2\x17.granary.v1.DraftEffectR\x06effect\"\xc1\x02\n" +
-	"\x12CreateDraftRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12C\n" +
+	"\x06effect\x18\x11 \x01(\x0e2\x17.granary.v1.DraftEffectR\x06effect\"\xc4\x02\n" +
+	"\x12CreateDraftRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12C\n" +
 	"\bdraft_id\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\adraftId\x12+\n" +
 	"\fdisplay_name\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12=\n" +
 	"\x03ttl\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x10\xbaH\r\xaa\x01\n" +
@@ -1581,17 +1581,17 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\">\n" +
 	"\x13CreateDraftResponse\x12'\n" +
-	"\x05draft\x18\x01 \x01(\v2\x11.granary.v1.DraftR\x05draft\"\x80\x01\n" +
-	"\x0fGetDraftRequest\x12m\n" +
-	"\x04name\x18\x01 \x01(\tBY\xbaHVrT\x10\x01\x18\xa0\x012M^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\";\n" +
+	"\x05draft\x18\x01 \x01(\v2\x11.granary.v1.DraftR\x05draft\"\x83\x01\n" +
+	"\x0fGetDraftRequest\x12p\n" +
+	"\x04name\x18\x01 \x01(\tB\\\xbaHYrW\x10\x01\x18\xa0\x012P^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\";\n" +
 	"\x10GetDraftResponse\x12'\n" +
-	"\x05draft\x18\x01 \x01(\v2\x11.granary.v1.DraftR\x05draft\"f\n" +
-	"\x11ListDraftsRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\"?\n" +
+	"\x05draft\x18\x01 \x01(\v2\x11.granary.v1.DraftR\x05draft\"i\n" +
+	"\x11ListDraftsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\"?\n" +
 	"\x12ListDraftsResponse\x12)\n" +
-	"\x06drafts\x18\x01 \x03(\v2\x11.granary.v1.DraftR\x06drafts\"\xe7\x02\n" +
-	"\x15AddDraftSourceRequest\x12q\n" +
-	"\x06parent\x18\x01 \x01(\tBY\xbaHVrT\x10\x01\x18\xa0\x012M^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x124\n" +
+	"\x06drafts\x18\x01 \x03(\v2\x11.granary.v1.DraftR\x06drafts\"\xea\x02\n" +
+	"\x15AddDraftSourceRequest\x12t\n" +
+	"\x06parent\x18\x01 \x01(\tB\\\xbaHYrW\x10\x01\x18\xa0\x012P^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x124\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.granary.v1.DocumentSpecB\x06\xbaH\x03\xc8\x01\x01R\x04spec\x12 \n" +
 	"\x04text\x18\x03 \x01(\tB\n" +
 	"\xbaH\ar\x05(\x80\x80\x80\x02H\x00R\x04text\x12 \n" +
@@ -1603,11 +1603,11 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"\x06source\x12\x05\xbaH\x02\b\x01\"e\n" +
 	"\x16AddDraftSourceResponse\x12/\n" +
 	"\x06source\x18\x01 \x01(\v2\x17.granary.v1.DraftSourceR\x06source\x12\x1a\n" +
-	"\breplaced\x18\x02 \x01(\bR\breplaced\"\x98\x01\n" +
-	"\x18RemoveDraftSourceRequest\x12|\n" +
-	"\x04name\x18\x01 \x01(\tBh\xbaHerc\x10\x01\x18\xb4\x012\\^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?/sources/[0-9]+$R\x04name\"\xf3\x02\n" +
-	"\x13PreviewDraftRequest\x12|\n" +
-	"\x04name\x18\x01 \x01(\tBh\xbaHerc\x10\x01\x18\xb4\x012\\^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?/sources/[0-9]+$R\x04name\x126\n" +
+	"\breplaced\x18\x02 \x01(\bR\breplaced\"\x9b\x01\n" +
+	"\x18RemoveDraftSourceRequest\x12\x7f\n" +
+	"\x04name\x18\x01 \x01(\tBk\xbaHhrf\x10\x01\x18\xb4\x012_^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?/sources/[0-9]+$R\x04name\"\xf6\x02\n" +
+	"\x13PreviewDraftRequest\x12\x7f\n" +
+	"\x04name\x18\x01 \x01(\tBk\xbaHhrf\x10\x01\x18\xb4\x012_^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?/sources/[0-9]+$R\x04name\x126\n" +
 	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x12'\n" +
 	"\tpage_size\x18\x03 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xf4\x03(\x00R\bpageSize\x12'\n" +
@@ -1626,9 +1626,9 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"\bchunking\x18\x05 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12\x1f\n" +
 	"\vword_counts\x18\a \x03(\x05R\n" +
-	"wordCounts\"\xbd\x01\n" +
-	"\x14EstimateDraftRequest\x12m\n" +
-	"\x04name\x18\x01 \x01(\tBY\xbaHVrT\x10\x01\x18\xa0\x012M^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x126\n" +
+	"wordCounts\"\xc0\x01\n" +
+	"\x14EstimateDraftRequest\x12p\n" +
+	"\x04name\x18\x01 \x01(\tB\\\xbaHYrW\x10\x01\x18\xa0\x012P^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x126\n" +
 	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\"\xf5\x04\n" +
 	"\x15EstimateDraftResponse\x12#\n" +
 	"\rpending_count\x18\x01 \x01(\x05R\fpendingCount\x12\x1b\n" +
@@ -1648,9 +1648,9 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"\arefused\x18\f \x01(\bR\arefused\x12%\n" +
 	"\x0erefusal_reason\x18\r \x01(\tR\rrefusalReason\x12'\n" +
 	"\x0frefusal_message\x18\x0e \x01(\tR\x0erefusalMessage\x121\n" +
-	"\asources\x18\x0f \x03(\v2\x17.granary.v1.DraftSourceR\asources\"\xe4\x01\n" +
-	"\x12CommitDraftRequest\x12m\n" +
-	"\x04name\x18\x01 \x01(\tBY\xbaHVrT\x10\x01\x18\xa0\x012M^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x126\n" +
+	"\asources\x18\x0f \x03(\v2\x17.granary.v1.DraftSourceR\asources\"\xe7\x01\n" +
+	"\x12CommitDraftRequest\x12p\n" +
+	"\x04name\x18\x01 \x01(\tB\\\xbaHYrW\x10\x01\x18\xa0\x012P^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x126\n" +
 	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"P\n" +
@@ -1659,9 +1659,9 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"\x0fCommittedSource\x120\n" +
 	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x18\n" +
-	"\aupdated\x18\x03 \x01(\bR\aupdated\"\x83\x01\n" +
-	"\x12DeleteDraftRequest\x12m\n" +
-	"\x04name\x18\x01 \x01(\tBY\xbaHVrT\x10\x01\x18\xa0\x012M^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name*w\n" +
+	"\aupdated\x18\x03 \x01(\bR\aupdated\"\x86\x01\n" +
+	"\x12DeleteDraftRequest\x12p\n" +
+	"\x04name\x18\x01 \x01(\tB\\\xbaHYrW\x10\x01\x18\xa0\x012P^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name*w\n" +
 	"\vDraftEffect\x12\x1c\n" +
 	"\x18DRAFT_EFFECT_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10DRAFT_EFFECT_NEW\x10\x01\x12\x18\n" +

@@ -724,14 +724,14 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\x18GetErasureReceiptRequest\x129\n" +
 	"\x04name\x18\x01 \x01(\tB%\xbaH\"r 2\x1e^erasureReceipts/[0-9a-f]{32}$R\x04name\"Q\n" +
 	"\x19GetErasureReceiptResponse\x124\n" +
-	"\areceipt\x18\x01 \x01(\v2\x1a.granary.v1.ErasureReceiptR\areceipt\"\xdb\x02\n" +
+	"\areceipt\x18\x01 \x01(\v2\x1a.granary.v1.ErasureReceiptR\areceipt\"\xe1\x02\n" +
 	"\x1aListErasureReceiptsRequest\x12'\n" +
 	"\tpage_size\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\x12a\n" +
-	"\x0eknowledge_base\x18\x03 \x01(\tB:\xbaH7r5\x18N21^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12\x87\x01\n" +
-	"\bdocument\x18\x04 \x01(\tBk\xbaHhrf\x18\x80\x022a^(knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\bdocument\"}\n" +
+	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\x12d\n" +
+	"\x0eknowledge_base\x18\x03 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12\x8a\x01\n" +
+	"\bdocument\x18\x04 \x01(\tBn\xbaHkri\x18\x80\x022d^(knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\bdocument\"}\n" +
 	"\x1bListErasureReceiptsResponse\x126\n" +
 	"\breceipts\x18\x01 \x03(\v2\x1a.granary.v1.ErasureReceiptR\breceipts\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x16\n" +

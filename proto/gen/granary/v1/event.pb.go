@@ -595,9 +595,9 @@ var File_granary_v1_event_proto protoreflect.FileDescriptor
 const file_granary_v1_event_proto_rawDesc = "" +
 	"\n" +
 	"\x16granary/v1/event.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xb7\x02\n" +
-	"\x12WatchEventsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12+\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xba\x02\n" +
+	"\x12WatchEventsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12+\n" +
 	"\fresume_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\vresumeToken\x12\x1d\n" +
 	"\n" +
 	"from_start\x18\x03 \x01(\bR\tfromStart\x12)\n" +
@@ -639,9 +639,9 @@ const file_granary_v1_event_proto_rawDesc = "" +
 	"wait_until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\twaitUntil\"W\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12.\n" +
-	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\x9b\x01\n" +
-	"\x19ListDocumentEventsRequest\x12~\n" +
-	"\x04name\x18\x01 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"e\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\x9f\x01\n" +
+	"\x19ListDocumentEventsRequest\x12\x81\x01\n" +
+	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"e\n" +
 	"\x1aListDocumentEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.granary.v1.EventR\x06events\x12\x1c\n" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated2\xdc\x01\n" +

@@ -633,9 +633,9 @@ const file_granary_v1_history_proto_rawDesc = "" +
 	"\x04type\x18\x03 \x01(\tR\x04type\x12\x1a\n" +
 	"\bdocument\x18\x04 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x05 \x01(\tR\vdisplayName\x12\x18\n" +
-	"\aversion\x18\x06 \x01(\x03R\aversion\"\xbe\x02\n" +
-	"\x14ListRevisionsRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
+	"\aversion\x18\x06 \x01(\x03R\aversion\"\xc1\x02\n" +
+	"\x14ListRevisionsRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
 	"\n" +
@@ -647,9 +647,9 @@ const file_granary_v1_history_proto_rawDesc = "" +
 	"\x15ListRevisionsResponse\x122\n" +
 	"\trevisions\x18\x01 \x03(\v2\x14.granary.v1.RevisionR\trevisions\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12-\n" +
-	"\ahistory\x18\x03 \x01(\v2\x13.granary.v1.HistoryR\ahistory\"\xd5\x02\n" +
-	"\x1bRestoreKnowledgeBaseRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12#\n" +
+	"\ahistory\x18\x03 \x01(\v2\x13.granary.v1.HistoryR\ahistory\"\xd8\x02\n" +
+	"\x1bRestoreKnowledgeBaseRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12#\n" +
 	"\brevision\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x01R\brevision\x12Q\n" +
 	"\fdocument_ids\x18\x03 \x03(\tB.\xbaH+\x92\x01(\x10\xe8\a\"#r!\x18\x80\x012\x1c^[A-Za-z0-9][A-Za-z0-9._-]*$R\vdocumentIds\x12!\n" +
 	"\fdelete_newer\x18\x04 \x01(\bR\vdeleteNewer\x12#\n" +

@@ -1834,9 +1834,9 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x06\n" +
-	"\x1aCreateKnowledgeBaseRequest\x12S\n" +
-	"\x11knowledge_base_id\x18\x01 \x01(\tB'\xbaH$r\"\x10\x01\x18?2\x1c^[a-z]([a-z0-9-]*[a-z0-9])?$R\x0fknowledgeBaseId\x12+\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x06\n" +
+	"\x1aCreateKnowledgeBaseRequest\x12V\n" +
+	"\x11knowledge_base_id\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x0fknowledgeBaseId\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12*\n" +
 	"\vdescription\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x1fR\vdescription\x12*\n" +
 	"\x06config\x18\x04 \x01(\v2\x12.granary.v1.ConfigR\x06config\x12#\n" +
@@ -1852,19 +1852,19 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"_\n" +
 	"\x1bCreateKnowledgeBaseResponse\x12@\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"h\n" +
-	"\x17GetKnowledgeBaseRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\"\\\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"k\n" +
+	"\x17GetKnowledgeBaseRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\"\\\n" +
 	"\x18GetKnowledgeBaseResponse\x12@\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\xd2\x02\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\xd5\x02\n" +
 	"\x19ListKnowledgeBasesRequest\x12'\n" +
 	"\tpage_size\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\x12F\n" +
 	"\tworkspace\x18\x03 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x125\n" +
-	"\x05order\x18\x04 \x01(\x0e2\x15.granary.v1.ListOrderB\b\xbaH\x05\x82\x01\x02\x10\x01R\x05order\x12P\n" +
-	"\x05after\x18\x05 \x01(\tB:\xbaH7r5\x18N21^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$R\x05after\x12\x12\n" +
+	"\x05order\x18\x04 \x01(\x0e2\x15.granary.v1.ListOrderB\b\xbaH\x05\x82\x01\x02\x10\x01R\x05order\x12S\n" +
+	"\x05after\x18\x05 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\x05after\x12\x12\n" +
 	"\x04full\x18\n" +
 	" \x01(\bR\x04full\"\x88\x01\n" +
 	"\x1aListKnowledgeBasesResponse\x12B\n" +
@@ -1878,14 +1878,14 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"_\n" +
 	"\x1bUpdateKnowledgeBaseResponse\x12@\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\xb2\x01\n" +
-	"\x1aDeleteKnowledgeBaseRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x1c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\xb5\x01\n" +
+	"\x1aDeleteKnowledgeBaseRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x1c\n" +
 	"\x04etag\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x04etag\x12'\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\x98\x02\n" +
-	"\x1bRebuildKnowledgeBaseRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x1e\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\x9b\x02\n" +
+	"\x1bRebuildKnowledgeBaseRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x1e\n" +
 	"\x05model\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x05model\x12\x18\n" +
 	"\arechunk\x18\x03 \x01(\bR\arechunk\x12\x12\n" +
 	"\x04hold\x18\x04 \x01(\bR\x04hold\x12'\n" +
@@ -1893,23 +1893,23 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x123\n" +
 	"\avectors\x18\x06 \x01(\tB\x19\xbaH\x16r\x14R\x00R\bembeddedR\x06qdrantR\avectors\"`\n" +
 	"\x1cRebuildKnowledgeBaseResponse\x12@\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\xce\x01\n" +
-	"\x15ControlRebuildRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12=\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\xd1\x01\n" +
+	"\x15ControlRebuildRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12=\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x19.granary.v1.RebuildActionB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00R\x06action\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"Z\n" +
 	"\x16ControlRebuildResponse\x12@\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\x8f\x01\n" +
-	"\x15PromoteRebuildRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\x92\x01\n" +
+	"\x15PromoteRebuildRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"Z\n" +
 	"\x16PromoteRebuildResponse\x12@\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\x96\x01\n" +
-	"\x1cRollBackKnowledgeBaseRequest\x12M\n" +
-	"\x04name\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\"\x99\x01\n" +
+	"\x1cRollBackKnowledgeBaseRequest\x12P\n" +
+	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"a\n" +
 	"\x1dRollBackKnowledgeBaseResponse\x12@\n" +

@@ -1718,9 +1718,9 @@ var File_granary_v1_quality_proto protoreflect.FileDescriptor
 const file_granary_v1_quality_proto_rawDesc = "" +
 	"\n" +
 	"\x18granary/v1/quality.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"w\n" +
-	"\x13GetAnalyticsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"\xeb\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"z\n" +
+	"\x13GetAnalyticsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"\xeb\x01\n" +
 	"\x14GetAnalyticsResponse\x12.\n" +
 	"\x06states\x18\x01 \x03(\v2\x16.granary.v1.StateCountR\x06states\x12-\n" +
 	"\x05index\x18\x02 \x01(\v2\x17.granary.v1.IndexHealthR\x05index\x12-\n" +
@@ -1755,13 +1755,13 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
 	"\bsearches\x18\x02 \x01(\x03R\bsearches\x12\x18\n" +
 	"\areports\x18\x03 \x01(\x03R\areports\x127\n" +
-	"\tlast_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\"\x82\x01\n" +
-	"\x1eListUnansweredQuestionsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"_\n" +
+	"\tlast_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\"\x85\x01\n" +
+	"\x1eListUnansweredQuestionsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"_\n" +
 	"\x1fListUnansweredQuestionsResponse\x12<\n" +
-	"\tquestions\x18\x01 \x03(\v2\x1e.granary.v1.UnansweredQuestionR\tquestions\"\xb2\x01\n" +
-	" DeleteUnansweredQuestionsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12,\n" +
+	"\tquestions\x18\x01 \x03(\v2\x1e.granary.v1.UnansweredQuestionR\tquestions\"\xb5\x01\n" +
+	" DeleteUnansweredQuestionsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12,\n" +
 	"\aqueries\x18\x02 \x03(\tB\x12\xbaH\x0f\x92\x01\f\b\x01\x10\xc8\x01\"\x05r\x03(\x80@R\aqueries\"#\n" +
 	"!DeleteUnansweredQuestionsResponse\"\xbe\x01\n" +
 	"\fTestQuestion\x12$\n" +
@@ -1774,26 +1774,26 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x10ExpectedDocument\x126\n" +
 	"\x02id\x18\x01 \x01(\tB&\xbaH#r!\x18\x80\x012\x1c^[A-Za-z0-9][A-Za-z0-9._-]*$R\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x18\n" +
-	"\adeleted\x18\x03 \x01(\bR\adeleted\"|\n" +
-	"\x18ListTestQuestionsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"\x96\x01\n" +
+	"\adeleted\x18\x03 \x01(\bR\adeleted\"\x7f\n" +
+	"\x18ListTestQuestionsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"\x96\x01\n" +
 	"\x19ListTestQuestionsResponse\x126\n" +
 	"\tquestions\x18\x01 \x03(\v2\x18.granary.v1.TestQuestionR\tquestions\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12%\n" +
-	"\x0equestions_hash\x18\x03 \x01(\tR\rquestionsHash\"\x7f\n" +
-	"\x1bSuggestTestQuestionsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"V\n" +
+	"\x0equestions_hash\x18\x03 \x01(\tR\rquestionsHash\"\x82\x01\n" +
+	"\x1bSuggestTestQuestionsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"V\n" +
 	"\x1cSuggestTestQuestionsResponse\x126\n" +
-	"\tquestions\x18\x01 \x03(\v2\x18.granary.v1.TestQuestionR\tquestions\"\xe9\x01\n" +
-	"\x17SetTestQuestionsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12C\n" +
+	"\tquestions\x18\x01 \x03(\v2\x18.granary.v1.TestQuestionR\tquestions\"\xec\x01\n" +
+	"\x17SetTestQuestionsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12C\n" +
 	"\tquestions\x18\x02 \x03(\v2\x18.granary.v1.TestQuestionB\v\xbaH\b\x92\x01\x05\b\x01\x10\xc8\x01R\tquestions\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"R\n" +
 	"\x18SetTestQuestionsResponse\x126\n" +
-	"\tquestions\x18\x01 \x03(\v2\x18.granary.v1.TestQuestionR\tquestions\"\xcc\x01\n" +
-	"\x1aDeleteTestQuestionsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12#\n" +
+	"\tquestions\x18\x01 \x03(\v2\x18.granary.v1.TestQuestionR\tquestions\"\xcf\x01\n" +
+	"\x1aDeleteTestQuestionsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12#\n" +
 	"\x03ids\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\b\x01\x10\xc8\x01\"\x04r\x02\x18 R\x03ids\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\x1d\n" +
@@ -1820,21 +1820,21 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"TestResult\x12\x1f\n" +
 	"\vquestion_id\x18\x01 \x01(\tR\n" +
 	"questionId\x12\x12\n" +
-	"\x04rank\x18\x02 \x01(\x05R\x04rank\"\xfb\x01\n" +
-	"\x14CreateTestRunRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x129\n" +
+	"\x04rank\x18\x02 \x01(\x05R\x04rank\"\xfe\x01\n" +
+	"\x14CreateTestRunRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x129\n" +
 	"\tretrieval\x18\x02 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12\x1d\n" +
 	"\x05label\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18dR\x05label\">\n" +
 	"\x15CreateTestRunResponse\x12%\n" +
-	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.TestRunR\x03run\"w\n" +
-	"\x13ListTestRunsRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"?\n" +
+	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.TestRunR\x03run\"z\n" +
+	"\x13ListTestRunsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"?\n" +
 	"\x14ListTestRunsResponse\x12'\n" +
-	"\x04runs\x18\x01 \x03(\v2\x13.granary.v1.TestRunR\x04runs\"\x96\x01\n" +
-	"\x11GetTestRunRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x1f\n" +
+	"\x04runs\x18\x01 \x03(\v2\x13.granary.v1.TestRunR\x04runs\"\x99\x01\n" +
+	"\x11GetTestRunRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x1f\n" +
 	"\x06number\x18\x02 \x01(\x05B\a\xbaH\x04\x1a\x02(\x01R\x06number\";\n" +
 	"\x12GetTestRunResponse\x12%\n" +
 	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.TestRunR\x03run2\xde\b\n" +

@@ -1420,30 +1420,30 @@ var File_granary_v1_search_proto protoreflect.FileDescriptor
 const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/search.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xee\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xf1\x03\n" +
 	"\bFeedback\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\x06rating\x18\x02 \x01(\x05B\t\xbaH\x06\x1a\x04\x18\x05(\x00R\x06rating\x126\n" +
 	"\x04kind\x18\x03 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\x12\"\n" +
 	"\acomment\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\acomment\x12\x1e\n" +
 	"\x05query\x18\x05 \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05query\x127\n" +
-	"\tsearch_id\x18\x06 \x01(\tB\x1a\xbaH\x17r\x15\x18@2\x11^[A-Za-z0-9._-]*$R\bsearchId\x12q\n" +
-	"\bdocument\x18\a \x01(\tBU\xbaHRrP\x18\x80\x022K^((knowledgeBases/[a-z][a-z0-9-]*/documents/)?[A-Za-z0-9][A-Za-z0-9._-]*)?$R\bdocument\x12\"\n" +
+	"\tsearch_id\x18\x06 \x01(\tB\x1a\xbaH\x17r\x15\x18@2\x11^[A-Za-z0-9._-]*$R\bsearchId\x12t\n" +
+	"\bdocument\x18\a \x01(\tBX\xbaHUrS\x18\x80\x022N^((knowledgeBases/[a-z0-9][a-z0-9-]*/documents/)?[A-Za-z0-9][A-Za-z0-9._-]*)?$R\bdocument\x12\"\n" +
 	"\x05chunk\x18\b \x01(\x05B\a\xbaH\x04\x1a\x02(\x00H\x00R\x05chunk\x88\x01\x01\x12\x1c\n" +
 	"\tprincipal\x18\t \x01(\tR\tprincipal\x12;\n" +
 	"\vcreate_time\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"createTimeB\b\n" +
-	"\x06_chunk\"\xda\x01\n" +
-	"\x13GiveFeedbackRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x128\n" +
+	"\x06_chunk\"\xdd\x01\n" +
+	"\x13GiveFeedbackRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x128\n" +
 	"\bfeedback\x18\x02 \x01(\v2\x14.granary.v1.FeedbackB\x06\xbaH\x03\xc8\x01\x01R\bfeedback\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"H\n" +
 	"\x14GiveFeedbackResponse\x120\n" +
-	"\bfeedback\x18\x01 \x01(\v2\x14.granary.v1.FeedbackR\bfeedback\"\x81\x02\n" +
-	"\x13ListFeedbackRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12'\n" +
+	"\bfeedback\x18\x01 \x01(\v2\x14.granary.v1.FeedbackR\bfeedback\"\x84\x02\n" +
+	"\x13ListFeedbackRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xc8\x01(\x00R\bpageSize\x12'\n" +
 	"\n" +
@@ -1451,9 +1451,9 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\"p\n" +
 	"\x14ListFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa6\x04\n" +
-	"\rSearchRequest\x12`\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12 \n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa9\x04\n" +
+	"\rSearchRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12 \n" +
 	"\x05query\x18\x02 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x80@R\x05query\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12 \n" +
@@ -1564,11 +1564,11 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x19FEEDBACK_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13FEEDBACK_KIND_RIGHT\x10\x01\x12\x17\n" +
 	"\x13FEEDBACK_KIND_WRONG\x10\x02\x12\x19\n" +
-	"\x15FEEDBACK_KIND_MISSING\x10\x032\xf9\x02\n" +
-	"\rSearchService\x12L\n" +
-	"\x06Search\x12\x19.granary.v1.SearchRequest\x1a\x1a.granary.v1.SearchResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12Z\n" +
-	"\rExplainSearch\x12\x19.granary.v1.SearchRequest\x1a!.granary.v1.ExplainSearchResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12^\n" +
-	"\fGiveFeedback\x12\x1f.granary.v1.GiveFeedbackRequest\x1a .granary.v1.GiveFeedbackResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x02\x12^\n" +
+	"\x15FEEDBACK_KIND_MISSING\x10\x032\xfd\x02\n" +
+	"\rSearchService\x12N\n" +
+	"\x06Search\x12\x19.granary.v1.SearchRequest\x1a\x1a.granary.v1.SearchResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12Z\n" +
+	"\rExplainSearch\x12\x19.granary.v1.SearchRequest\x1a!.granary.v1.ExplainSearchResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12`\n" +
+	"\fGiveFeedback\x12\x1f.granary.v1.GiveFeedbackRequest\x1a .granary.v1.GiveFeedbackResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x02\x12^\n" +
 	"\fListFeedback\x12\x1f.granary.v1.ListFeedbackRequest\x1a .granary.v1.ListFeedbackResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (

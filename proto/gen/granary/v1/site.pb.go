@@ -1271,21 +1271,21 @@ const file_granary_v1_site_proto_rawDesc = "" +
 	"\x0fSitePageFailure\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\x80\x02\n" +
-	"\x11CreateSiteRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12A\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"\x83\x02\n" +
+	"\x11CreateSiteRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12A\n" +
 	"\asite_id\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\x06siteId\x12,\n" +
 	"\x04site\x18\x03 \x01(\v2\x10.granary.v1.SiteB\x06\xbaH\x03\xc8\x01\x01R\x04site\x12'\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\":\n" +
 	"\x12CreateSiteResponse\x12$\n" +
-	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\"~\n" +
-	"\x0eGetSiteRequest\x12l\n" +
-	"\x04name\x18\x01 \x01(\tBX\xbaHUrS\x10\x01\x18\xa0\x012L^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\"7\n" +
+	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\"\x81\x01\n" +
+	"\x0eGetSiteRequest\x12o\n" +
+	"\x04name\x18\x01 \x01(\tB[\xbaHXrV\x10\x01\x18\xa0\x012O^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\"7\n" +
 	"\x0fGetSiteResponse\x12$\n" +
-	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\"e\n" +
-	"\x10ListSitesRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\";\n" +
+	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\"h\n" +
+	"\x10ListSitesRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\";\n" +
 	"\x11ListSitesResponse\x12&\n" +
 	"\x05sites\x18\x01 \x03(\v2\x10.granary.v1.SiteR\x05sites\"\xa7\x01\n" +
 	"\x11UpdateSiteRequest\x12,\n" +
@@ -1295,25 +1295,25 @@ const file_granary_v1_site_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\":\n" +
 	"\x12UpdateSiteResponse\x12$\n" +
-	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\"\xd5\x01\n" +
-	"\x11DeleteSiteRequest\x12l\n" +
-	"\x04name\x18\x01 \x01(\tBX\xbaHUrS\x10\x01\x18\xa0\x012L^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12)\n" +
+	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\"\xd8\x01\n" +
+	"\x11DeleteSiteRequest\x12o\n" +
+	"\x04name\x18\x01 \x01(\tB[\xbaHXrV\x10\x01\x18\xa0\x012O^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12)\n" +
 	"\x10delete_documents\x18\x02 \x01(\bR\x0fdeleteDocuments\x12'\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xbd\x01\n" +
-	"\x0eRunSiteRequest\x12l\n" +
-	"\x04name\x18\x01 \x01(\tBX\xbaHUrS\x10\x01\x18\xa0\x012L^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x14\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xc0\x01\n" +
+	"\x0eRunSiteRequest\x12o\n" +
+	"\x04name\x18\x01 \x01(\tB[\xbaHXrV\x10\x01\x18\xa0\x012O^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"8\n" +
 	"\x0fRunSiteResponse\x12%\n" +
-	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.SiteRunR\x03run\"\x87\x01\n" +
-	"\x13ListSiteRunsRequest\x12p\n" +
-	"\x06parent\x18\x01 \x01(\tBX\xbaHUrS\x10\x01\x18\xa0\x012L^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\"?\n" +
+	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.SiteRunR\x03run\"\x8a\x01\n" +
+	"\x13ListSiteRunsRequest\x12s\n" +
+	"\x06parent\x18\x01 \x01(\tB[\xbaHXrV\x10\x01\x18\xa0\x012O^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\"?\n" +
 	"\x14ListSiteRunsResponse\x12'\n" +
-	"\x04runs\x18\x01 \x03(\v2\x13.granary.v1.SiteRunR\x04runs\"\xb7\x01\n" +
-	"\x12PreviewSiteRequest\x12Q\n" +
-	"\x06parent\x18\x01 \x01(\tB9\xbaH6r4\x10\x01\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12$\n" +
+	"\x04runs\x18\x01 \x03(\v2\x13.granary.v1.SiteRunR\x04runs\"\xba\x01\n" +
+	"\x12PreviewSiteRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12$\n" +
 	"\aaddress\x18\x02 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x10R\aaddress\x12(\n" +
 	"\tmax_pages\x18\x03 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xa0\x8d\x06(\x00R\bmaxPages\"\x8e\x02\n" +

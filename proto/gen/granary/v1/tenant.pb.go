@@ -173,7 +173,7 @@ type Tenant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: tenants/{id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The tier: starter, professional or enterprise.
+	// The tier: starter, professional, enterprise or unlimited.
 	Tier   string        `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	Limits *TenantLimits `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
 	// Default settings for all of the tenant's knowledge bases.

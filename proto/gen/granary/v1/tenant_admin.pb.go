@@ -28,14 +28,18 @@ type CreateTenantRequest struct {
 	// Id of the new tenant: lowercase letters, digits and hyphens.
 	TenantId    string `protobuf:"bytes,1,opt,name=tenant_id,json=tenantId,proto3" json:"tenant_id,omitempty"`
 	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// The tier: starter, professional or enterprise. Default: the server's default tier.
+	// The tier: starter, professional, enterprise or unlimited. Default: the server's default tier.
 	Tier string `protobuf:"bytes,3,opt,name=tier,proto3" json:"tier,omitempty"`
 	// Limits for this tenant only. 0 means the tier's limit.
 	LimitOverrides *TenantLimits `protobuf:"bytes,4,opt,name=limit_overrides,json=limitOverrides,proto3" json:"limit_overrides,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Also creates the tenant's first API key, with the admin role. The tenant must be new: one that
+	// was created on first use is not adopted, so that an operator gains no access to its data. A
+	// retry with the same request_id cannot return the secret, and fails with API_KEY_EXISTS.
+	CreateAdminKey bool `protobuf:"varint,6,opt,name=create_admin_key,json=createAdminKey,proto3" json:"create_admin_key,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CreateTenantRequest) Reset() {
@@ -103,11 +107,21 @@ func (x *CreateTenantRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *CreateTenantRequest) GetCreateAdminKey() bool {
+	if x != nil {
+		return x.CreateAdminKey
+	}
+	return false
+}
+
 type CreateTenantResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        *Tenant                `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tenant *Tenant                `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// With create_admin_key only: the key, and its secret, which is returned only once.
+	AdminKey       *ApiKey `protobuf:"bytes,2,opt,name=admin_key,json=adminKey,proto3" json:"admin_key,omitempty"`
+	AdminKeySecret string  `protobuf:"bytes,3,opt,name=admin_key_secret,json=adminKeySecret,proto3" json:"admin_key_secret,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CreateTenantResponse) Reset() {
@@ -145,6 +159,20 @@ func (x *CreateTenantResponse) GetTenant() *Tenant {
 		return x.Tenant
 	}
 	return nil
+}
+
+func (x *CreateTenantResponse) GetAdminKey() *ApiKey {
+	if x != nil {
+		return x.AdminKey
+	}
+	return nil
+}
+
+func (x *CreateTenantResponse) GetAdminKeySecret() string {
+	if x != nil {
+		return x.AdminKeySecret
+	}
+	return ""
 }
 
 type DescribeTenantRequest struct {
@@ -1098,17 +1126,20 @@ var File_granary_v1_tenant_admin_proto protoreflect.FileDescriptor
 const file_granary_v1_tenant_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x1dgranary/v1/tenant_admin.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/tenant.proto\"\xb7\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/tenant.proto\"\xec\x02\n" +
 	"\x13CreateTenantRequest\x12G\n" +
 	"\ttenant_id\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\btenantId\x12+\n" +
-	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12>\n" +
-	"\x04tier\x18\x03 \x01(\tB*\xbaH'r%R\x00R\astarterR\fprofessionalR\n" +
-	"enterpriseR\x04tier\x12A\n" +
+	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12I\n" +
+	"\x04tier\x18\x03 \x01(\tB5\xbaH2r0R\x00R\astarterR\fprofessionalR\n" +
+	"enterpriseR\tunlimitedR\x04tier\x12A\n" +
 	"\x0flimit_overrides\x18\x04 \x01(\v2\x18.granary.v1.TenantLimitsR\x0elimitOverrides\x12'\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"B\n" +
+	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12(\n" +
+	"\x10create_admin_key\x18\x06 \x01(\bR\x0ecreateAdminKey\"\x9d\x01\n" +
 	"\x14CreateTenantResponse\x12*\n" +
-	"\x06tenant\x18\x01 \x01(\v2\x12.granary.v1.TenantR\x06tenant\"b\n" +
+	"\x06tenant\x18\x01 \x01(\v2\x12.granary.v1.TenantR\x06tenant\x12/\n" +
+	"\tadmin_key\x18\x02 \x01(\v2\x12.granary.v1.ApiKeyR\badminKey\x12(\n" +
+	"\x10admin_key_secret\x18\x03 \x01(\tR\x0eadminKeySecret\"b\n" +
 	"\x15DescribeTenantRequest\x12I\n" +
 	"\x04name\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18G2*^(tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\"D\n" +
 	"\x16DescribeTenantResponse\x12*\n" +
@@ -1128,12 +1159,12 @@ const file_granary_v1_tenant_admin_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\"k\n" +
 	"\x13ListTenantsResponse\x12,\n" +
 	"\atenants\x18\x01 \x03(\v2\x12.granary.v1.TenantR\atenants\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf9\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x84\x03\n" +
 	"\x13UpdateTenantRequest\x12I\n" +
 	"\x04name\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18G2*^(tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x120\n" +
-	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01H\x00R\vdisplayName\x88\x01\x01\x12A\n" +
-	"\x04tier\x18\x03 \x01(\tB(\xbaH%r#R\astarterR\fprofessionalR\n" +
-	"enterpriseH\x01R\x04tier\x88\x01\x01\x12A\n" +
+	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01H\x00R\vdisplayName\x88\x01\x01\x12L\n" +
+	"\x04tier\x18\x03 \x01(\tB3\xbaH0r.R\astarterR\fprofessionalR\n" +
+	"enterpriseR\tunlimitedH\x01R\x04tier\x88\x01\x01\x12A\n" +
 	"\x0flimit_overrides\x18\x04 \x01(\v2\x18.granary.v1.TenantLimitsR\x0elimitOverrides\x12\x1c\n" +
 	"\x04etag\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x04etag\x12'\n" +
 	"\n" +
@@ -1220,49 +1251,51 @@ var file_granary_v1_tenant_admin_proto_goTypes = []any{
 	(*UndeleteTenantResponse)(nil),      // 19: granary.v1.UndeleteTenantResponse
 	(*TenantLimits)(nil),                // 20: granary.v1.TenantLimits
 	(*Tenant)(nil),                      // 21: granary.v1.Tenant
-	(*Usage)(nil),                       // 22: granary.v1.Usage
-	(*Recount)(nil),                     // 23: granary.v1.Recount
-	(*durationpb.Duration)(nil),         // 24: google.protobuf.Duration
+	(*ApiKey)(nil),                      // 22: granary.v1.ApiKey
+	(*Usage)(nil),                       // 23: granary.v1.Usage
+	(*Recount)(nil),                     // 24: granary.v1.Recount
+	(*durationpb.Duration)(nil),         // 25: google.protobuf.Duration
 }
 var file_granary_v1_tenant_admin_proto_depIdxs = []int32{
 	20, // 0: granary.v1.CreateTenantRequest.limit_overrides:type_name -> granary.v1.TenantLimits
 	21, // 1: granary.v1.CreateTenantResponse.tenant:type_name -> granary.v1.Tenant
-	21, // 2: granary.v1.DescribeTenantResponse.tenant:type_name -> granary.v1.Tenant
-	22, // 3: granary.v1.DescribeTenantUsageResponse.usage:type_name -> granary.v1.Usage
-	23, // 4: granary.v1.RecountTenantUsageResponse.recounts:type_name -> granary.v1.Recount
-	21, // 5: granary.v1.ListTenantsResponse.tenants:type_name -> granary.v1.Tenant
-	20, // 6: granary.v1.UpdateTenantRequest.limit_overrides:type_name -> granary.v1.TenantLimits
-	21, // 7: granary.v1.UpdateTenantResponse.tenant:type_name -> granary.v1.Tenant
-	21, // 8: granary.v1.SuspendTenantResponse.tenant:type_name -> granary.v1.Tenant
-	21, // 9: granary.v1.ResumeTenantResponse.tenant:type_name -> granary.v1.Tenant
-	24, // 10: granary.v1.DeleteTenantRequest.undelete_for:type_name -> google.protobuf.Duration
-	21, // 11: granary.v1.DeleteTenantResponse.tenant:type_name -> granary.v1.Tenant
-	21, // 12: granary.v1.UndeleteTenantResponse.tenant:type_name -> granary.v1.Tenant
-	0,  // 13: granary.v1.TenantAdminService.CreateTenant:input_type -> granary.v1.CreateTenantRequest
-	2,  // 14: granary.v1.TenantAdminService.DescribeTenant:input_type -> granary.v1.DescribeTenantRequest
-	4,  // 15: granary.v1.TenantAdminService.DescribeTenantUsage:input_type -> granary.v1.DescribeTenantUsageRequest
-	6,  // 16: granary.v1.TenantAdminService.RecountTenantUsage:input_type -> granary.v1.RecountTenantUsageRequest
-	8,  // 17: granary.v1.TenantAdminService.ListTenants:input_type -> granary.v1.ListTenantsRequest
-	10, // 18: granary.v1.TenantAdminService.UpdateTenant:input_type -> granary.v1.UpdateTenantRequest
-	12, // 19: granary.v1.TenantAdminService.SuspendTenant:input_type -> granary.v1.SuspendTenantRequest
-	14, // 20: granary.v1.TenantAdminService.ResumeTenant:input_type -> granary.v1.ResumeTenantRequest
-	16, // 21: granary.v1.TenantAdminService.DeleteTenant:input_type -> granary.v1.DeleteTenantRequest
-	18, // 22: granary.v1.TenantAdminService.UndeleteTenant:input_type -> granary.v1.UndeleteTenantRequest
-	1,  // 23: granary.v1.TenantAdminService.CreateTenant:output_type -> granary.v1.CreateTenantResponse
-	3,  // 24: granary.v1.TenantAdminService.DescribeTenant:output_type -> granary.v1.DescribeTenantResponse
-	5,  // 25: granary.v1.TenantAdminService.DescribeTenantUsage:output_type -> granary.v1.DescribeTenantUsageResponse
-	7,  // 26: granary.v1.TenantAdminService.RecountTenantUsage:output_type -> granary.v1.RecountTenantUsageResponse
-	9,  // 27: granary.v1.TenantAdminService.ListTenants:output_type -> granary.v1.ListTenantsResponse
-	11, // 28: granary.v1.TenantAdminService.UpdateTenant:output_type -> granary.v1.UpdateTenantResponse
-	13, // 29: granary.v1.TenantAdminService.SuspendTenant:output_type -> granary.v1.SuspendTenantResponse
-	15, // 30: granary.v1.TenantAdminService.ResumeTenant:output_type -> granary.v1.ResumeTenantResponse
-	17, // 31: granary.v1.TenantAdminService.DeleteTenant:output_type -> granary.v1.DeleteTenantResponse
-	19, // 32: granary.v1.TenantAdminService.UndeleteTenant:output_type -> granary.v1.UndeleteTenantResponse
-	23, // [23:33] is the sub-list for method output_type
-	13, // [13:23] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	22, // 2: granary.v1.CreateTenantResponse.admin_key:type_name -> granary.v1.ApiKey
+	21, // 3: granary.v1.DescribeTenantResponse.tenant:type_name -> granary.v1.Tenant
+	23, // 4: granary.v1.DescribeTenantUsageResponse.usage:type_name -> granary.v1.Usage
+	24, // 5: granary.v1.RecountTenantUsageResponse.recounts:type_name -> granary.v1.Recount
+	21, // 6: granary.v1.ListTenantsResponse.tenants:type_name -> granary.v1.Tenant
+	20, // 7: granary.v1.UpdateTenantRequest.limit_overrides:type_name -> granary.v1.TenantLimits
+	21, // 8: granary.v1.UpdateTenantResponse.tenant:type_name -> granary.v1.Tenant
+	21, // 9: granary.v1.SuspendTenantResponse.tenant:type_name -> granary.v1.Tenant
+	21, // 10: granary.v1.ResumeTenantResponse.tenant:type_name -> granary.v1.Tenant
+	25, // 11: granary.v1.DeleteTenantRequest.undelete_for:type_name -> google.protobuf.Duration
+	21, // 12: granary.v1.DeleteTenantResponse.tenant:type_name -> granary.v1.Tenant
+	21, // 13: granary.v1.UndeleteTenantResponse.tenant:type_name -> granary.v1.Tenant
+	0,  // 14: granary.v1.TenantAdminService.CreateTenant:input_type -> granary.v1.CreateTenantRequest
+	2,  // 15: granary.v1.TenantAdminService.DescribeTenant:input_type -> granary.v1.DescribeTenantRequest
+	4,  // 16: granary.v1.TenantAdminService.DescribeTenantUsage:input_type -> granary.v1.DescribeTenantUsageRequest
+	6,  // 17: granary.v1.TenantAdminService.RecountTenantUsage:input_type -> granary.v1.RecountTenantUsageRequest
+	8,  // 18: granary.v1.TenantAdminService.ListTenants:input_type -> granary.v1.ListTenantsRequest
+	10, // 19: granary.v1.TenantAdminService.UpdateTenant:input_type -> granary.v1.UpdateTenantRequest
+	12, // 20: granary.v1.TenantAdminService.SuspendTenant:input_type -> granary.v1.SuspendTenantRequest
+	14, // 21: granary.v1.TenantAdminService.ResumeTenant:input_type -> granary.v1.ResumeTenantRequest
+	16, // 22: granary.v1.TenantAdminService.DeleteTenant:input_type -> granary.v1.DeleteTenantRequest
+	18, // 23: granary.v1.TenantAdminService.UndeleteTenant:input_type -> granary.v1.UndeleteTenantRequest
+	1,  // 24: granary.v1.TenantAdminService.CreateTenant:output_type -> granary.v1.CreateTenantResponse
+	3,  // 25: granary.v1.TenantAdminService.DescribeTenant:output_type -> granary.v1.DescribeTenantResponse
+	5,  // 26: granary.v1.TenantAdminService.DescribeTenantUsage:output_type -> granary.v1.DescribeTenantUsageResponse
+	7,  // 27: granary.v1.TenantAdminService.RecountTenantUsage:output_type -> granary.v1.RecountTenantUsageResponse
+	9,  // 28: granary.v1.TenantAdminService.ListTenants:output_type -> granary.v1.ListTenantsResponse
+	11, // 29: granary.v1.TenantAdminService.UpdateTenant:output_type -> granary.v1.UpdateTenantResponse
+	13, // 30: granary.v1.TenantAdminService.SuspendTenant:output_type -> granary.v1.SuspendTenantResponse
+	15, // 31: granary.v1.TenantAdminService.ResumeTenant:output_type -> granary.v1.ResumeTenantResponse
+	17, // 32: granary.v1.TenantAdminService.DeleteTenant:output_type -> granary.v1.DeleteTenantResponse
+	19, // 33: granary.v1.TenantAdminService.UndeleteTenant:output_type -> granary.v1.UndeleteTenantResponse
+	24, // [24:34] is the sub-list for method output_type
+	14, // [14:24] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_tenant_admin_proto_init() }
@@ -1270,6 +1303,7 @@ func file_granary_v1_tenant_admin_proto_init() {
 	if File_granary_v1_tenant_admin_proto != nil {
 		return
 	}
+	file_granary_v1_access_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_tenant_proto_init()
 	file_granary_v1_tenant_admin_proto_msgTypes[10].OneofWrappers = []any{}

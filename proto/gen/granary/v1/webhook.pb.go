@@ -1195,14 +1195,14 @@ var File_granary_v1_webhook_proto protoreflect.FileDescriptor
 const file_granary_v1_webhook_proto_rawDesc = "" +
 	"\n" +
 	"\x18granary/v1/webhook.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\xc8\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\xcb\x04\n" +
 	"\aWebhook\x127\n" +
 	"\x04name\x18\x01 \x01(\tB#\xbaH r\x1e\x18(2\x1a^((webhooks/)?[a-z0-9]+)?$R\x04name\x12\x1a\n" +
 	"\x03url\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\x03url\x12+\n" +
 	"\fdisplay_name\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12/\n" +
 	"\vevent_types\x18\x04 \x03(\tB\x0e\xbaH\v\x92\x01\b\x10 \"\x04r\x02\x18@R\n" +
-	"eventTypes\x12g\n" +
-	"\x0fknowledge_bases\x18\x05 \x03(\tB>\xbaH;\x92\x018\x10d\"4r2\x18N2.^(knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x0eknowledgeBases\x12\x1a\n" +
+	"eventTypes\x12j\n" +
+	"\x0fknowledge_bases\x18\x05 \x03(\tBA\xbaH>\x92\x01;\x10d\"7r5\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x0eknowledgeBases\x12\x1a\n" +
 	"\bdisabled\x18\x06 \x01(\bR\bdisabled\x12'\n" +
 	"\x0fdisabled_reason\x18\a \x01(\tR\x0edisabledReason\x12?\n" +
 	"\rdisabled_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\fdisabledTime\x12?\n" +

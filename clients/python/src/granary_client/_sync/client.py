@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Callable
+import datetime
+from collections.abc import Iterator, Callable, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING
 
 import httpx
 
 from ..errors import AlreadyExists
-from ..v1 import CreateKnowledgeBaseRequest, DeleteKnowledgeBaseRequest, ListKnowledgeBasesRequest
+from ..v1 import (
+    CreateKnowledgeBaseRequest,
+    CreateScopedTokenRequest,
+    CreateTenantRequest,
+    DeleteKnowledgeBaseRequest,
+    ListKnowledgeBasesRequest,
+    TokenScope,
+)
 from .connection import Connection
 from .kb import KnowledgeBase
 from .services import Services
@@ -68,6 +76,40 @@ class Granary:
             request.page_token = page.next_page_token
             if not request.page_token:
                 return
+
+    def scoped_token(
+        self,
+        *kbs: str,
+        user: str = "",
+        groups: Sequence[str] = (),
+        filter: str = "",
+        origins: Sequence[str] = (),
+        calls_per_minute: int = 0,
+        ttl: datetime.timedelta | None = None,
+    ) -> str:
+        """Creates a short-lived token for one end user, which is safe to send to a browser.
+
+        The token can search the knowledge bases ``kbs``, ask, give feedback and open the documents that
+        it finds. By default it lasts 10 minutes and allows 120 calls per minute.
+        """
+        if isinstance(groups, str) or isinstance(origins, str):
+            raise TypeError("groups and origins must be lists of strings")
+        scope = TokenScope(
+            knowledge_bases=list(kbs),
+            user=user,
+            groups=list(groups),
+            filter=filter,
+            allowed_origins=list(origins),
+            calls_per_minute=calls_per_minute,
+        )
+        created = self.api.access.create_scoped_token(CreateScopedTokenRequest(scope=scope, ttl=ttl))
+        return created.token
+
+    def create_tenant(self, id: str, *, display_name: str = "", tier: str = "") -> str:
+        """Creates a tenant and returns its first admin API key. Requires an operator token."""
+        request = CreateTenantRequest(tenant_id=id, display_name=display_name, tier=tier, create_admin_key=True)
+        created = self.api.tenant_admin.create_tenant(request)
+        return created.admin_key_secret
 
     def close(self) -> None:
         """Closes the connections to the server."""

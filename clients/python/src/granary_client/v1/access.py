@@ -35,6 +35,8 @@ class WhoAmIResponse(Message):
     api_key: str = ""
     # When the credential expires. Unset if it never expires.
     expire_time: datetime.datetime | None = None
+    # The restrictions of a scoped token. Unset for other credentials.
+    scope: TokenScope | None = None
 
 
 class ApiKey(Message):
@@ -51,6 +53,10 @@ class ApiKey(Message):
     expire_time: datetime.datetime | None = None
     # When the key was last used, accurate to about a minute. Unset if it was never used.
     last_used_time: datetime.datetime | None = None
+    # The key's rate limit. 0 if only the tenant's limit applies.
+    calls_per_minute: int = 0
+    # The key can create scoped tokens without the admin role.
+    create_scoped_tokens: bool = False
 
 
 class CreateApiKeyRequest(Message):
@@ -62,6 +68,11 @@ class CreateApiKeyRequest(Message):
     expire_time: datetime.datetime | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # A rate limit for the key and its scoped tokens together. Default: only the tenant's limit.
+    calls_per_minute: int = 0
+    # Lets the key create scoped tokens without the admin role. It can then act for any user and
+    # group, in the knowledge bases that it can view.
+    create_scoped_tokens: bool = False
 
 
 class CreateApiKeyResponse(Message):
@@ -108,6 +119,42 @@ class RevokeApiKeyRequest(Message):
     name: str = ""
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+
+
+class TokenScope(Message):
+    """The end user of a scoped token, and the token's restrictions."""
+
+    # The knowledge bases that the token can search. Format: knowledgeBases/{id} or {id}.
+    knowledge_bases: list[str] = []
+    # Your id of the end user, for access rules and the audit log. Empty for an anonymous visitor.
+    user: str = ""
+    # The user's groups, for access rules.
+    groups: list[str] = []
+    # A filter expression, as in SearchRequest but without the field page. Documents that do not
+    # match appear not to exist. The filter of a request can only narrow the results further.
+    filter: str = ""
+    # Web origins, such as https://app.example.com or https://*.example.com. If set, the Origin header
+    # of each request must match one of them.
+    allowed_origins: list[str] = []
+    # The token's rate limit. Default: 120.
+    calls_per_minute: int = 0
+
+
+class CreateScopedTokenRequest(Message):
+    """The request of the method with this name."""
+
+    scope: TokenScope | None = None
+    # The token's lifetime: 1 second to 24 hours. Default: 10 minutes. The token never outlives the
+    # caller's credential.
+    ttl: datetime.timedelta | None = None
+
+
+class CreateScopedTokenResponse(Message):
+    """The response of the method with this name."""
+
+    # The token, to be sent as "Authorization: Bearer ...". Its holder can read its scope.
+    token: str = ""
+    expire_time: datetime.datetime | None = None
 
 
 class RoleBinding(Message):

@@ -69,9 +69,10 @@ class AuditEvent(Message):
     phase: str = ""
     # The subject of the caller's credential. Empty if authentication failed.
     principal: str = ""
-    # The credential type: token, api_key or operator.
+    # The credential type: token, api_key, scoped_token or operator.
     credential: str = ""
-    # Id of the API key.
+    # Id of the API key. For a scoped token, the id of the key that created it, or token:{subject} if
+    # an access token did.
     key_id: str = ""
     method: str = ""
     # The resource accessed, for example knowledgeBases/handbook.

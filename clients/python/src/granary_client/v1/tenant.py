@@ -38,7 +38,7 @@ class Tenant(Message):
 
     # Format: tenants/{id}.
     name: str = ""
-    # The tier: starter, professional or enterprise.
+    # The tier: starter, professional, enterprise or unlimited.
     tier: str = ""
     limits: TenantLimits | None = None
     # Default settings for all of the tenant's knowledge bases.

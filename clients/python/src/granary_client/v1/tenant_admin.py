@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import Message
+from .access import ApiKey
 from .tenant import Recount, Tenant, TenantLimits, Usage
 
 
@@ -14,18 +15,25 @@ class CreateTenantRequest(Message):
     # Id of the new tenant: lowercase letters, digits and hyphens.
     tenant_id: str = ""
     display_name: str = ""
-    # The tier: starter, professional or enterprise. Default: the server's default tier.
+    # The tier: starter, professional, enterprise or unlimited. Default: the server's default tier.
     tier: str = ""
     # Limits for this tenant only. 0 means the tier's limit.
     limit_overrides: TenantLimits | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # Also creates the tenant's first API key, with the admin role. The tenant must be new: one that
+    # was created on first use is not adopted, so that an operator gains no access to its data. A
+    # retry with the same request_id cannot return the secret, and fails with API_KEY_EXISTS.
+    create_admin_key: bool = False
 
 
 class CreateTenantResponse(Message):
     """The response of the method with this name."""
 
     tenant: Tenant | None = None
+    # With create_admin_key only: the key, and its secret, which is returned only once.
+    admin_key: ApiKey | None = None
+    admin_key_secret: str = ""
 
 
 class DescribeTenantRequest(Message):

@@ -54,7 +54,10 @@ type Header struct {
 	Internal bool `protobuf:"varint,11,opt,name=internal,proto3" json:"internal,omitempty"`
 	// The tenant could not be asked who calls: only a search that may be stale, and is
 	// since the store is away, goes through.
-	Unproven      bool `protobuf:"varint,12,opt,name=unproven,proto3" json:"unproven,omitempty"`
+	Unproven bool `protobuf:"varint,12,opt,name=unproven,proto3" json:"unproven,omitempty"`
+	// Set if the credential is a scoped token. Sent only once format 3 is in force, because
+	// earlier releases would ignore it.
+	ScopedCaller  *ScopedCaller `protobuf:"bytes,40,opt,name=scoped_caller,json=scopedCaller,proto3" json:"scoped_caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -173,6 +176,162 @@ func (x *Header) GetUnproven() bool {
 	return false
 }
 
+func (x *Header) GetScopedCaller() *ScopedCaller {
+	if x != nil {
+		return x.ScopedCaller
+	}
+	return nil
+}
+
+// The restrictions of a scoped token that a knowledge base enforces.
+type ScopedCaller struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Documents that do not match are hidden. Empty: none are.
+	Filter        string `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScopedCaller) Reset() {
+	*x = ScopedCaller{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScopedCaller) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScopedCaller) ProtoMessage() {}
+
+func (x *ScopedCaller) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScopedCaller.ProtoReflect.Descriptor instead.
+func (*ScopedCaller) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ScopedCaller) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+// The signed content of a scoped token.
+type ScopedTokenClaims struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random; names the token's rate limit.
+	Id         string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Tenant     string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Scope      *v1.TokenScope         `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
+	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// The API key that created the token. If empty, an access token did, with the claims below.
+	ParentKeyId     string   `protobuf:"bytes,5,opt,name=parent_key_id,json=parentKeyId,proto3" json:"parent_key_id,omitempty"`
+	ParentSubject   string   `protobuf:"bytes,6,opt,name=parent_subject,json=parentSubject,proto3" json:"parent_subject,omitempty"`
+	ParentRoles     []string `protobuf:"bytes,7,rep,name=parent_roles,json=parentRoles,proto3" json:"parent_roles,omitempty"`
+	ParentWorkspace string   `protobuf:"bytes,8,opt,name=parent_workspace,json=parentWorkspace,proto3" json:"parent_workspace,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ScopedTokenClaims) Reset() {
+	*x = ScopedTokenClaims{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScopedTokenClaims) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScopedTokenClaims) ProtoMessage() {}
+
+func (x *ScopedTokenClaims) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScopedTokenClaims.ProtoReflect.Descriptor instead.
+func (*ScopedTokenClaims) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ScopedTokenClaims) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ScopedTokenClaims) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ScopedTokenClaims) GetScope() *v1.TokenScope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *ScopedTokenClaims) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
+}
+
+func (x *ScopedTokenClaims) GetParentKeyId() string {
+	if x != nil {
+		return x.ParentKeyId
+	}
+	return ""
+}
+
+func (x *ScopedTokenClaims) GetParentSubject() string {
+	if x != nil {
+		return x.ParentSubject
+	}
+	return ""
+}
+
+func (x *ScopedTokenClaims) GetParentRoles() []string {
+	if x != nil {
+		return x.ParentRoles
+	}
+	return nil
+}
+
+func (x *ScopedTokenClaims) GetParentWorkspace() string {
+	if x != nil {
+		return x.ParentWorkspace
+	}
+	return ""
+}
+
 // A role and where it holds: in one knowledge base, in the knowledge bases of one
 // workspace, or (both empty) in the whole tenant.
 type Grant struct {
@@ -188,7 +347,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[1]
+	mi := &file_granary_node_v1_node_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -200,7 +359,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[1]
+	mi := &file_granary_node_v1_node_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -213,7 +372,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{1}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Grant) GetRole() string {
@@ -254,7 +413,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[2]
+	mi := &file_granary_node_v1_node_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -266,7 +425,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[2]
+	mi := &file_granary_node_v1_node_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -279,7 +438,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{2}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Error) GetCode() int32 {
@@ -334,7 +493,7 @@ type FieldViolation struct {
 
 func (x *FieldViolation) Reset() {
 	*x = FieldViolation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[3]
+	mi := &file_granary_node_v1_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -346,7 +505,7 @@ func (x *FieldViolation) String() string {
 func (*FieldViolation) ProtoMessage() {}
 
 func (x *FieldViolation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[3]
+	mi := &file_granary_node_v1_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -359,7 +518,7 @@ func (x *FieldViolation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldViolation.ProtoReflect.Descriptor instead.
 func (*FieldViolation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{3}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FieldViolation) GetField() string {
@@ -396,7 +555,7 @@ type SourceRef struct {
 
 func (x *SourceRef) Reset() {
 	*x = SourceRef{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[4]
+	mi := &file_granary_node_v1_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -408,7 +567,7 @@ func (x *SourceRef) String() string {
 func (*SourceRef) ProtoMessage() {}
 
 func (x *SourceRef) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[4]
+	mi := &file_granary_node_v1_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -421,7 +580,7 @@ func (x *SourceRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceRef.ProtoReflect.Descriptor instead.
 func (*SourceRef) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{4}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SourceRef) GetBlob() string {
@@ -496,7 +655,7 @@ type AddDocument struct {
 
 func (x *AddDocument) Reset() {
 	*x = AddDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[5]
+	mi := &file_granary_node_v1_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -508,7 +667,7 @@ func (x *AddDocument) String() string {
 func (*AddDocument) ProtoMessage() {}
 
 func (x *AddDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[5]
+	mi := &file_granary_node_v1_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -521,7 +680,7 @@ func (x *AddDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocument.ProtoReflect.Descriptor instead.
 func (*AddDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{5}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AddDocument) GetSpec() *v1.DocumentSpec {
@@ -577,7 +736,7 @@ type AddDocuments struct {
 
 func (x *AddDocuments) Reset() {
 	*x = AddDocuments{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[6]
+	mi := &file_granary_node_v1_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +748,7 @@ func (x *AddDocuments) String() string {
 func (*AddDocuments) ProtoMessage() {}
 
 func (x *AddDocuments) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[6]
+	mi := &file_granary_node_v1_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +761,7 @@ func (x *AddDocuments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocuments.ProtoReflect.Descriptor instead.
 func (*AddDocuments) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{6}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AddDocuments) GetDocuments() []*AddDocument {
@@ -633,7 +792,7 @@ type DropFile struct {
 
 func (x *DropFile) Reset() {
 	*x = DropFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[7]
+	mi := &file_granary_node_v1_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +804,7 @@ func (x *DropFile) String() string {
 func (*DropFile) ProtoMessage() {}
 
 func (x *DropFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[7]
+	mi := &file_granary_node_v1_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +817,7 @@ func (x *DropFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropFile.ProtoReflect.Descriptor instead.
 func (*DropFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{7}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DropFile) GetFile() string {
@@ -697,7 +856,7 @@ type MoveDocument struct {
 
 func (x *MoveDocument) Reset() {
 	*x = MoveDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[8]
+	mi := &file_granary_node_v1_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +868,7 @@ func (x *MoveDocument) String() string {
 func (*MoveDocument) ProtoMessage() {}
 
 func (x *MoveDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[8]
+	mi := &file_granary_node_v1_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +881,7 @@ func (x *MoveDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDocument.ProtoReflect.Descriptor instead.
 func (*MoveDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{8}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MoveDocument) GetDocumentId() string {
@@ -771,7 +930,7 @@ type AddDocumentResult struct {
 
 func (x *AddDocumentResult) Reset() {
 	*x = AddDocumentResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[9]
+	mi := &file_granary_node_v1_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +942,7 @@ func (x *AddDocumentResult) String() string {
 func (*AddDocumentResult) ProtoMessage() {}
 
 func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[9]
+	mi := &file_granary_node_v1_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +955,7 @@ func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocumentResult.ProtoReflect.Descriptor instead.
 func (*AddDocumentResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{9}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AddDocumentResult) GetDocument() *v1.Document {
@@ -833,7 +992,7 @@ type AddDraftSource struct {
 
 func (x *AddDraftSource) Reset() {
 	*x = AddDraftSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[10]
+	mi := &file_granary_node_v1_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +1004,7 @@ func (x *AddDraftSource) String() string {
 func (*AddDraftSource) ProtoMessage() {}
 
 func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[10]
+	mi := &file_granary_node_v1_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +1017,7 @@ func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDraftSource.ProtoReflect.Descriptor instead.
 func (*AddDraftSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{10}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AddDraftSource) GetParent() string {
@@ -902,7 +1061,7 @@ type ReadEvents struct {
 
 func (x *ReadEvents) Reset() {
 	*x = ReadEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[11]
+	mi := &file_granary_node_v1_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1073,7 @@ func (x *ReadEvents) String() string {
 func (*ReadEvents) ProtoMessage() {}
 
 func (x *ReadEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[11]
+	mi := &file_granary_node_v1_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1086,7 @@ func (x *ReadEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEvents.ProtoReflect.Descriptor instead.
 func (*ReadEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{11}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadEvents) GetAfterRevision() int64 {
@@ -995,7 +1154,7 @@ type ReadEventsResult struct {
 
 func (x *ReadEventsResult) Reset() {
 	*x = ReadEventsResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[12]
+	mi := &file_granary_node_v1_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1166,7 @@ func (x *ReadEventsResult) String() string {
 func (*ReadEventsResult) ProtoMessage() {}
 
 func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[12]
+	mi := &file_granary_node_v1_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1179,7 @@ func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResult.ProtoReflect.Descriptor instead.
 func (*ReadEventsResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{12}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReadEventsResult) GetEvents() []*v1.Event {
@@ -1074,7 +1233,7 @@ type CheckErased struct {
 
 func (x *CheckErased) Reset() {
 	*x = CheckErased{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1245,7 @@ func (x *CheckErased) String() string {
 func (*CheckErased) ProtoMessage() {}
 
 func (x *CheckErased) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1258,7 @@ func (x *CheckErased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckErased.ProtoReflect.Descriptor instead.
 func (*CheckErased) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{13}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
 }
 
 // Work is due; sent by the owner's scan of wake-ups.
@@ -1112,7 +1271,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1283,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1296,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{14}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Wake) GetKeys() []string {
@@ -1163,7 +1322,7 @@ type ReadExport struct {
 
 func (x *ReadExport) Reset() {
 	*x = ReadExport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1334,7 @@ func (x *ReadExport) String() string {
 func (*ReadExport) ProtoMessage() {}
 
 func (x *ReadExport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1347,7 @@ func (x *ReadExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExport.ProtoReflect.Descriptor instead.
 func (*ReadExport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReadExport) GetExport() string {
@@ -1233,7 +1392,7 @@ type ExportPage struct {
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1404,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1417,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExportPage) GetExport() string {
@@ -1310,7 +1469,7 @@ type ExportDocument struct {
 
 func (x *ExportDocument) Reset() {
 	*x = ExportDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1481,7 @@ func (x *ExportDocument) String() string {
 func (*ExportDocument) ProtoMessage() {}
 
 func (x *ExportDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1494,7 @@ func (x *ExportDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportDocument.ProtoReflect.Descriptor instead.
 func (*ExportDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ExportDocument) GetSpec() *v1.DocumentSpec {
@@ -1379,7 +1538,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1550,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1563,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BeginImport) GetCreate() *v1.CreateKnowledgeBaseRequest {
@@ -1431,7 +1590,7 @@ type EndImport struct {
 
 func (x *EndImport) Reset() {
 	*x = EndImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1602,7 @@ func (x *EndImport) String() string {
 func (*EndImport) ProtoMessage() {}
 
 func (x *EndImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1615,7 @@ func (x *EndImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndImport.ProtoReflect.Descriptor instead.
 func (*EndImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *EndImport) GetUid() string {
@@ -1477,7 +1636,7 @@ type GiveFeedback struct {
 
 func (x *GiveFeedback) Reset() {
 	*x = GiveFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1648,7 @@ func (x *GiveFeedback) String() string {
 func (*GiveFeedback) ProtoMessage() {}
 
 func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1661,7 @@ func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveFeedback.ProtoReflect.Descriptor instead.
 func (*GiveFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GiveFeedback) GetFeedback() *v1.Feedback {
@@ -1530,7 +1689,7 @@ type SetTestQuestions struct {
 
 func (x *SetTestQuestions) Reset() {
 	*x = SetTestQuestions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1701,7 @@ func (x *SetTestQuestions) String() string {
 func (*SetTestQuestions) ProtoMessage() {}
 
 func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1714,7 @@ func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
 func (*SetTestQuestions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
@@ -1583,7 +1742,7 @@ type RecordTestRun struct {
 
 func (x *RecordTestRun) Reset() {
 	*x = RecordTestRun{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1754,7 @@ func (x *RecordTestRun) String() string {
 func (*RecordTestRun) ProtoMessage() {}
 
 func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1767,7 @@ func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
 func (*RecordTestRun) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
@@ -1633,7 +1792,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1645,7 +1804,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1658,7 +1817,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 type KnowledgeBaseCall struct {
@@ -1742,7 +1901,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1913,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1926,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -2812,7 +2971,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2824,7 +2983,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2837,7 +2996,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -2878,7 +3037,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2890,7 +3049,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2903,7 +3062,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -2946,7 +3105,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3117,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3130,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -3006,7 +3165,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3177,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3190,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -3063,7 +3222,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3075,7 +3234,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3088,7 +3247,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Use) GetUid() string {
@@ -3207,7 +3366,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3219,7 +3378,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3232,7 +3391,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -3871,7 +4030,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +4042,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +4055,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -3952,7 +4111,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3964,7 +4123,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3977,7 +4136,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -4009,7 +4168,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4021,7 +4180,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4034,7 +4193,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -4070,7 +4229,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4082,7 +4241,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4095,7 +4254,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -4129,7 +4288,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4141,7 +4300,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4154,7 +4313,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -4182,7 +4341,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4194,7 +4353,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4207,7 +4366,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -4236,7 +4395,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4248,7 +4407,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4261,7 +4420,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -4295,7 +4454,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4307,7 +4466,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4320,7 +4479,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -4367,14 +4526,17 @@ type KeyRecord struct {
 	// Who acts, for journal and audit: "key:" and the id.
 	Subject string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
 	// Unset: never.
-	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// 0: no limit of its own.
+	CallsPerMinute     int32 `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
+	CreateScopedTokens bool  `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4386,7 +4548,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4399,7 +4561,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -4430,6 +4592,81 @@ func (x *KeyRecord) GetExpireTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *KeyRecord) GetCallsPerMinute() int32 {
+	if x != nil {
+		return x.CallsPerMinute
+	}
+	return 0
+}
+
+func (x *KeyRecord) GetCreateScopedTokens() bool {
+	if x != nil {
+		return x.CreateScopedTokens
+	}
+	return false
+}
+
+// Creates a tenant and its first admin key in one commit.
+type OnboardTenant struct {
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Request       *v1.CreateTenantRequest `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	KeyId         string                  `protobuf:"bytes,2,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	KeyMac        []byte                  `protobuf:"bytes,3,opt,name=key_mac,json=keyMac,proto3" json:"key_mac,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OnboardTenant) Reset() {
+	*x = OnboardTenant{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OnboardTenant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OnboardTenant) ProtoMessage() {}
+
+func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
+func (*OnboardTenant) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *OnboardTenant) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *OnboardTenant) GetKeyMac() []byte {
+	if x != nil {
+		return x.KeyMac
+	}
+	return nil
+}
+
 // Makes a key good whose text and MAC the gateway made.
 type CreateKey struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
@@ -4442,7 +4679,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4454,7 +4691,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4467,7 +4704,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -4501,7 +4738,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4750,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4763,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -4547,7 +4784,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4559,7 +4796,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4572,7 +4809,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -4607,7 +4844,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4619,7 +4856,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +4869,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -4655,7 +4892,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +4904,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +4917,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -4728,7 +4965,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4740,7 +4977,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4753,7 +4990,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -4774,7 +5011,7 @@ func (x *UnregisterKnowledgeBase) GetUid() string {
 // is absolute, so that a message that is lost, or comes twice or late, does no harm.
 type LeaseTokens struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// calls or vector-operations
+	// calls, vector-operations, or credential/{limit}/{id}
 	Meter string `protobuf:"bytes,1,opt,name=meter,proto3" json:"meter,omitempty"`
 	// One life of a node.
 	Holder string `protobuf:"bytes,2,opt,name=holder,proto3" json:"holder,omitempty"`
@@ -4801,7 +5038,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4813,7 +5050,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4826,7 +5063,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -4929,7 +5166,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4941,7 +5178,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4954,7 +5191,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -5052,6 +5289,7 @@ type TenantCall struct {
 	//	*TenantCall_DeleteTenant
 	//	*TenantCall_UndeleteTenant
 	//	*TenantCall_DescribeTenant
+	//	*TenantCall_OnboardTenant
 	//	*TenantCall_GetWorkspace
 	//	*TenantCall_LeaseTokens
 	//	*TenantCall_GetUsage
@@ -5080,7 +5318,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5092,7 +5330,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5105,7 +5343,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -5360,6 +5598,15 @@ func (x *TenantCall) GetDescribeTenant() *v1.DescribeTenantRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_DescribeTenant); ok {
 			return x.DescribeTenant
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetOnboardTenant() *OnboardTenant {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_OnboardTenant); ok {
+			return x.OnboardTenant
 		}
 	}
 	return nil
@@ -5667,6 +5914,10 @@ type TenantCall_DescribeTenant struct {
 	DescribeTenant *v1.DescribeTenantRequest `protobuf:"bytes,28,opt,name=describe_tenant,json=describeTenant,proto3,oneof"`
 }
 
+type TenantCall_OnboardTenant struct {
+	OnboardTenant *OnboardTenant `protobuf:"bytes,240,opt,name=onboard_tenant,json=onboardTenant,proto3,oneof"`
+}
+
 type TenantCall_GetWorkspace struct {
 	GetWorkspace *v1.GetWorkspaceRequest `protobuf:"bytes,29,opt,name=get_workspace,json=getWorkspace,proto3,oneof"`
 }
@@ -5806,6 +6057,8 @@ func (*TenantCall_UndeleteTenant) isTenantCall_Operation() {}
 
 func (*TenantCall_DescribeTenant) isTenantCall_Operation() {}
 
+func (*TenantCall_OnboardTenant) isTenantCall_Operation() {}
+
 func (*TenantCall_GetWorkspace) isTenantCall_Operation() {}
 
 func (*TenantCall_LeaseTokens) isTenantCall_Operation() {}
@@ -5861,7 +6114,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5873,7 +6126,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5886,7 +6139,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -5924,7 +6177,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5936,7 +6189,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5949,7 +6202,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -6004,7 +6257,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6016,7 +6269,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6029,7 +6282,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -6095,7 +6348,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6107,7 +6360,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6120,7 +6373,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -6160,7 +6413,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6425,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6438,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -6219,7 +6472,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6231,7 +6484,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6244,7 +6497,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -6263,7 +6516,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6275,7 +6528,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6288,7 +6541,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -6316,7 +6569,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6328,7 +6581,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6341,7 +6594,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -6394,7 +6647,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6406,7 +6659,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6419,7 +6672,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -6472,6 +6725,7 @@ type TenantReply struct {
 	//	*TenantReply_Roles
 	//	*TenantReply_Workspace
 	//	*TenantReply_Workspaces
+	//	*TenantReply_Onboarded
 	//	*TenantReply_TokenLease
 	//	*TenantReply_Usage
 	//	*TenantReply_StorageGrant
@@ -6490,7 +6744,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6502,7 +6756,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6515,7 +6769,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -6619,6 +6873,15 @@ func (x *TenantReply) GetWorkspaces() *v1.ListWorkspacesResponse {
 	if x != nil {
 		if x, ok := x.Result.(*TenantReply_Workspaces); ok {
 			return x.Workspaces
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetOnboarded() *v1.CreateTenantResponse {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_Onboarded); ok {
+			return x.Onboarded
 		}
 	}
 	return nil
@@ -6771,6 +7034,11 @@ type TenantReply_Workspaces struct {
 	Workspaces *v1.ListWorkspacesResponse `protobuf:"bytes,15,opt,name=workspaces,proto3,oneof"`
 }
 
+type TenantReply_Onboarded struct {
+	// Without the key's secret.
+	Onboarded *v1.CreateTenantResponse `protobuf:"bytes,240,opt,name=onboarded,proto3,oneof"`
+}
+
 type TenantReply_TokenLease struct {
 	TokenLease *TokenLease `protobuf:"bytes,30,opt,name=token_lease,json=tokenLease,proto3,oneof"`
 }
@@ -6838,6 +7106,8 @@ func (*TenantReply_Workspace) isTenantReply_Result() {}
 
 func (*TenantReply_Workspaces) isTenantReply_Result() {}
 
+func (*TenantReply_Onboarded) isTenantReply_Result() {}
+
 func (*TenantReply_TokenLease) isTenantReply_Result() {}
 
 func (*TenantReply_Usage) isTenantReply_Result() {}
@@ -6864,7 +7134,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\x92\x03\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xd6\x03\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -6879,7 +7149,20 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06remote\x18\n" +
 	" \x01(\tR\x06remote\x12\x1a\n" +
 	"\binternal\x18\v \x01(\bR\binternal\x12\x1a\n" +
-	"\bunproven\x18\f \x01(\bR\bunproven\"`\n" +
+	"\bunproven\x18\f \x01(\bR\bunproven\x12B\n" +
+	"\rscoped_caller\x18( \x01(\v2\x1d.granary.node.v1.ScopedCallerR\fscopedCaller\"&\n" +
+	"\fScopedCaller\x12\x16\n" +
+	"\x06filter\x18\x01 \x01(\tR\x06filter\"\xbf\x02\n" +
+	"\x11ScopedTokenClaims\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12,\n" +
+	"\x05scope\x18\x03 \x01(\v2\x16.granary.v1.TokenScopeR\x05scope\x12;\n" +
+	"\vexpire_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"expireTime\x12\"\n" +
+	"\rparent_key_id\x18\x05 \x01(\tR\vparentKeyId\x12%\n" +
+	"\x0eparent_subject\x18\x06 \x01(\tR\rparentSubject\x12!\n" +
+	"\fparent_roles\x18\a \x03(\tR\vparentRoles\x12)\n" +
+	"\x10parent_workspace\x18\b \x01(\tR\x0fparentWorkspace\"`\n" +
 	"\x05Grant\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12%\n" +
@@ -7183,13 +7466,19 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0eunknown_tenant\x18\x02 \x01(\bR\runknownTenant\x12.\n" +
 	"\x06grants\x18\x03 \x03(\v2\x16.granary.node.v1.GrantR\x06grants\x120\n" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12,\n" +
-	"\x03key\x18\x04 \x01(\v2\x1a.granary.node.v1.KeyRecordR\x03key\"\x84\x01\n" +
+	"\x03key\x18\x04 \x01(\v2\x1a.granary.node.v1.KeyRecordR\x03key\"\xe0\x01\n" +
 	"\tKeyRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03mac\x18\x02 \x01(\fR\x03mac\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12;\n" +
 	"\vexpire_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"expireTime\"h\n" +
+	"expireTime\x12(\n" +
+	"\x10calls_per_minute\x18\x14 \x01(\x05R\x0ecallsPerMinute\x120\n" +
+	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\"z\n" +
+	"\rOnboardTenant\x129\n" +
+	"\arequest\x18\x01 \x01(\v2\x1f.granary.v1.CreateTenantRequestR\arequest\x12\x15\n" +
+	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x17\n" +
+	"\akey_mac\x18\x03 \x01(\fR\x06keyMac\"h\n" +
 	"\tCreateKey\x129\n" +
 	"\arequest\x18\x01 \x01(\v2\x1f.granary.v1.CreateApiKeyRequestR\arequest\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
@@ -7240,7 +7529,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\x84\x1b\n" +
+	"retryAfter\"\xce\x1b\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -7278,7 +7567,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rresume_tenant\x18\x19 \x01(\v2\x1f.granary.v1.ResumeTenantRequestH\x00R\fresumeTenant\x12F\n" +
 	"\rdelete_tenant\x18\x1a \x01(\v2\x1f.granary.v1.DeleteTenantRequestH\x00R\fdeleteTenant\x12L\n" +
 	"\x0fundelete_tenant\x18\x1b \x01(\v2!.granary.v1.UndeleteTenantRequestH\x00R\x0eundeleteTenant\x12L\n" +
-	"\x0fdescribe_tenant\x18\x1c \x01(\v2!.granary.v1.DescribeTenantRequestH\x00R\x0edescribeTenant\x12F\n" +
+	"\x0fdescribe_tenant\x18\x1c \x01(\v2!.granary.v1.DescribeTenantRequestH\x00R\x0edescribeTenant\x12H\n" +
+	"\x0eonboard_tenant\x18\xf0\x01 \x01(\v2\x1e.granary.node.v1.OnboardTenantH\x00R\ronboardTenant\x12F\n" +
 	"\rget_workspace\x18\x1d \x01(\v2\x1f.granary.v1.GetWorkspaceRequestH\x00R\fgetWorkspace\x12A\n" +
 	"\flease_tokens\x18\x1e \x01(\v2\x1c.granary.node.v1.LeaseTokensH\x00R\vleaseTokens\x12:\n" +
 	"\tget_usage\x18\x1f \x01(\v2\x1b.granary.v1.GetUsageRequestH\x00R\bgetUsage\x12D\n" +
@@ -7349,7 +7639,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\x93\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xd6\n" +
 	"\n" +
 	"\vTenantReply\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
@@ -7364,7 +7654,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tworkspace\x18\x0e \x01(\v2\x15.granary.v1.WorkspaceH\x00R\tworkspace\x12D\n" +
 	"\n" +
 	"workspaces\x18\x0f \x01(\v2\".granary.v1.ListWorkspacesResponseH\x00R\n" +
-	"workspaces\x12>\n" +
+	"workspaces\x12A\n" +
+	"\tonboarded\x18\xf0\x01 \x01(\v2 .granary.v1.CreateTenantResponseH\x00R\tonboarded\x12>\n" +
 	"\vtoken_lease\x18\x1e \x01(\v2\x1b.granary.node.v1.TokenLeaseH\x00R\n" +
 	"tokenLease\x12)\n" +
 	"\x05usage\x18\x1f \x01(\v2\x11.granary.v1.UsageH\x00R\x05usage\x12D\n" +
@@ -7393,448 +7684,459 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_node_proto_rawDescData
 }
 
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(*Header)(nil),                              // 0: granary.node.v1.Header
-	(*Grant)(nil),                               // 1: granary.node.v1.Grant
-	(*Error)(nil),                               // 2: granary.node.v1.Error
-	(*FieldViolation)(nil),                      // 3: granary.node.v1.FieldViolation
-	(*SourceRef)(nil),                           // 4: granary.node.v1.SourceRef
-	(*AddDocument)(nil),                         // 5: granary.node.v1.AddDocument
-	(*AddDocuments)(nil),                        // 6: granary.node.v1.AddDocuments
-	(*DropFile)(nil),                            // 7: granary.node.v1.DropFile
-	(*MoveDocument)(nil),                        // 8: granary.node.v1.MoveDocument
-	(*AddDocumentResult)(nil),                   // 9: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                      // 10: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                          // 11: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                    // 12: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                         // 13: granary.node.v1.CheckErased
-	(*Wake)(nil),                                // 14: granary.node.v1.Wake
-	(*ReadExport)(nil),                          // 15: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                          // 16: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                      // 17: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                         // 18: granary.node.v1.BeginImport
-	(*EndImport)(nil),                           // 19: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                        // 20: granary.node.v1.GiveFeedback
-	(*SetTestQuestions)(nil),                    // 21: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 22: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 23: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 24: granary.node.v1.KnowledgeBaseCall
-	(*FoundSource)(nil),                         // 25: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 26: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 27: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 28: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 29: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 30: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 31: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 32: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 33: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 34: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 35: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 36: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 37: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 38: granary.node.v1.Access
-	(*KeyRecord)(nil),                           // 39: granary.node.v1.KeyRecord
-	(*CreateKey)(nil),                           // 40: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                        // 41: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 42: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 43: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 44: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 45: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 46: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 47: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 48: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 49: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 50: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 51: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 52: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                           // 53: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 54: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 55: granary.node.v1.CheckStorage
-	(*LeasePlaces)(nil),                         // 56: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 57: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 58: granary.node.v1.TenantReply
-	nil,                                         // 59: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 60: granary.node.v1.ReadEventsResult.DocumentsEntry
-	(*durationpb.Duration)(nil),                 // 61: google.protobuf.Duration
-	(*v1.DocumentSpec)(nil),                     // 62: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 63: granary.v1.Document
-	(*timestamppb.Timestamp)(nil),               // 64: google.protobuf.Timestamp
-	(*v1.Event)(nil),                            // 65: granary.v1.Event
-	(*v1.Progress)(nil),                         // 66: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 67: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 68: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 69: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 70: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 71: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 72: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 73: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 74: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 75: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 76: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 77: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 78: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 79: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 80: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 81: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 82: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 83: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 84: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 85: granary.v1.SearchRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 86: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 87: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 88: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 89: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 90: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 91: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 92: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 93: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 94: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 95: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 96: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 97: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 98: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 99: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 100: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 101: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 102: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 103: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 104: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 105: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 106: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 107: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 108: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 109: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 110: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 111: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 112: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 113: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 114: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 115: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 116: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 117: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 118: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 119: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 120: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 121: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListDocumentsResponse)(nil),            // 122: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 123: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 124: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 125: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 126: granary.v1.SearchResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 127: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 128: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 129: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 130: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 131: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 132: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 133: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 134: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 135: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 136: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 137: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 138: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 139: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 140: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 141: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 142: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 143: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 144: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 145: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 146: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 147: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 148: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 149: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 150: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 151: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 152: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 153: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 154: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 155: granary.v1.Webhook
-	(*v1.CreateApiKeyRequest)(nil),              // 156: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 157: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 158: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 159: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 160: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 161: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 162: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 163: granary.v1.RoleBinding
-	(*v1.RemoveRoleBindingRequest)(nil),         // 164: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 165: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 166: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 167: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 168: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 169: granary.v1.DeleteWorkspaceRequest
-	(*v1.CreateTenantRequest)(nil),              // 170: granary.v1.CreateTenantRequest
-	(*v1.UpdateTenantRequest)(nil),              // 171: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 172: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 173: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 174: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 175: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 176: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 177: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 178: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 179: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 180: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 181: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 182: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 183: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 184: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 185: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 186: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 187: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 188: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 189: granary.v1.File
-	(*v1.Tenant)(nil),                           // 190: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 191: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 192: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 193: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 194: granary.v1.ListRoleBindingsResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 195: granary.v1.ListWorkspacesResponse
-	(*v1.Usage)(nil),                            // 196: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 197: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 198: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 199: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 200: granary.v1.ListWebhookDeliveriesResponse
+	(*ScopedCaller)(nil),                        // 1: granary.node.v1.ScopedCaller
+	(*ScopedTokenClaims)(nil),                   // 2: granary.node.v1.ScopedTokenClaims
+	(*Grant)(nil),                               // 3: granary.node.v1.Grant
+	(*Error)(nil),                               // 4: granary.node.v1.Error
+	(*FieldViolation)(nil),                      // 5: granary.node.v1.FieldViolation
+	(*SourceRef)(nil),                           // 6: granary.node.v1.SourceRef
+	(*AddDocument)(nil),                         // 7: granary.node.v1.AddDocument
+	(*AddDocuments)(nil),                        // 8: granary.node.v1.AddDocuments
+	(*DropFile)(nil),                            // 9: granary.node.v1.DropFile
+	(*MoveDocument)(nil),                        // 10: granary.node.v1.MoveDocument
+	(*AddDocumentResult)(nil),                   // 11: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 12: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 13: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 14: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 15: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 16: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 17: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 18: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 19: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 20: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 21: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 22: granary.node.v1.GiveFeedback
+	(*SetTestQuestions)(nil),                    // 23: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 24: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 25: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 26: granary.node.v1.KnowledgeBaseCall
+	(*FoundSource)(nil),                         // 27: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 28: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 29: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 30: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 31: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 32: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 33: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 34: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 35: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 36: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 37: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 38: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 39: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 40: granary.node.v1.Access
+	(*KeyRecord)(nil),                           // 41: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 42: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 43: granary.node.v1.CreateKey
+	(*ReportKeyUse)(nil),                        // 44: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 45: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 46: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 47: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 48: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 49: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 50: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 51: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 52: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 53: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 54: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 55: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 56: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 57: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 58: granary.node.v1.CheckStorage
+	(*LeasePlaces)(nil),                         // 59: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 60: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 61: granary.node.v1.TenantReply
+	nil,                                         // 62: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 63: granary.node.v1.ReadEventsResult.DocumentsEntry
+	(*durationpb.Duration)(nil),                 // 64: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 65: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 66: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 67: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 68: granary.v1.Document
+	(*v1.Event)(nil),                            // 69: granary.v1.Event
+	(*v1.Progress)(nil),                         // 70: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 71: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 72: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 73: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 74: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 75: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 76: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 77: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 78: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 79: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 80: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 81: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 82: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 83: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 84: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 85: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 86: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 87: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 88: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 89: granary.v1.SearchRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 90: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 91: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 92: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 93: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 94: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 95: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 96: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 97: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 98: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 99: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 100: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 101: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 102: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 103: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 104: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 105: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 106: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 107: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 108: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 109: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 110: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 111: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 112: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 113: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 114: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 115: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 116: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 117: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 118: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 119: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 120: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 121: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 122: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 123: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 124: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 125: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListDocumentsResponse)(nil),            // 126: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 127: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 128: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 129: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 130: granary.v1.SearchResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 131: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 132: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 133: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 134: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 135: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 136: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 137: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 138: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 139: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 140: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 141: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 142: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 143: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 144: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 145: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 146: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 147: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 148: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 149: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 150: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 151: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 152: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 153: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 154: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 155: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 156: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 157: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 158: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 159: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 160: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 161: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 162: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 163: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 164: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 165: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 166: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 167: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 168: granary.v1.RoleBinding
+	(*v1.RemoveRoleBindingRequest)(nil),         // 169: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 170: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 171: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 172: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 173: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 174: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 175: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 176: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 177: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 178: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 179: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 180: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 181: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 182: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 183: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 184: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 185: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 186: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 187: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 188: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 189: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 190: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 191: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 192: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 193: granary.v1.File
+	(*v1.Tenant)(nil),                           // 194: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 195: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 196: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 197: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 198: granary.v1.ListRoleBindingsResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 199: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 200: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 201: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 202: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 203: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 204: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 205: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	61,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
-	1,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
-	59,  // 2: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
-	3,   // 3: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	61,  // 4: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	62,  // 5: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
-	4,   // 6: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
-	5,   // 7: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	63,  // 8: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	62,  // 9: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	4,   // 10: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	61,  // 11: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	64,  // 12: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	65,  // 13: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	66,  // 14: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	60,  // 15: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	67,  // 16: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	17,  // 17: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	62,  // 18: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	4,   // 19: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	63,  // 20: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	68,  // 21: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	69,  // 22: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	70,  // 23: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	71,  // 24: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	72,  // 25: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	0,   // 26: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	68,  // 27: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	73,  // 28: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	74,  // 29: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	75,  // 30: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	5,   // 31: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	76,  // 32: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	77,  // 33: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	78,  // 34: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	79,  // 35: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	80,  // 36: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	81,  // 37: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	82,  // 38: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	83,  // 39: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	84,  // 40: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	85,  // 41: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	11,  // 42: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	14,  // 43: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	31,  // 44: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	15,  // 45: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	18,  // 46: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	19,  // 47: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	13,  // 48: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	86,  // 49: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	87,  // 50: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	88,  // 51: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	89,  // 52: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	90,  // 53: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	91,  // 54: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	92,  // 55: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	93,  // 56: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	94,  // 57: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	95,  // 58: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	96,  // 59: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	8,   // 60: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	97,  // 61: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	98,  // 62: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	99,  // 63: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	100, // 64: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	101, // 65: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	20,  // 66: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	102, // 67: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	103, // 68: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	104, // 69: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	105, // 70: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	106, // 71: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	107, // 72: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	21,  // 73: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	108, // 74: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	22,  // 75: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	109, // 76: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	110, // 77: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	26,  // 78: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	28,  // 79: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	111, // 80: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	112, // 81: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	113, // 82: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	10,  // 83: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	114, // 84: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	115, // 85: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	116, // 86: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	117, // 87: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	118, // 88: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	6,   // 89: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	119, // 90: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	7,   // 91: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	120, // 92: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	121, // 93: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	2,   // 94: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	67,  // 95: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	9,   // 96: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	63,  // 97: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	122, // 98: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	123, // 99: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	124, // 100: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	25,  // 101: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	125, // 102: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	126, // 103: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	12,  // 104: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	23,  // 105: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	127, // 106: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	128, // 107: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	129, // 108: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	130, // 109: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	131, // 110: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	132, // 111: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	133, // 112: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	134, // 113: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	69,  // 114: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	135, // 115: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	136, // 116: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	137, // 117: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	138, // 118: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	72,  // 119: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	139, // 120: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	16,  // 121: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	27,  // 122: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	29,  // 123: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	140, // 124: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	141, // 125: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	142, // 126: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	143, // 127: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	144, // 128: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	145, // 129: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	146, // 130: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	147, // 131: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	148, // 132: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	149, // 133: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	150, // 134: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	151, // 135: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	152, // 136: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	32,  // 137: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	153, // 138: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	154, // 139: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	155, // 140: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	152, // 141: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	1,   // 142: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	64,  // 143: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	39,  // 144: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	64,  // 145: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	156, // 146: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	42,  // 147: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	64,  // 148: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	64,  // 149: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	61,  // 150: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	61,  // 151: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 152: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	157, // 153: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	158, // 154: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	43,  // 155: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	44,  // 156: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	45,  // 157: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	159, // 158: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	14,  // 159: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	37,  // 160: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	41,  // 161: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	40,  // 162: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	160, // 163: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	161, // 164: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	162, // 165: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	163, // 166: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	164, // 167: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	165, // 168: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	166, // 169: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	167, // 170: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	168, // 171: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	169, // 172: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	170, // 173: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	171, // 174: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	172, // 175: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	173, // 176: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	174, // 177: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	175, // 178: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	176, // 179: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	177, // 180: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	46,  // 181: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	178, // 182: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	51,  // 183: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	56,  // 184: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	179, // 185: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	55,  // 186: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	50,  // 187: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	53,  // 188: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	49,  // 189: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	180, // 190: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	34,  // 191: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	181, // 192: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	182, // 193: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	183, // 194: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	184, // 195: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	35,  // 196: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	185, // 197: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	186, // 198: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	187, // 199: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	33,  // 200: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	188, // 201: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	4,   // 202: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	189, // 203: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	150, // 204: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	168, // 205: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	163, // 206: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	2,   // 207: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	64,  // 208: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	61,  // 209: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	2,   // 210: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	190, // 211: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	31,  // 212: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	191, // 213: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	23,  // 214: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	38,  // 215: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	192, // 216: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	193, // 217: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	194, // 218: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	168, // 219: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	195, // 220: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	47,  // 221: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	196, // 222: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	52,  // 223: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	57,  // 224: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	197, // 225: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	54,  // 226: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	36,  // 227: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	198, // 228: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	199, // 229: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	200, // 230: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	63,  // 231: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	232, // [232:232] is the sub-list for method output_type
-	232, // [232:232] is the sub-list for method input_type
-	232, // [232:232] is the sub-list for extension type_name
-	232, // [232:232] is the sub-list for extension extendee
-	0,   // [0:232] is the sub-list for field type_name
+	64,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	3,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
+	1,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
+	65,  // 3: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	66,  // 4: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	62,  // 5: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	5,   // 6: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
+	64,  // 7: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	67,  // 8: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	6,   // 9: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
+	7,   // 10: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
+	68,  // 11: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	67,  // 12: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	6,   // 13: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	64,  // 14: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	66,  // 15: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	69,  // 16: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	70,  // 17: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	63,  // 18: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	71,  // 19: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	19,  // 20: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	67,  // 21: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	6,   // 22: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	68,  // 23: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	72,  // 24: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	73,  // 25: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	74,  // 26: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	75,  // 27: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	76,  // 28: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	0,   // 29: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	72,  // 30: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	77,  // 31: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	78,  // 32: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	79,  // 33: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	7,   // 34: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	80,  // 35: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	81,  // 36: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	82,  // 37: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	83,  // 38: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	84,  // 39: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	85,  // 40: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	86,  // 41: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	87,  // 42: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	88,  // 43: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	89,  // 44: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	13,  // 45: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	16,  // 46: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	33,  // 47: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	17,  // 48: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	20,  // 49: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	21,  // 50: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	15,  // 51: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	90,  // 52: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	91,  // 53: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	92,  // 54: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	93,  // 55: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	94,  // 56: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	95,  // 57: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	96,  // 58: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	97,  // 59: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	98,  // 60: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	99,  // 61: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	100, // 62: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	10,  // 63: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	101, // 64: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	102, // 65: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	103, // 66: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	104, // 67: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	105, // 68: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	22,  // 69: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	106, // 70: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	107, // 71: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	108, // 72: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	109, // 73: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	110, // 74: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	111, // 75: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	23,  // 76: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	112, // 77: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	24,  // 78: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	113, // 79: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	114, // 80: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	28,  // 81: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	30,  // 82: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	115, // 83: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	116, // 84: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	117, // 85: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	12,  // 86: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	118, // 87: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	119, // 88: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	120, // 89: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	121, // 90: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	122, // 91: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	8,   // 92: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	123, // 93: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	9,   // 94: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	124, // 95: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	125, // 96: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	4,   // 97: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	71,  // 98: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	11,  // 99: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	68,  // 100: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	126, // 101: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	127, // 102: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	128, // 103: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	27,  // 104: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	129, // 105: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	130, // 106: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	14,  // 107: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	25,  // 108: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	131, // 109: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	132, // 110: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	133, // 111: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	134, // 112: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	135, // 113: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	136, // 114: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	137, // 115: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	138, // 116: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	73,  // 117: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	139, // 118: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	140, // 119: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	141, // 120: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	142, // 121: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	76,  // 122: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	143, // 123: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	18,  // 124: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	29,  // 125: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	31,  // 126: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	144, // 127: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	145, // 128: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	146, // 129: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	147, // 130: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	148, // 131: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	149, // 132: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	150, // 133: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	151, // 134: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	152, // 135: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	153, // 136: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	154, // 137: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	155, // 138: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	156, // 139: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	34,  // 140: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	157, // 141: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	158, // 142: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	159, // 143: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	156, // 144: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	3,   // 145: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	66,  // 146: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	41,  // 147: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	66,  // 148: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	160, // 149: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	161, // 150: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	45,  // 151: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	66,  // 152: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	66,  // 153: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	64,  // 154: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	64,  // 155: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	0,   // 156: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	162, // 157: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	163, // 158: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	46,  // 159: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	47,  // 160: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	48,  // 161: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	164, // 162: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	16,  // 163: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	39,  // 164: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	44,  // 165: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	43,  // 166: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	165, // 167: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	166, // 168: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	167, // 169: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	168, // 170: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	169, // 171: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	170, // 172: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	171, // 173: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	172, // 174: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	173, // 175: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	174, // 176: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	160, // 177: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	175, // 178: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	176, // 179: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	177, // 180: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	178, // 181: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	179, // 182: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	180, // 183: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	42,  // 184: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	181, // 185: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	49,  // 186: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	182, // 187: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	54,  // 188: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	59,  // 189: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	183, // 190: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	58,  // 191: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	53,  // 192: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	56,  // 193: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	52,  // 194: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	184, // 195: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	36,  // 196: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	185, // 197: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	186, // 198: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	187, // 199: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	188, // 200: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	37,  // 201: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	189, // 202: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	190, // 203: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	191, // 204: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	35,  // 205: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	192, // 206: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	6,   // 207: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	193, // 208: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	154, // 209: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	173, // 210: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	168, // 211: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	4,   // 212: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	66,  // 213: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	64,  // 214: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	4,   // 215: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	194, // 216: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	33,  // 217: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	195, // 218: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	25,  // 219: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	40,  // 220: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	196, // 221: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	197, // 222: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	198, // 223: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	173, // 224: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	199, // 225: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	200, // 226: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	50,  // 227: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	201, // 228: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	55,  // 229: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	60,  // 230: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	202, // 231: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	57,  // 232: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	38,  // 233: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	203, // 234: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	204, // 235: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	205, // 236: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	68,  // 237: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	238, // [238:238] is the sub-list for method output_type
+	238, // [238:238] is the sub-list for method input_type
+	238, // [238:238] is the sub-list for extension type_name
+	238, // [238:238] is the sub-list for extension extendee
+	0,   // [0:238] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -7842,7 +8144,7 @@ func file_granary_node_v1_node_proto_init() {
 	if File_granary_node_v1_node_proto != nil {
 		return
 	}
-	file_granary_node_v1_node_proto_msgTypes[24].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[26].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -7911,7 +8213,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[30].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[32].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -7953,7 +8255,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[48].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[51].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -7981,6 +8283,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_DeleteTenant)(nil),
 		(*TenantCall_UndeleteTenant)(nil),
 		(*TenantCall_DescribeTenant)(nil),
+		(*TenantCall_OnboardTenant)(nil),
 		(*TenantCall_GetWorkspace)(nil),
 		(*TenantCall_LeaseTokens)(nil),
 		(*TenantCall_GetUsage)(nil),
@@ -8003,7 +8306,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[58].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[61].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -8015,6 +8318,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_Roles)(nil),
 		(*TenantReply_Workspace)(nil),
 		(*TenantReply_Workspaces)(nil),
+		(*TenantReply_Onboarded)(nil),
 		(*TenantReply_TokenLease)(nil),
 		(*TenantReply_Usage)(nil),
 		(*TenantReply_StorageGrant)(nil),
@@ -8033,7 +8337,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   61,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -35,6 +35,9 @@ const (
 	AccessServiceListApiKeysProcedure = "/granary.v1.AccessService/ListApiKeys"
 	// AccessServiceRevokeApiKeyProcedure is the procedure name of the AccessService's RevokeApiKey RPC.
 	AccessServiceRevokeApiKeyProcedure = "/granary.v1.AccessService/RevokeApiKey"
+	// AccessServiceCreateScopedTokenProcedure is the procedure name of the AccessService's
+	// CreateScopedToken RPC.
+	AccessServiceCreateScopedTokenProcedure = "/granary.v1.AccessService/CreateScopedToken"
 	// AccessServiceSetRoleBindingProcedure is the procedure name of the AccessService's SetRoleBinding
 	// RPC.
 	AccessServiceSetRoleBindingProcedure = "/granary.v1.AccessService/SetRoleBinding"
@@ -97,6 +100,14 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_access_proto.Services().ByName("AccessService").Methods().ByName("RevokeApiKey"),
 			Procedure:        AccessServiceRevokeApiKeyProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	accessServiceCreateScopedTokenSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_access_proto.Services().ByName("AccessService").Methods().ByName("CreateScopedToken"),
+			Procedure:        AccessServiceCreateScopedTokenProcedure,
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
@@ -182,6 +193,13 @@ type AccessServiceClient interface {
 	ListApiKeys(context.Context, *v1.ListApiKeysRequest) (*v1.ListApiKeysResponse, error)
 	// Revokes an API key permanently. Succeeds if the key does not exist.
 	RevokeApiKey(context.Context, *v1.RevokeApiKeyRequest) (*emptypb.Empty, error)
+	// Creates a short-lived token for one end user, which is safe to send to a browser. It can search,
+	// ask, give feedback and open the documents that it can find. The server stores nothing: the token
+	// ends when it expires or when the caller's API key is revoked. The caller must be an admin of
+	// the knowledge bases, or an API key with create_scoped_tokens that can view them. Errors:
+	// PERMISSION_DENIED, NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID),
+	// FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	CreateScopedToken(context.Context, *v1.CreateScopedTokenRequest) (*v1.CreateScopedTokenResponse, error)
 	// Grants a subject a role in the tenant, a workspace or a knowledge base. Replaces the subject's
 	// existing binding in that scope. Bindings add to the roles in the subject's token.
 	SetRoleBinding(context.Context, *v1.SetRoleBindingRequest) (*v1.SetRoleBindingResponse, error)
@@ -227,6 +245,13 @@ type AccessServiceHandler interface {
 	ListApiKeys(context.Context, *v1.ListApiKeysRequest) (*v1.ListApiKeysResponse, error)
 	// Revokes an API key permanently. Succeeds if the key does not exist.
 	RevokeApiKey(context.Context, *v1.RevokeApiKeyRequest) (*emptypb.Empty, error)
+	// Creates a short-lived token for one end user, which is safe to send to a browser. It can search,
+	// ask, give feedback and open the documents that it can find. The server stores nothing: the token
+	// ends when it expires or when the caller's API key is revoked. The caller must be an admin of
+	// the knowledge bases, or an API key with create_scoped_tokens that can view them. Errors:
+	// PERMISSION_DENIED, NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID),
+	// FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	CreateScopedToken(context.Context, *v1.CreateScopedTokenRequest) (*v1.CreateScopedTokenResponse, error)
 	// Grants a subject a role in the tenant, a workspace or a knowledge base. Replaces the subject's
 	// existing binding in that scope. Bindings add to the roles in the subject's token.
 	SetRoleBinding(context.Context, *v1.SetRoleBindingRequest) (*v1.SetRoleBindingResponse, error)
@@ -259,6 +284,7 @@ func RegisterAccessServiceHandler(server *connect.Server, svc AccessServiceHandl
 		connect.Method{Spec: accessServiceGetApiKeySpec(), Handler: adapter.getApiKey},
 		connect.Method{Spec: accessServiceListApiKeysSpec(), Handler: adapter.listApiKeys},
 		connect.Method{Spec: accessServiceRevokeApiKeySpec(), Handler: adapter.revokeApiKey},
+		connect.Method{Spec: accessServiceCreateScopedTokenSpec(), Handler: adapter.createScopedToken},
 		connect.Method{Spec: accessServiceSetRoleBindingSpec(), Handler: adapter.setRoleBinding},
 		connect.Method{Spec: accessServiceRemoveRoleBindingSpec(), Handler: adapter.removeRoleBinding},
 		connect.Method{Spec: accessServiceListRoleBindingsSpec(), Handler: adapter.listRoleBindings},
@@ -291,6 +317,10 @@ func (UnimplementedAccessServiceHandler) ListApiKeys(context.Context, *v1.ListAp
 
 func (UnimplementedAccessServiceHandler) RevokeApiKey(context.Context, *v1.RevokeApiKeyRequest) (*emptypb.Empty, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessService.RevokeApiKey is not implemented")
+}
+
+func (UnimplementedAccessServiceHandler) CreateScopedToken(context.Context, *v1.CreateScopedTokenRequest) (*v1.CreateScopedTokenResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessService.CreateScopedToken is not implemented")
 }
 
 func (UnimplementedAccessServiceHandler) SetRoleBinding(context.Context, *v1.SetRoleBindingRequest) (*v1.SetRoleBindingResponse, error) {
@@ -364,6 +394,14 @@ func (c *accessServiceClient) ListApiKeys(ctx context.Context, req *v1.ListApiKe
 func (c *accessServiceClient) RevokeApiKey(ctx context.Context, req *v1.RevokeApiKeyRequest) (*emptypb.Empty, error) {
 	var res emptypb.Empty
 	if err := c.client.CallUnary(ctx, accessServiceRevokeApiKeySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *accessServiceClient) CreateScopedToken(ctx context.Context, req *v1.CreateScopedTokenRequest) (*v1.CreateScopedTokenResponse, error) {
+	var res v1.CreateScopedTokenResponse
+	if err := c.client.CallUnary(ctx, accessServiceCreateScopedTokenSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -489,6 +527,18 @@ func (h accessServiceHandler) revokeApiKey(ctx context.Context, _ connect.Spec, 
 		return err
 	}
 	res, err := h.svc.RevokeApiKey(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h accessServiceHandler) createScopedToken(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CreateScopedTokenRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CreateScopedToken(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -141,7 +141,7 @@ var (
 // TenantAdminServiceClient is a client for the granary.v1.TenantAdminService service.
 type TenantAdminServiceClient interface {
 	// Creates a tenant, or adopts one that was created automatically on first use.
-	// Errors: ALREADY_EXISTS (TENANT_EXISTS).
+	// Errors: ALREADY_EXISTS (TENANT_EXISTS, API_KEY_EXISTS).
 	CreateTenant(context.Context, *v1.CreateTenantRequest) (*v1.CreateTenantResponse, error)
 	// Returns a tenant. Errors: NOT_FOUND (TENANT_NOT_FOUND), here and in the methods below.
 	DescribeTenant(context.Context, *v1.DescribeTenantRequest) (*v1.DescribeTenantResponse, error)
@@ -174,7 +174,7 @@ func NewTenantAdminServiceClient(client *connect.Client) TenantAdminServiceClien
 // TenantAdminServiceHandler is an implementation of the granary.v1.TenantAdminService service.
 type TenantAdminServiceHandler interface {
 	// Creates a tenant, or adopts one that was created automatically on first use.
-	// Errors: ALREADY_EXISTS (TENANT_EXISTS).
+	// Errors: ALREADY_EXISTS (TENANT_EXISTS, API_KEY_EXISTS).
 	CreateTenant(context.Context, *v1.CreateTenantRequest) (*v1.CreateTenantResponse, error)
 	// Returns a tenant. Errors: NOT_FOUND (TENANT_NOT_FOUND), here and in the methods below.
 	DescribeTenant(context.Context, *v1.DescribeTenantRequest) (*v1.DescribeTenantResponse, error)

@@ -4,15 +4,15 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { EmptySchema, Timestamp } from "@bufbuild/protobuf/wkt";
-import { file_google_protobuf_empty, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { Duration, EmptySchema, Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file granary/v1/access.proto.
  */
 export const file_granary_v1_access: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL2FjY2Vzcy5wcm90bxIKZ3JhbmFyeS52MSJGCgtBY2Nlc3NHcmFudBIMCgRyb2xlGAEgASgJEhEKCXdvcmtzcGFjZRgCIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgDIAEoCSIPCg1XaG9BbUlSZXF1ZXN0IpwBCg5XaG9BbUlSZXNwb25zZRIOCgZ0ZW5hbnQYASABKAkSDwoHc3ViamVjdBgCIAEoCRInCgZncmFudHMYAyADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg8KB2FwaV9rZXkYBCABKAkSLwoLZXhwaXJlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIv8BCgZBcGlLZXkSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIvCgtjcmVhdGVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY3JlYXRlZF9ieRgFIAEoCRIvCgtleHBpcmVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoObGFzdF91c2VkX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIpkBChNDcmVhdGVBcGlLZXlSZXF1ZXN0EhQKDGRpc3BsYXlfbmFtZRgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Ei8KC2V4cGlyZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpyZXF1ZXN0X2lkGAQgASgJIksKFENyZWF0ZUFwaUtleVJlc3BvbnNlEiMKB2FwaV9rZXkYASABKAsyEi5ncmFuYXJ5LnYxLkFwaUtleRIOCgZzZWNyZXQYAiABKAkiIAoQR2V0QXBpS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJIjgKEUdldEFwaUtleVJlc3BvbnNlEiMKB2FwaV9rZXkYASABKAsyEi5ncmFuYXJ5LnYxLkFwaUtleSI7ChJMaXN0QXBpS2V5c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkiVAoTTGlzdEFwaUtleXNSZXNwb25zZRIkCghhcGlfa2V5cxgBIAMoCzISLmdyYW5hcnkudjEuQXBpS2V5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSI3ChNSZXZva2VBcGlLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCSJGCgtSb2xlQmluZGluZxIPCgdzdWJqZWN0GAEgASgJEiYKBWdyYW50GAIgASgLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudCJVChVTZXRSb2xlQmluZGluZ1JlcXVlc3QSKAoHYmluZGluZxgBIAEoCzIXLmdyYW5hcnkudjEuUm9sZUJpbmRpbmcSEgoKcmVxdWVzdF9pZBgCIAEoCSJCChZTZXRSb2xlQmluZGluZ1Jlc3BvbnNlEigKB2JpbmRpbmcYASABKAsyFy5ncmFuYXJ5LnYxLlJvbGVCaW5kaW5nImoKGFJlbW92ZVJvbGVCaW5kaW5nUmVxdWVzdBIPCgdzdWJqZWN0GAEgASgJEhEKCXdvcmtzcGFjZRgCIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIlEKF0xpc3RSb2xlQmluZGluZ3NSZXF1ZXN0Eg8KB3N1YmplY3QYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiXgoYTGlzdFJvbGVCaW5kaW5nc1Jlc3BvbnNlEikKCGJpbmRpbmdzGAEgAygLMhcuZ3JhbmFyeS52MS5Sb2xlQmluZGluZxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiYAoJV29ya3NwYWNlEgwKBG5hbWUYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEi8KC2NyZWF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJYChZDcmVhdGVXb3Jrc3BhY2VSZXF1ZXN0EhQKDHdvcmtzcGFjZV9pZBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSJDChdDcmVhdGVXb3Jrc3BhY2VSZXNwb25zZRIoCgl3b3Jrc3BhY2UYASABKAsyFS5ncmFuYXJ5LnYxLldvcmtzcGFjZSIjChNHZXRXb3Jrc3BhY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkiQAoUR2V0V29ya3NwYWNlUmVzcG9uc2USKAoJd29ya3NwYWNlGAEgASgLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2UiPgoVTGlzdFdvcmtzcGFjZXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIlwKFkxpc3RXb3Jrc3BhY2VzUmVzcG9uc2USKQoKd29ya3NwYWNlcxgBIAMoCzIVLmdyYW5hcnkudjEuV29ya3NwYWNlEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJWChZVcGRhdGVXb3Jrc3BhY2VSZXF1ZXN0EigKCXdvcmtzcGFjZRgBIAEoCzIVLmdyYW5hcnkudjEuV29ya3NwYWNlEhIKCnJlcXVlc3RfaWQYAiABKAkiQwoXVXBkYXRlV29ya3NwYWNlUmVzcG9uc2USKAoJd29ya3NwYWNlGAEgASgLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2UiOgoWRGVsZXRlV29ya3NwYWNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAky+wgKDUFjY2Vzc1NlcnZpY2USRAoGV2hvQW1JEhkuZ3JhbmFyeS52MS5XaG9BbUlSZXF1ZXN0GhouZ3JhbmFyeS52MS5XaG9BbUlSZXNwb25zZSIDkAIBElEKDENyZWF0ZUFwaUtleRIfLmdyYW5hcnkudjEuQ3JlYXRlQXBpS2V5UmVxdWVzdBogLmdyYW5hcnkudjEuQ3JlYXRlQXBpS2V5UmVzcG9uc2USTQoJR2V0QXBpS2V5EhwuZ3JhbmFyeS52MS5HZXRBcGlLZXlSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5HZXRBcGlLZXlSZXNwb25zZSIDkAIBElMKC0xpc3RBcGlLZXlzEh4uZ3JhbmFyeS52MS5MaXN0QXBpS2V5c1JlcXVlc3QaHy5ncmFuYXJ5LnYxLkxpc3RBcGlLZXlzUmVzcG9uc2UiA5ACARJMCgxSZXZva2VBcGlLZXkSHy5ncmFuYXJ5LnYxLlJldm9rZUFwaUtleVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJcCg5TZXRSb2xlQmluZGluZxIhLmdyYW5hcnkudjEuU2V0Um9sZUJpbmRpbmdSZXF1ZXN0GiIuZ3JhbmFyeS52MS5TZXRSb2xlQmluZGluZ1Jlc3BvbnNlIgOQAgISVgoRUmVtb3ZlUm9sZUJpbmRpbmcSJC5ncmFuYXJ5LnYxLlJlbW92ZVJvbGVCaW5kaW5nUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEmIKEExpc3RSb2xlQmluZGluZ3MSIy5ncmFuYXJ5LnYxLkxpc3RSb2xlQmluZGluZ3NSZXF1ZXN0GiQuZ3JhbmFyeS52MS5MaXN0Um9sZUJpbmRpbmdzUmVzcG9uc2UiA5ACARJaCg9DcmVhdGVXb3Jrc3BhY2USIi5ncmFuYXJ5LnYxLkNyZWF0ZVdvcmtzcGFjZVJlcXVlc3QaIy5ncmFuYXJ5LnYxLkNyZWF0ZVdvcmtzcGFjZVJlc3BvbnNlElYKDEdldFdvcmtzcGFjZRIfLmdyYW5hcnkudjEuR2V0V29ya3NwYWNlUmVxdWVzdBogLmdyYW5hcnkudjEuR2V0V29ya3NwYWNlUmVzcG9uc2UiA5ACARJcCg5MaXN0V29ya3NwYWNlcxIhLmdyYW5hcnkudjEuTGlzdFdvcmtzcGFjZXNSZXF1ZXN0GiIuZ3JhbmFyeS52MS5MaXN0V29ya3NwYWNlc1Jlc3BvbnNlIgOQAgESXwoPVXBkYXRlV29ya3NwYWNlEiIuZ3JhbmFyeS52MS5VcGRhdGVXb3Jrc3BhY2VSZXF1ZXN0GiMuZ3JhbmFyeS52MS5VcGRhdGVXb3Jrc3BhY2VSZXNwb25zZSIDkAICElIKD0RlbGV0ZVdvcmtzcGFjZRIiLmdyYW5hcnkudjEuRGVsZXRlV29ya3NwYWNlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_empty, file_google_protobuf_timestamp]);
+  fileDesc("ChdncmFuYXJ5L3YxL2FjY2Vzcy5wcm90bxIKZ3JhbmFyeS52MSJGCgtBY2Nlc3NHcmFudBIMCgRyb2xlGAEgASgJEhEKCXdvcmtzcGFjZRgCIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgDIAEoCSIPCg1XaG9BbUlSZXF1ZXN0IsMBCg5XaG9BbUlSZXNwb25zZRIOCgZ0ZW5hbnQYASABKAkSDwoHc3ViamVjdBgCIAEoCRInCgZncmFudHMYAyADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg8KB2FwaV9rZXkYBCABKAkSLwoLZXhwaXJlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiUKBXNjb3BlGBQgASgLMhYuZ3JhbmFyeS52MS5Ub2tlblNjb3BlIrcCCgZBcGlLZXkSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIvCgtjcmVhdGVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY3JlYXRlZF9ieRgFIAEoCRIvCgtleHBpcmVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoObGFzdF91c2VkX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhgKEGNhbGxzX3Blcl9taW51dGUYFCABKAUSHAoUY3JlYXRlX3Njb3BlZF90b2tlbnMYFSABKAgi0QEKE0NyZWF0ZUFwaUtleVJlcXVlc3QSFAoMZGlzcGxheV9uYW1lGAEgASgJEicKBmdyYW50cxgCIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSLwoLZXhwaXJlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCnJlcXVlc3RfaWQYBCABKAkSGAoQY2FsbHNfcGVyX21pbnV0ZRgUIAEoBRIcChRjcmVhdGVfc2NvcGVkX3Rva2VucxgVIAEoCCJLChRDcmVhdGVBcGlLZXlSZXNwb25zZRIjCgdhcGlfa2V5GAEgASgLMhIuZ3JhbmFyeS52MS5BcGlLZXkSDgoGc2VjcmV0GAIgASgJIiAKEEdldEFwaUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCSI4ChFHZXRBcGlLZXlSZXNwb25zZRIjCgdhcGlfa2V5GAEgASgLMhIuZ3JhbmFyeS52MS5BcGlLZXkiOwoSTGlzdEFwaUtleXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIlQKE0xpc3RBcGlLZXlzUmVzcG9uc2USJAoIYXBpX2tleXMYASADKAsyEi5ncmFuYXJ5LnYxLkFwaUtleRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiNwoTUmV2b2tlQXBpS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkihgEKClRva2VuU2NvcGUSFwoPa25vd2xlZGdlX2Jhc2VzGAEgAygJEgwKBHVzZXIYAiABKAkSDgoGZ3JvdXBzGAMgAygJEg4KBmZpbHRlchgEIAEoCRIXCg9hbGxvd2VkX29yaWdpbnMYBSADKAkSGAoQY2FsbHNfcGVyX21pbnV0ZRgGIAEoBSJpChhDcmVhdGVTY29wZWRUb2tlblJlcXVlc3QSJQoFc2NvcGUYASABKAsyFi5ncmFuYXJ5LnYxLlRva2VuU2NvcGUSJgoDdHRsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIlsKGUNyZWF0ZVNjb3BlZFRva2VuUmVzcG9uc2USDQoFdG9rZW4YASABKAkSLwoLZXhwaXJlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIkYKC1JvbGVCaW5kaW5nEg8KB3N1YmplY3QYASABKAkSJgoFZ3JhbnQYAiABKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50IlUKFVNldFJvbGVCaW5kaW5nUmVxdWVzdBIoCgdiaW5kaW5nGAEgASgLMhcuZ3JhbmFyeS52MS5Sb2xlQmluZGluZxISCgpyZXF1ZXN0X2lkGAIgASgJIkIKFlNldFJvbGVCaW5kaW5nUmVzcG9uc2USKAoHYmluZGluZxgBIAEoCzIXLmdyYW5hcnkudjEuUm9sZUJpbmRpbmciagoYUmVtb3ZlUm9sZUJpbmRpbmdSZXF1ZXN0Eg8KB3N1YmplY3QYASABKAkSEQoJd29ya3NwYWNlGAIgASgJEhYKDmtub3dsZWRnZV9iYXNlGAMgASgJEhIKCnJlcXVlc3RfaWQYBCABKAkiUQoXTGlzdFJvbGVCaW5kaW5nc1JlcXVlc3QSDwoHc3ViamVjdBgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCSJeChhMaXN0Um9sZUJpbmRpbmdzUmVzcG9uc2USKQoIYmluZGluZ3MYASADKAsyFy5ncmFuYXJ5LnYxLlJvbGVCaW5kaW5nEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJgCglXb3Jrc3BhY2USDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSLwoLY3JlYXRlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKFkNyZWF0ZVdvcmtzcGFjZVJlcXVlc3QSFAoMd29ya3NwYWNlX2lkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJIkMKF0NyZWF0ZVdvcmtzcGFjZVJlc3BvbnNlEigKCXdvcmtzcGFjZRgBIAEoCzIVLmdyYW5hcnkudjEuV29ya3NwYWNlIiMKE0dldFdvcmtzcGFjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSJAChRHZXRXb3Jrc3BhY2VSZXNwb25zZRIoCgl3b3Jrc3BhY2UYASABKAsyFS5ncmFuYXJ5LnYxLldvcmtzcGFjZSI+ChVMaXN0V29ya3NwYWNlc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkiXAoWTGlzdFdvcmtzcGFjZXNSZXNwb25zZRIpCgp3b3Jrc3BhY2VzGAEgAygLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2USFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIlYKFlVwZGF0ZVdvcmtzcGFjZVJlcXVlc3QSKAoJd29ya3NwYWNlGAEgASgLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2USEgoKcmVxdWVzdF9pZBgCIAEoCSJDChdVcGRhdGVXb3Jrc3BhY2VSZXNwb25zZRIoCgl3b3Jrc3BhY2UYASABKAsyFS5ncmFuYXJ5LnYxLldvcmtzcGFjZSI6ChZEZWxldGVXb3Jrc3BhY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCTLiCQoNQWNjZXNzU2VydmljZRJECgZXaG9BbUkSGS5ncmFuYXJ5LnYxLldob0FtSVJlcXVlc3QaGi5ncmFuYXJ5LnYxLldob0FtSVJlc3BvbnNlIgOQAgESUQoMQ3JlYXRlQXBpS2V5Eh8uZ3JhbmFyeS52MS5DcmVhdGVBcGlLZXlSZXF1ZXN0GiAuZ3JhbmFyeS52MS5DcmVhdGVBcGlLZXlSZXNwb25zZRJNCglHZXRBcGlLZXkSHC5ncmFuYXJ5LnYxLkdldEFwaUtleVJlcXVlc3QaHS5ncmFuYXJ5LnYxLkdldEFwaUtleVJlc3BvbnNlIgOQAgESUwoLTGlzdEFwaUtleXMSHi5ncmFuYXJ5LnYxLkxpc3RBcGlLZXlzUmVxdWVzdBofLmdyYW5hcnkudjEuTGlzdEFwaUtleXNSZXNwb25zZSIDkAIBEkwKDFJldm9rZUFwaUtleRIfLmdyYW5hcnkudjEuUmV2b2tlQXBpS2V5UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEmUKEUNyZWF0ZVNjb3BlZFRva2VuEiQuZ3JhbmFyeS52MS5DcmVhdGVTY29wZWRUb2tlblJlcXVlc3QaJS5ncmFuYXJ5LnYxLkNyZWF0ZVNjb3BlZFRva2VuUmVzcG9uc2UiA5ACAhJcCg5TZXRSb2xlQmluZGluZxIhLmdyYW5hcnkudjEuU2V0Um9sZUJpbmRpbmdSZXF1ZXN0GiIuZ3JhbmFyeS52MS5TZXRSb2xlQmluZGluZ1Jlc3BvbnNlIgOQAgISVgoRUmVtb3ZlUm9sZUJpbmRpbmcSJC5ncmFuYXJ5LnYxLlJlbW92ZVJvbGVCaW5kaW5nUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEmIKEExpc3RSb2xlQmluZGluZ3MSIy5ncmFuYXJ5LnYxLkxpc3RSb2xlQmluZGluZ3NSZXF1ZXN0GiQuZ3JhbmFyeS52MS5MaXN0Um9sZUJpbmRpbmdzUmVzcG9uc2UiA5ACARJaCg9DcmVhdGVXb3Jrc3BhY2USIi5ncmFuYXJ5LnYxLkNyZWF0ZVdvcmtzcGFjZVJlcXVlc3QaIy5ncmFuYXJ5LnYxLkNyZWF0ZVdvcmtzcGFjZVJlc3BvbnNlElYKDEdldFdvcmtzcGFjZRIfLmdyYW5hcnkudjEuR2V0V29ya3NwYWNlUmVxdWVzdBogLmdyYW5hcnkudjEuR2V0V29ya3NwYWNlUmVzcG9uc2UiA5ACARJcCg5MaXN0V29ya3NwYWNlcxIhLmdyYW5hcnkudjEuTGlzdFdvcmtzcGFjZXNSZXF1ZXN0GiIuZ3JhbmFyeS52MS5MaXN0V29ya3NwYWNlc1Jlc3BvbnNlIgOQAgESXwoPVXBkYXRlV29ya3NwYWNlEiIuZ3JhbmFyeS52MS5VcGRhdGVXb3Jrc3BhY2VSZXF1ZXN0GiMuZ3JhbmFyeS52MS5VcGRhdGVXb3Jrc3BhY2VSZXNwb25zZSIDkAICElIKD0RlbGV0ZVdvcmtzcGFjZRIiLmdyYW5hcnkudjEuRGVsZXRlV29ya3NwYWNlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_timestamp]);
 
 /**
  * A role and its scope: one knowledge base, all knowledge bases of one workspace, or the whole
@@ -97,6 +97,13 @@ export type WhoAmIResponse = Message<"granary.v1.WhoAmIResponse"> & {
    * @generated from field: google.protobuf.Timestamp expire_time = 5;
    */
   expireTime?: Timestamp;
+
+  /**
+   * The restrictions of a scoped token. Unset for other credentials.
+   *
+   * @generated from field: granary.v1.TokenScope scope = 20;
+   */
+  scope?: TokenScope;
 };
 
 /**
@@ -154,6 +161,20 @@ export type ApiKey = Message<"granary.v1.ApiKey"> & {
    * @generated from field: google.protobuf.Timestamp last_used_time = 7;
    */
   lastUsedTime?: Timestamp;
+
+  /**
+   * The key's rate limit. 0 if only the tenant's limit applies.
+   *
+   * @generated from field: int32 calls_per_minute = 20;
+   */
+  callsPerMinute: number;
+
+  /**
+   * The key can create scoped tokens without the admin role.
+   *
+   * @generated from field: bool create_scoped_tokens = 21;
+   */
+  createScopedTokens: boolean;
 };
 
 /**
@@ -190,6 +211,21 @@ export type CreateApiKeyRequest = Message<"granary.v1.CreateApiKeyRequest"> & {
    * @generated from field: string request_id = 4;
    */
   requestId: string;
+
+  /**
+   * A rate limit for the key and its scoped tokens together. Default: only the tenant's limit.
+   *
+   * @generated from field: int32 calls_per_minute = 20;
+   */
+  callsPerMinute: number;
+
+  /**
+   * Lets the key create scoped tokens without the admin role. It can then act for any user and
+   * group, in the knowledge bases that it can view.
+   *
+   * @generated from field: bool create_scoped_tokens = 21;
+   */
+  createScopedTokens: boolean;
 };
 
 /**
@@ -334,6 +370,113 @@ export const RevokeApiKeyRequestSchema: GenMessage<RevokeApiKeyRequest> = /*@__P
   messageDesc(file_granary_v1_access, 10);
 
 /**
+ * The end user of a scoped token, and the token's restrictions.
+ *
+ * @generated from message granary.v1.TokenScope
+ */
+export type TokenScope = Message<"granary.v1.TokenScope"> & {
+  /**
+   * The knowledge bases that the token can search. Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: repeated string knowledge_bases = 1;
+   */
+  knowledgeBases: string[];
+
+  /**
+   * Your id of the end user, for access rules and the audit log. Empty for an anonymous visitor.
+   *
+   * @generated from field: string user = 2;
+   */
+  user: string;
+
+  /**
+   * The user's groups, for access rules.
+   *
+   * @generated from field: repeated string groups = 3;
+   */
+  groups: string[];
+
+  /**
+   * A filter expression, as in SearchRequest but without the field page. Documents that do not
+   * match appear not to exist. The filter of a request can only narrow the results further.
+   *
+   * @generated from field: string filter = 4;
+   */
+  filter: string;
+
+  /**
+   * Web origins, such as https://app.example.com or https://*.example.com. If set, the Origin header
+   * of each request must match one of them.
+   *
+   * @generated from field: repeated string allowed_origins = 5;
+   */
+  allowedOrigins: string[];
+
+  /**
+   * The token's rate limit. Default: 120.
+   *
+   * @generated from field: int32 calls_per_minute = 6;
+   */
+  callsPerMinute: number;
+};
+
+/**
+ * Describes the message granary.v1.TokenScope.
+ * Use `create(TokenScopeSchema)` to create a new message.
+ */
+export const TokenScopeSchema: GenMessage<TokenScope> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 11);
+
+/**
+ * @generated from message granary.v1.CreateScopedTokenRequest
+ */
+export type CreateScopedTokenRequest = Message<"granary.v1.CreateScopedTokenRequest"> & {
+  /**
+   * @generated from field: granary.v1.TokenScope scope = 1;
+   */
+  scope?: TokenScope;
+
+  /**
+   * The token's lifetime: 1 second to 24 hours. Default: 10 minutes. The token never outlives the
+   * caller's credential.
+   *
+   * @generated from field: google.protobuf.Duration ttl = 2;
+   */
+  ttl?: Duration;
+};
+
+/**
+ * Describes the message granary.v1.CreateScopedTokenRequest.
+ * Use `create(CreateScopedTokenRequestSchema)` to create a new message.
+ */
+export const CreateScopedTokenRequestSchema: GenMessage<CreateScopedTokenRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 12);
+
+/**
+ * @generated from message granary.v1.CreateScopedTokenResponse
+ */
+export type CreateScopedTokenResponse = Message<"granary.v1.CreateScopedTokenResponse"> & {
+  /**
+   * The token, to be sent as "Authorization: Bearer ...". Its holder can read its scope.
+   *
+   * @generated from field: string token = 1;
+   */
+  token: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp expire_time = 2;
+   */
+  expireTime?: Timestamp;
+};
+
+/**
+ * Describes the message granary.v1.CreateScopedTokenResponse.
+ * Use `create(CreateScopedTokenResponseSchema)` to create a new message.
+ */
+export const CreateScopedTokenResponseSchema: GenMessage<CreateScopedTokenResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 13);
+
+/**
  * Assigns a role to a subject.
  *
  * @generated from message granary.v1.RoleBinding
@@ -357,7 +500,7 @@ export type RoleBinding = Message<"granary.v1.RoleBinding"> & {
  * Use `create(RoleBindingSchema)` to create a new message.
  */
 export const RoleBindingSchema: GenMessage<RoleBinding> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 11);
+  messageDesc(file_granary_v1_access, 14);
 
 /**
  * @generated from message granary.v1.SetRoleBindingRequest
@@ -381,7 +524,7 @@ export type SetRoleBindingRequest = Message<"granary.v1.SetRoleBindingRequest"> 
  * Use `create(SetRoleBindingRequestSchema)` to create a new message.
  */
 export const SetRoleBindingRequestSchema: GenMessage<SetRoleBindingRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 12);
+  messageDesc(file_granary_v1_access, 15);
 
 /**
  * @generated from message granary.v1.SetRoleBindingResponse
@@ -398,7 +541,7 @@ export type SetRoleBindingResponse = Message<"granary.v1.SetRoleBindingResponse"
  * Use `create(SetRoleBindingResponseSchema)` to create a new message.
  */
 export const SetRoleBindingResponseSchema: GenMessage<SetRoleBindingResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 13);
+  messageDesc(file_granary_v1_access, 16);
 
 /**
  * @generated from message granary.v1.RemoveRoleBindingRequest
@@ -432,7 +575,7 @@ export type RemoveRoleBindingRequest = Message<"granary.v1.RemoveRoleBindingRequ
  * Use `create(RemoveRoleBindingRequestSchema)` to create a new message.
  */
 export const RemoveRoleBindingRequestSchema: GenMessage<RemoveRoleBindingRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 14);
+  messageDesc(file_granary_v1_access, 17);
 
 /**
  * @generated from message granary.v1.ListRoleBindingsRequest
@@ -465,7 +608,7 @@ export type ListRoleBindingsRequest = Message<"granary.v1.ListRoleBindingsReques
  * Use `create(ListRoleBindingsRequestSchema)` to create a new message.
  */
 export const ListRoleBindingsRequestSchema: GenMessage<ListRoleBindingsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 15);
+  messageDesc(file_granary_v1_access, 18);
 
 /**
  * @generated from message granary.v1.ListRoleBindingsResponse
@@ -489,7 +632,7 @@ export type ListRoleBindingsResponse = Message<"granary.v1.ListRoleBindingsRespo
  * Use `create(ListRoleBindingsResponseSchema)` to create a new message.
  */
 export const ListRoleBindingsResponseSchema: GenMessage<ListRoleBindingsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 16);
+  messageDesc(file_granary_v1_access, 19);
 
 /**
  * A group of knowledge bases.
@@ -523,7 +666,7 @@ export type Workspace = Message<"granary.v1.Workspace"> & {
  * Use `create(WorkspaceSchema)` to create a new message.
  */
 export const WorkspaceSchema: GenMessage<Workspace> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 17);
+  messageDesc(file_granary_v1_access, 20);
 
 /**
  * @generated from message granary.v1.CreateWorkspaceRequest
@@ -554,7 +697,7 @@ export type CreateWorkspaceRequest = Message<"granary.v1.CreateWorkspaceRequest"
  * Use `create(CreateWorkspaceRequestSchema)` to create a new message.
  */
 export const CreateWorkspaceRequestSchema: GenMessage<CreateWorkspaceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 18);
+  messageDesc(file_granary_v1_access, 21);
 
 /**
  * @generated from message granary.v1.CreateWorkspaceResponse
@@ -571,7 +714,7 @@ export type CreateWorkspaceResponse = Message<"granary.v1.CreateWorkspaceRespons
  * Use `create(CreateWorkspaceResponseSchema)` to create a new message.
  */
 export const CreateWorkspaceResponseSchema: GenMessage<CreateWorkspaceResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 19);
+  messageDesc(file_granary_v1_access, 22);
 
 /**
  * @generated from message granary.v1.GetWorkspaceRequest
@@ -590,7 +733,7 @@ export type GetWorkspaceRequest = Message<"granary.v1.GetWorkspaceRequest"> & {
  * Use `create(GetWorkspaceRequestSchema)` to create a new message.
  */
 export const GetWorkspaceRequestSchema: GenMessage<GetWorkspaceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 20);
+  messageDesc(file_granary_v1_access, 23);
 
 /**
  * @generated from message granary.v1.GetWorkspaceResponse
@@ -607,7 +750,7 @@ export type GetWorkspaceResponse = Message<"granary.v1.GetWorkspaceResponse"> & 
  * Use `create(GetWorkspaceResponseSchema)` to create a new message.
  */
 export const GetWorkspaceResponseSchema: GenMessage<GetWorkspaceResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 21);
+  messageDesc(file_granary_v1_access, 24);
 
 /**
  * @generated from message granary.v1.ListWorkspacesRequest
@@ -633,7 +776,7 @@ export type ListWorkspacesRequest = Message<"granary.v1.ListWorkspacesRequest"> 
  * Use `create(ListWorkspacesRequestSchema)` to create a new message.
  */
 export const ListWorkspacesRequestSchema: GenMessage<ListWorkspacesRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 22);
+  messageDesc(file_granary_v1_access, 25);
 
 /**
  * @generated from message granary.v1.ListWorkspacesResponse
@@ -657,7 +800,7 @@ export type ListWorkspacesResponse = Message<"granary.v1.ListWorkspacesResponse"
  * Use `create(ListWorkspacesResponseSchema)` to create a new message.
  */
 export const ListWorkspacesResponseSchema: GenMessage<ListWorkspacesResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 23);
+  messageDesc(file_granary_v1_access, 26);
 
 /**
  * @generated from message granary.v1.UpdateWorkspaceRequest
@@ -681,7 +824,7 @@ export type UpdateWorkspaceRequest = Message<"granary.v1.UpdateWorkspaceRequest"
  * Use `create(UpdateWorkspaceRequestSchema)` to create a new message.
  */
 export const UpdateWorkspaceRequestSchema: GenMessage<UpdateWorkspaceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 24);
+  messageDesc(file_granary_v1_access, 27);
 
 /**
  * @generated from message granary.v1.UpdateWorkspaceResponse
@@ -698,7 +841,7 @@ export type UpdateWorkspaceResponse = Message<"granary.v1.UpdateWorkspaceRespons
  * Use `create(UpdateWorkspaceResponseSchema)` to create a new message.
  */
 export const UpdateWorkspaceResponseSchema: GenMessage<UpdateWorkspaceResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 25);
+  messageDesc(file_granary_v1_access, 28);
 
 /**
  * @generated from message granary.v1.DeleteWorkspaceRequest
@@ -724,7 +867,7 @@ export type DeleteWorkspaceRequest = Message<"granary.v1.DeleteWorkspaceRequest"
  * Use `create(DeleteWorkspaceRequestSchema)` to create a new message.
  */
 export const DeleteWorkspaceRequestSchema: GenMessage<DeleteWorkspaceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 26);
+  messageDesc(file_granary_v1_access, 29);
 
 /**
  * Manages API keys, role bindings and workspaces in the caller's tenant. A caller can grant only
@@ -787,6 +930,21 @@ export const AccessService: GenService<{
     methodKind: "unary";
     input: typeof RevokeApiKeyRequestSchema;
     output: typeof EmptySchema;
+  },
+  /**
+   * Creates a short-lived token for one end user, which is safe to send to a browser. It can search,
+   * ask, give feedback and open the documents that it can find. The server stores nothing: the token
+   * ends when it expires or when the caller's API key is revoked. The caller must be an admin of
+   * the knowledge bases, or an API key with create_scoped_tokens that can view them. Errors:
+   * PERMISSION_DENIED, NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID),
+   * FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+   *
+   * @generated from rpc granary.v1.AccessService.CreateScopedToken
+   */
+  createScopedToken: {
+    methodKind: "unary";
+    input: typeof CreateScopedTokenRequestSchema;
+    output: typeof CreateScopedTokenResponseSchema;
   },
   /**
    * Grants a subject a role in the tenant, a workspace or a knowledge base. Replaces the subject's

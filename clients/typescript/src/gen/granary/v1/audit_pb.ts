@@ -196,14 +196,15 @@ export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   principal: string;
 
   /**
-   * The credential type: token, api_key or operator.
+   * The credential type: token, api_key, scoped_token or operator.
    *
    * @generated from field: string credential = 4;
    */
   credential: string;
 
   /**
-   * Id of the API key.
+   * Id of the API key. For a scoped token, the id of the key that created it, or token:{subject} if
+   * an access token did.
    *
    * @generated from field: string key_id = 5;
    */

@@ -76,7 +76,7 @@ export type Tenant = Message<"granary.v1.Tenant"> & {
   name: string;
 
   /**
-   * The tier: starter, professional or enterprise.
+   * The tier: starter, professional, enterprise or unlimited.
    *
    * @generated from field: string tier = 2;
    */

@@ -1,0 +1,35 @@
+package retrieval
+
+import (
+	"errors"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// ParseScopeFilter parses the filter of a scoped token. It must select whole documents, because the token
+// can open the documents that it finds. The error is a *kb.Error.
+func ParseScopeFilter(text string) (*search.Filter, error) {
+	filter, err := search.ParseFilter(text)
+	switch {
+	case err != nil:
+		return nil, filterError(err)
+	case filter == nil && text != "": // probably a template that was not filled in; it would match everything
+		return nil, filterError(errors.New("the filter of a scoped token is blank; omit it to allow all documents"))
+	case filter.RefersToPages():
+		return nil, filterError(errors.New("the filter of a scoped token cannot use the field page"))
+	}
+	return filter, nil
+}
+
+// Restrict applies the limits of the caller's credential: the filter of a scoped token, and the share of the
+// rate limit that end users have. The error is a *kb.Error.
+func (r *Request) Restrict(h *nodev1.Header) error {
+	r.endUser = !h.GetInternal() && kb.IsEndUser(wire.GrantsOf(h))
+	r.scopeFilter = h.GetScopedCaller().GetFilter()
+	scope, err := ParseScopeFilter(r.scopeFilter)
+	r.filter = scope.And(r.filter)
+	return err
+}

@@ -1,0 +1,341 @@
+package node_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// mint returns clients with a scoped token that parent creates.
+func mint(t *testing.T, url string, parent *nodetest.Clients, scope *granaryv1.TokenScope) *nodetest.Clients {
+	t.Helper()
+	r, err := parent.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: scope})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return nodetest.Dial(t, url, r.GetToken())
+}
+
+// newKeyClients returns clients with a new API key, and the key's name.
+func newKeyClients(t *testing.T, s *nodetest.Server, req *granaryv1.CreateApiKeyRequest) (*nodetest.Clients, string) {
+	t.Helper()
+	r, err := s.Access.CreateApiKey(t.Context(), req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return nodetest.Dial(t, s.URL, r.GetSecret()), r.GetApiKey().GetName()
+}
+
+func roleGrants(role string) []*granaryv1.AccessGrant { return []*granaryv1.AccessGrant{{Role: role}} }
+
+func reasonOrNone(t *testing.T, err error) string {
+	t.Helper()
+	if err == nil {
+		return ""
+	}
+	return reason(t, err)
+}
+
+func TestAScopedTokenIsDeniedEveryOtherRoute_M2(t *testing.T) {
+	t.Parallel()
+	m := newMatrix(t)
+	m.settle()
+	admin := nodetest.Dial(t, m.w.base, strings.TrimPrefix(m.token("acme", "", "admin"), "Bearer "))
+	token := "Bearer " + mint(t, m.w.base, admin, &granaryv1.TokenScope{KnowledgeBases: []string{m.kb}, User: "u17", CallsPerMinute: 1000}).Token
+	open := []string{"Search", "Ask", "GiveFeedback", "GetDocument", "GetDocumentText", "ListChunks", "DownloadDocument", "WhoAmI"}
+	for _, rpc := range everyRPC() {
+		want := connect.CodePermissionDenied
+		switch {
+		case permissionOf(rpc).GetScope() == granaryv1.PermissionScope_PERMISSION_SCOPE_CLUSTER:
+			want = connect.CodeUnauthenticated
+		case slices.Contains(open, string(rpc.Name())):
+			want = 0
+		}
+		if a := m.try(rpc, overConnect, token); a.code != want {
+			t.Errorf("%s: %v, want %v\n%s", rpc.FullName(), a.code, want, a.text)
+		}
+	}
+	for _, row := range doorRows {
+		want := "403"
+		if strings.HasPrefix(row.path, "/mcp") || slices.Contains([]string{"/dify/retrieval", "/v1/chat/completions", "/v1/vector_stores/vs_plans/search"}, row.path) ||
+			row.method == http.MethodGet && strings.Contains(row.path, "/files/road-map") {
+			want = "200"
+		}
+		if a := m.knock(row.method, row.path, row.body, token); !strings.HasPrefix(a.text, want) || strings.Contains(a.text, `"isError":true`) {
+			t.Errorf("%s %s %s: want %s\n%s", row.method, row.path, row.body, want, a.text)
+		}
+	}
+}
+
+// teamWorld is a knowledge base with one document for each of two teams.
+type teamWorld struct {
+	*nodetest.Server
+	t *testing.T
+}
+
+const (
+	teamKB  = "2f1c9a6e-7b1d-4c58-9d3e-0a5b6c7d8e9f"
+	redOnly = `metadata.team = "red"`
+)
+
+func newTeamWorld(t *testing.T, edit ...func(*node.Config)) teamWorld {
+	w := teamWorld{nodetest.Start(t, edit...), t}
+	if _, err := w.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: teamKB, KeepVersions: durationpb.New(time.Hour)}); err != nil {
+		t.Fatal(err)
+	}
+	w.put("red", "red", "The red budget is approved.")
+	w.put("blue", "blue", "The blue budget is secret.")
+	return w
+}
+
+func teamDocument(id string) string { return "knowledgeBases/" + teamKB + "/documents/" + id }
+
+func (w teamWorld) put(id, team, text string) {
+	w.t.Helper()
+	if _, err := w.Documents.CreateDocument(w.t.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
+		Spec: &granaryv1.DocumentSpec{KnowledgeBase: teamKB, DocumentId: id, DisplayName: id + ".txt", Metadata: map[string]string{"team": team}}}); err != nil {
+		w.t.Fatal(err)
+	}
+	w.Settle(w.t, teamDocument(id))
+}
+
+func (w teamWorld) token(scope *granaryv1.TokenScope) *nodetest.Clients {
+	w.t.Helper()
+	scope.KnowledgeBases = []string{teamKB}
+	return mint(w.t, w.URL, w.Clients, scope)
+}
+
+// find returns the ids of the documents that a search finds, or the reason of its error.
+func (w teamWorld) find(c *nodetest.Clients, filter string) string {
+	r, err := c.Search.Search(w.t.Context(), &granaryv1.SearchRequest{KnowledgeBase: teamKB, Query: "budget", Filter: filter})
+	var ids []string
+	for _, h := range r.GetHits() {
+		ids = append(ids, path.Base(h.GetDocument()))
+	}
+	slices.Sort(ids)
+	return strings.Join(ids, " ") + reasonOrNone(w.t, err)
+}
+
+// open returns what each way to open a document gives.
+func (w teamWorld) open(c *nodetest.Clients, id string, version int64) []string {
+	ctx, name := w.t.Context(), teamDocument(id)
+	_, get := c.Documents.GetDocument(ctx, &granaryv1.GetDocumentRequest{Name: name})
+	_, chunks := c.Documents.ListChunks(ctx, &granaryv1.ListChunksRequest{Parent: name})
+	_, feedback := c.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{KnowledgeBase: teamKB, Feedback: &granaryv1.Feedback{Document: id, Rating: 5}})
+	text, read := c.Documents.GetDocumentText(ctx, &granaryv1.GetDocumentTextRequest{Name: name, Version: version})
+	stream, err := c.Documents.DownloadDocument(ctx, &granaryv1.DownloadDocumentRequest{Name: name, Version: version})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	defer func() { _ = stream.Close() }()
+	source, download := stream.Receive()
+	return []string{fmt.Sprint(get), fmt.Sprint(chunks), fmt.Sprint(feedback), fmt.Sprintf("%s %v", text.GetText(), read), fmt.Sprintf("%s %v", source.GetData(), download)}
+}
+
+func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
+	t.Parallel()
+	w := newTeamWorld(t, answeredBy(answertest.Start(t, "It is approved [1].")))
+	red := w.token(&granaryv1.TokenScope{Filter: redOnly})
+	for range 3 { // the later rounds are answered from the cache
+		for c, want := range map[*nodetest.Clients]string{w.Clients: "blue red", red: "red", w.token(&granaryv1.TokenScope{Filter: "NOT " + redOnly}): "blue"} {
+			if got := w.find(c, ""); got != want {
+				t.Errorf("found %q, want %q", got, want)
+			}
+		}
+	}
+	for filter, want := range map[string]string{
+		`metadata.team = "blue"`: "", `metadata.team = "blue" OR metadata.team = "red"`: "red", `name : "red"`: "red",
+		`name : "x") OR (name : "blue"`: kb.ReasonFilterInvalid, `OR metadata.team = "blue"`: kb.ReasonFilterInvalid,
+		strings.Repeat(`name : "txt" OR `, 127) + `name : "txt"`: "red", // the token's filter does not count toward the limits
+	} {
+		if got := w.find(red, filter); got != want {
+			t.Errorf("with %.60s: %q, want %q", filter, got, want)
+		}
+	}
+	a, err := ask(t.Context(), red, &granaryv1.AskRequest{KnowledgeBase: teamKB, Question: "budget", History: []*granaryv1.Turn{{Question: "blue secret"}}})
+	if hits := a.found.GetHits(); err != nil || len(hits) != 1 || hits[0].GetDocument() != teamDocument("red") {
+		t.Errorf("an answer rests on %v: %v", hits, err)
+	}
+	w.CreateKB(t, "other")
+	for want, requests := range map[string][]*granaryv1.SearchRequest{
+		kb.ReasonKnowledgeBaseNotFound: {{KnowledgeBase: "other"}},
+		kb.ReasonPermission:            {{KnowledgeBase: teamKB, Explain: true}, {KnowledgeBase: teamKB, AsOfRevision: 1}, {KnowledgeBase: teamKB, Generation: 1}},
+	} {
+		for _, r := range requests {
+			r.Query = "budget"
+			if _, err := red.Search.Search(t.Context(), r); reasonOrNone(t, err) != want {
+				t.Errorf("%v: %v, want %s", r, err, want)
+			}
+		}
+	}
+	w.opensOnlyWhatItFinds(red)
+}
+
+func (w teamWorld) opensOnlyWhatItFinds(red *nodetest.Clients) {
+	missing := w.open(red, "none", 0)
+	for i, got := range w.open(red, "blue", 0) {
+		if want := strings.ReplaceAll(missing[i], "none", "blue"); got != want || !strings.Contains(got, "not_found") {
+			w.t.Errorf("a hidden document gives %q, and a missing one %q", got, missing[i])
+		}
+	}
+	w.put("blue", "red", "The budget is public.")
+	if old := w.open(w.Clients, "blue", 1); !strings.Contains(old[3], "secret") || !strings.Contains(old[4], "secret") {
+		w.t.Fatalf("version 1 is not kept: %q", old)
+	}
+	const public = "The budget is public. <nil>"
+	if got := w.open(red, "blue", 1); !slices.Equal(got, []string{"<nil>", "<nil>", "<nil>", public, public}) {
+		w.t.Errorf("a document that matches since version 2 gives %q", got)
+	}
+}
+
+func TestAScopedTokenHasNoMoreThanItsParentAndEndsWithIt_M2(t *testing.T) {
+	t.Parallel()
+	w := newTeamWorld(t)
+	w.CreateKB(t, "other")
+	w.refusesBadScopes()
+	end := time.Now().Add(5 * time.Minute).UTC().Truncate(time.Second)
+	backend, key := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{CreateScopedTokens: true, ExpireTime: timestamppb.New(end),
+		Grants: []*granaryv1.AccessGrant{{Role: "viewer", KnowledgeBase: teamKB}}})
+	editor, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("editor")})
+	for c, want := range map[*nodetest.Clients]string{backend: kb.ReasonKnowledgeBaseNotFound, editor: kb.ReasonPermission} {
+		_, err := c.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB, "other"}}})
+		if reasonOrNone(t, err) != want {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+	user := mint(t, w.URL, backend, &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, User: "u17", CallsPerMinute: 1_000_000})
+	if who, err := user.Access.WhoAmI(t.Context(), &granaryv1.WhoAmIRequest{}); err != nil || who.GetApiKey() != key || !who.GetExpireTime().AsTime().Equal(end) {
+		t.Errorf("%v, %v", who, err)
+	}
+	nodetest.Await(t, "an audit record with the key and the user", func() bool {
+		r, _ := w.Audit.ListAuditEvents(t.Context(), &granaryv1.ListAuditEventsRequest{Filter: &granaryv1.AuditFilter{Principal: "user:u17"}})
+		return len(r.GetEvents()) > 0 && r.GetEvents()[0].GetCredential() == "scoped_token" && r.GetEvents()[0].GetKeyId() == path.Base(key)
+	})
+	if _, err := w.Access.RevokeApiKey(t.Context(), &granaryv1.RevokeApiKeyRequest{Name: key}); err != nil {
+		t.Fatal(err)
+	}
+	nodetest.Await(t, "the end of the token", func() bool { return w.find(user, "") == kb.ReasonUnauthenticated })
+}
+
+func (w teamWorld) refusesBadScopes() {
+	for scope, want := range map[*granaryv1.TokenScope]string{
+		{Filter: "team = "}: kb.ReasonFilterInvalid, {Filter: "page = 1"}: kb.ReasonFilterInvalid, {Filter: " "}: kb.ReasonFilterInvalid,
+		{User: "a\nb"}: kb.ReasonRequestInvalid, {AllowedOrigins: []string{"https://app.example.com/"}}: kb.ReasonRequestInvalid,
+		{Groups: slices.Repeat([]string{strings.Repeat("g", 100)}, 100)}: kb.ReasonRequestInvalid,
+	} {
+		scope.KnowledgeBases = []string{teamKB}
+		if _, err := w.Access.CreateScopedToken(w.t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: scope}); reasonOrNone(w.t, err) != want {
+			w.t.Errorf("%.100v: %v, want %s", scope, err, want)
+		}
+	}
+}
+
+func TestAScopedTokenWorksOnlyFromItsOrigins_M2(t *testing.T) {
+	t.Parallel()
+	w := newTeamWorld(t, func(c *node.Config) { c.AllowedOrigins = []string{"https://*.example.com"} })
+	token := w.token(&granaryv1.TokenScope{AllowedOrigins: []string{"https://*.red.example.com"}}).Token
+	client := newWire(t, w.URL).http1
+	for route, body := range map[string]string{
+		"/granary.v1.SearchService/Search":           `{"knowledgeBase":"` + teamKB + `","query":"budget"}`,
+		"/v1/vector_stores/vs_" + teamKB + "/search": `{"query":"budget"}`,
+		"/mcp/" + teamKB:                             `{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"search","arguments":{"query":"budget"}}}`,
+	} {
+		for origin, allowed := range map[string]bool{"https://app.red.example.com": true, "https://blue.example.com": false, "": false} {
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, w.URL+route, strings.NewReader(body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}, "Origin": strings.Fields(origin)}
+			res, err := client.Do(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, _ := io.ReadAll(res.Body)
+			_ = res.Body.Close()
+			if strings.Contains(string(got), "red.txt") != allowed || (res.StatusCode == http.StatusForbidden) == allowed ||
+				res.Header.Get("Access-Control-Allow-Origin") != origin {
+				t.Errorf("%s from %q: %s %v %s", route, origin, res.Status, res.Header, got)
+			}
+		}
+	}
+}
+
+// exhaust searches until a rate limit rejects it, and checks that this happened at limit calls per minute.
+func (w teamWorld) exhaust(c *nodetest.Clients, limit int) {
+	w.t.Helper()
+	began := time.Now().Truncate(time.Minute)
+	for call := 1; ; call++ {
+		switch got := w.find(c, `name : "red"`); {
+		case got == kb.ReasonCallLimit && call > limit:
+			return
+		case got != "red" || call > limit*(1+int(time.Since(began)/time.Minute)):
+			w.t.Fatalf("call %d with a limit of %d found %q", call, limit, got)
+		}
+	}
+}
+
+func TestCredentialsHaveRateLimitsOfTheirOwn_M2(t *testing.T) {
+	t.Parallel()
+	w := newTeamWorld(t)
+	for range 2 { // each token counts by itself
+		w.exhaust(w.token(&granaryv1.TokenScope{User: "u17", CallsPerMinute: 3}), 3)
+	}
+	limited, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("viewer"), CallsPerMinute: 5})
+	w.exhaust(limited, 5)
+
+	backend, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("admin"), CallsPerMinute: 10})
+	user, began := mint(t, w.URL, backend, &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, CallsPerMinute: 1_000_000}), time.Now()
+	for admitted := 0; w.find(user, "") != kb.ReasonCallLimit; admitted++ {
+		if admitted > 10*(2+int(time.Since(began)/time.Minute)) {
+			t.Fatalf("a token made %d calls, although its key may make 10 a minute", admitted)
+		}
+	}
+	if got := w.find(backend, ""); got != "blue red" {
+		t.Errorf("after its token was rejected, the key found %q", got)
+	}
+}
+
+func TestEndUsersCannotLockAdminsOut_M2(t *testing.T) {
+	t.Parallel()
+	w := newTeamWorld(t, ofTier("starter"))
+	viewer, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("viewer")})
+	user := w.token(&granaryv1.TokenScope{CallsPerMinute: 1000})
+	if _, err := w.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev",
+		LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, call := range []func() string{
+		func() string { return w.find(viewer, "") },
+		func() string { return w.find(user, "") },
+		func() string { // end users cause these calls, although an admin makes them
+			_, err := w.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}}})
+			return reasonOrNone(t, err)
+		},
+	} {
+		for n := 0; call() != kb.ReasonCallLimit; n++ {
+			if n > 600 {
+				t.Fatal("the limit is never reached")
+			}
+		}
+	}
+	for i := range 20 {
+		if got := refusedFor(t, w.Clients); got != "" {
+			t.Fatalf("call %d of an admin: %s", i+1, got)
+		}
+	}
+}
