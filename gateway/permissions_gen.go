@@ -5,6 +5,7 @@ package gateway
 // permissions says what each RPC needs.
 var permissions = map[string]permission{
 	"/granary.v1.AccessService/CreateApiKey":                 {RoleAdmin, scopeTenant},
+	"/granary.v1.AccessService/CreateScopedToken":            {RoleViewer, scopeAnywhere},
 	"/granary.v1.AccessService/CreateWorkspace":              {RoleAdmin, scopeTenant},
 	"/granary.v1.AccessService/DeleteWorkspace":              {RoleAdmin, scopeTenant},
 	"/granary.v1.AccessService/GetApiKey":                    {RoleAdmin, scopeTenant},
@@ -159,4 +160,16 @@ var uncounted = map[string]bool{
 	"/granary.v1.AccessService/WhoAmI":            true,
 	"/granary.v1.TenantService/GetTenant":         true,
 	"/granary.v1.TenantService/GetUsage":          true,
+}
+
+// openToScopedTokens lists the only RPCs that a scoped token may call.
+var openToScopedTokens = map[string]bool{
+	"/granary.v1.AccessService/WhoAmI":             true,
+	"/granary.v1.AskService/Ask":                   true,
+	"/granary.v1.DocumentService/DownloadDocument": true,
+	"/granary.v1.DocumentService/GetDocument":      true,
+	"/granary.v1.DocumentService/GetDocumentText":  true,
+	"/granary.v1.DocumentService/ListChunks":       true,
+	"/granary.v1.SearchService/GiveFeedback":       true,
+	"/granary.v1.SearchService/Search":             true,
 }

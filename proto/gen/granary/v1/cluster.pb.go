@@ -3764,10 +3764,10 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"since_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\tsinceTime\x12\x16\n" +
 	"\x06holder\x18\f \x01(\tR\x06holder\x12\x14\n" +
 	"\x05epoch\x18\r \x01(\x03R\x05epochB\t\n" +
-	"\a_active\"\xc7\x01\n" +
+	"\a_active\"\xca\x01\n" +
 	"\x13GetPlacementRequest\x12M\n" +
-	"\x06tenant\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18G2*^(tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06tenant\x12a\n" +
-	"\x0eknowledge_base\x18\x02 \x01(\tB:\xbaH7r5\x18N21^((knowledgeBases/)?[a-z]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\"K\n" +
+	"\x06tenant\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18G2*^(tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06tenant\x12d\n" +
+	"\x0eknowledge_base\x18\x02 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\"K\n" +
 	"\x14GetPlacementResponse\x123\n" +
 	"\tplacement\x18\x01 \x01(\v2\x15.granary.v1.PlacementR\tplacement\"\xac\x02\n" +
 	"\n" +
@@ -3924,10 +3924,10 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\tpageToken\"|\n" +
 	"\x17ListDeadLettersResponse\x129\n" +
 	"\fdead_letters\x18\x01 \x03(\v2\x16.granary.v1.DeadLetterR\vdeadLetters\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf0\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf3\x01\n" +
 	"\x16RetryDeadLetterRequest\x12M\n" +
-	"\x06tenant\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18G2*^(tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06tenant\x12\x86\x01\n" +
-	"\bdocument\x18\x02 \x01(\tBj\xbaHgre\x10\x01\x18\x80\x022^^knowledgeBases/[a-z]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\bdocument\"\x19\n" +
+	"\x06tenant\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18G2*^(tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06tenant\x12\x89\x01\n" +
+	"\bdocument\x18\x02 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\bdocument\"\x19\n" +
 	"\x17RetryDeadLetterResponse\"\xbb\x01\n" +
 	"\x16InvalidateCacheRequest\x12Q\n" +
 	"\apattern\x18\x01 \x01(\tB7\xbaH4r2\x18P2.^([*]?|questions|answers|answers/[a-z0-9*-]+)$R\apattern\x12N\n" +

@@ -45,6 +45,16 @@ class AccessService:
         """Revokes an API key permanently. Succeeds if the key does not exist."""
         await self._connection.call("granary.v1.AccessService/RevokeApiKey", request, Message, timeout)
 
+    async def create_scoped_token(self, request: v1.CreateScopedTokenRequest, *, timeout: float | None = None) -> v1.CreateScopedTokenResponse:
+        """Creates a short-lived token for one end user, which is safe to send to a browser. It can search,
+        ask, give feedback and open the documents that it can find. The server stores nothing: the token
+        ends when it expires or when the caller's API key is revoked. The caller must be an admin of
+        the knowledge bases, or an API key with create_scoped_tokens that can view them. Errors:
+        PERMISSION_DENIED, NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID),
+        FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        return await self._connection.call("granary.v1.AccessService/CreateScopedToken", request, v1.CreateScopedTokenResponse, timeout)
+
     async def set_role_binding(self, request: v1.SetRoleBindingRequest, *, timeout: float | None = None) -> v1.SetRoleBindingResponse:
         """Grants a subject a role in the tenant, a workspace or a knowledge base. Replaces the subject's
         existing binding in that scope. Bindings add to the roles in the subject's token.
@@ -596,7 +606,7 @@ class TenantAdminService:
 
     async def create_tenant(self, request: v1.CreateTenantRequest, *, timeout: float | None = None) -> v1.CreateTenantResponse:
         """Creates a tenant, or adopts one that was created automatically on first use.
-        Errors: ALREADY_EXISTS (TENANT_EXISTS).
+        Errors: ALREADY_EXISTS (TENANT_EXISTS, API_KEY_EXISTS).
         """
         return await self._connection.call("granary.v1.TenantAdminService/CreateTenant", request, v1.CreateTenantResponse, timeout)
 
