@@ -21,11 +21,11 @@ func (a *app) clusterDrain() *cobra.Command {
 		Use:   "drain NODE",
 		Short: "Drain a node and remove it from the cluster",
 		Long: `Moves the node's partitions to other nodes in steps, then removes the node from the cluster. Clients
-see at most added latency.
+see at most added latency. The drained node fails /ready, but keeps forwarding requests until you
+stop it.
 
 With --wait, the command first waits for any membership change in progress, and returns when the
-node has left. Send it to a different node, because the drained node stops responding. --json prints
-the response, or with --wait the node's final state.`,
+node has left. --json prints the response, or with --wait the node's final state.`,
 		Example: `  granary cluster drain n2
   granary cluster drain n2 --wait --server https://n1.example.com`,
 		Args: exactArgs("NODE"),

@@ -257,6 +257,7 @@ func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 		last := n1.View().Version
 		return n2.View().Version == last && n3.View().Version == last
 	})
+	n2.CreateKB(t, "forwarded") // a drained node keeps forwarding
 	if err := drain(t, n2, "n1"); reason(t, err) != kb.ReasonNodeState {
 		t.Errorf("drained the last node: %v", err)
 	}
