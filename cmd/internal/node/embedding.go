@@ -34,6 +34,9 @@ type EmbedderConfig struct {
 	// to want, with openai nothing.
 	QueryPrefix   *string `yaml:"query_prefix"`
 	PassagePrefix *string `yaml:"passage_prefix"`
+	// QueryTask and PassageTask are Jina's task parameter. Default: the model's retrieval task.
+	QueryTask   string `yaml:"query_task"`
+	PassageTask string `yaml:"passage_task"`
 	// Batch is the most texts in a request. Default: what the service takes.
 	Batch int `yaml:"batch"`
 	// Timeout is the longest time for a request. Default 10m.
@@ -94,5 +97,6 @@ func namesOf[T ~string](kinds []T) string {
 func (c *Completed) remote() embed.RemoteConfig {
 	e := c.Embedding
 	return embed.RemoteConfig{Service: embed.Service(e.Provider), BaseURL: e.URL, APIVersion: e.APIVersion, APIKey: service.Secret(c.apiKey),
-		Model: e.Model, Dims: e.Dims, Batch: e.Batch, Timeout: e.Timeout, QueryPrefix: e.QueryPrefix, PassagePrefix: e.PassagePrefix}
+		Model: e.Model, Dims: e.Dims, Batch: e.Batch, Timeout: e.Timeout, QueryPrefix: e.QueryPrefix, PassagePrefix: e.PassagePrefix,
+		QueryTask: e.QueryTask, PassageTask: e.PassageTask}
 }

@@ -14,6 +14,8 @@ const (
 	queryTimeout  = 5 * time.Second
 	timeoutFactor = 4 // timeout as a multiple of the expected time
 	batchLimitTTL = time.Hour
+	// A batch size that is rate limited for this long is assumed to exceed the limit by itself.
+	starvationTime = 2 * time.Minute
 )
 
 // adaptiveLimits holds the observed speed and size limits of a service.
@@ -23,6 +25,9 @@ type adaptiveLimits struct {
 	maxBatch      int           // texts accepted per request; 0 if unknown
 	until         time.Time     // when larger batches are tried again
 	maxTextLength int           // approximate tokens accepted per text; 0 if unknown
+
+	limitedBatch int       // size of a rate-limited request, until one as large succeeds; 0 if none
+	limitedSince time.Time // when it was first rate limited
 }
 
 // batch returns how many texts a request should have, at most limit.
@@ -61,6 +66,27 @@ func (p *adaptiveLimits) recordLatency(n int, d time.Duration) {
 		each = (each + p.perText) / 2
 	}
 	p.perText = max(each, 1)
+	if n >= p.limitedBatch {
+		p.limitedBatch = 0
+	}
+}
+
+// recordRateLimited records that a request of n texts gave up waiting for a rate limit. Not every
+// service says when a request can never pass, so batches that keep failing are halved.
+func (p *adaptiveLimits) recordRateLimited(n int, now time.Time) {
+	p.mu.Lock()
+	if p.limitedBatch == 0 || now.Sub(p.limitedSince) > batchLimitTTL {
+		p.limitedBatch, p.limitedSince = n, now
+	}
+	p.limitedBatch = min(p.limitedBatch, n)
+	starved := now.Sub(p.limitedSince) >= starvationTime
+	if starved {
+		p.limitedBatch = 0
+	}
+	p.mu.Unlock()
+	if starved {
+		p.recordBatchLimit((n+1)/2, now)
+	}
 }
 
 // recordTimeout records that a request of n texts timed out.

@@ -19,6 +19,9 @@ const (
 	// How long a call waits out rate limiting before the document is requeued.
 	maxRateLimitWait = 5 * time.Second
 	initialBackoff   = 250 * time.Millisecond
+	// How long the parts of a request wait for a per-minute limit. Giving up would discard the
+	// parts of a text that are done, and the next attempt would get no further.
+	maxPartWait = 2 * time.Minute
 
 	probeText = "hello"
 )
@@ -63,18 +66,19 @@ type bisector struct {
 	works   bool // the service embeds other texts
 	sure    bool // confirmed after it rejected one of these texts
 	cutting bool
+	patient bool // a request exceeded the rate limit by itself, so its parts take turns
 }
 
 // embed embeds texts, bisecting on rejection. alone reports that a single text was rejected.
 func (t *bisector) embed(ctx context.Context, texts []string) (out [][][]float32, alone bool, err error) {
-	vectors, err := t.r.requestWithBackoff(ctx, texts)
-	if isRejection(err) {
+	vectors, err := t.requestWithBackoff(ctx, texts)
+	if service.IsRejection(err) {
 		again, down := t.shouldRetry(ctx, err)
 		if down != nil {
 			return nil, false, down
 		}
 		if again {
-			vectors, err = t.r.requestWithBackoff(ctx, texts)
+			vectors, err = t.requestWithBackoff(ctx, texts)
 		}
 	}
 	switch {
@@ -83,7 +87,7 @@ func (t *bisector) embed(ctx context.Context, texts []string) (out [][][]float32
 			out = append(out, vectors[i:i+1])
 		}
 		return out, false, nil
-	case !isRejection(err):
+	case !service.IsRejection(err):
 		return nil, false, err
 	case len(texts) == 1:
 		out, err = t.embedHalves(ctx, texts[0])
@@ -112,7 +116,7 @@ func (t *bisector) shouldRetry(ctx context.Context, refusal error) (bool, error)
 		}
 		t.works = true
 	}
-	return changed || mayBeTransient(refusal), nil
+	return changed || service.MayBeTransient(refusal), nil
 }
 
 // embedHalves embeds a rejected text in two parts. A short text is skipped, provided that the
@@ -143,10 +147,17 @@ func (t *bisector) embedHalves(ctx context.Context, text string) ([][][]float32,
 }
 
 // requestWithBackoff embeds passages, and waits out rate limiting for a short time.
-func (r *Remote) requestWithBackoff(ctx context.Context, texts []string) ([][]float32, error) {
-	waited := time.Duration(0)
+func (t *bisector) requestWithBackoff(ctx context.Context, texts []string) ([][]float32, error) {
+	waited, maxWait := time.Duration(0), maxRateLimitWait
+	if t.patient {
+		maxWait = maxPartWait
+	}
 	for wait := initialBackoff; ; wait *= 2 {
-		vectors, err := r.request(ctx, texts, passage)
+		vectors, err := t.r.request(ctx, texts, passage)
+		if isTooLarge(err) {
+			t.patient = true
+			return nil, err
+		}
 		if pipeline.ReasonOf(err) != ReasonRateLimited {
 			return vectors, err
 		}
@@ -154,7 +165,8 @@ func (r *Remote) requestWithBackoff(ctx context.Context, texts []string) ([][]fl
 		if !asked {
 			pause = wait/2 + rand.N(wait/2)
 		}
-		if waited += pause; waited > maxRateLimitWait {
+		if waited += pause; waited > maxWait {
+			t.r.limits.recordRateLimited(len(texts), time.Now())
 			return nil, err
 		}
 		select {
@@ -168,38 +180,17 @@ func (r *Remote) requestWithBackoff(ctx context.Context, texts []string) ([][]fl
 // checkHealth is called after a rejection. A nil error means that the service embeds other texts.
 // changed reports that this required another request variant.
 func (r *Remote) checkHealth(ctx context.Context, refusal error) (changed bool, err error) {
-	if !mayBeTransient(refusal) && r.outage.SucceededSince(time.Now().Add(-healthyWindow)) {
+	if !service.MayBeTransient(refusal) && r.outage.SucceededSince(time.Now().Add(-healthyWindow)) {
 		return false, nil
 	}
-	if err = r.sendProbe(ctx, r.currentVariant()); err == nil {
+	variant := r.currentVariant()
+	if err = r.sendProbe(ctx, variant); err == nil {
 		return false, nil
 	}
-	if r.negotiateVariant(ctx, err) {
+	if r.negotiateVariant(ctx, variant, err) {
 		return true, nil
 	}
 	return false, err
-}
-
-// negotiateVariant looks for a request variant that the service accepts, after err.
-func (r *Remote) negotiateVariant(ctx context.Context, err error) bool {
-	f := r.currentVariant()
-	for range 2 {
-		switch {
-		case pipeline.ReasonOf(err) == ReasonWrongDims && !f.shorten:
-			f.shorten = true
-		case isRejection(err) && !f.plain:
-			f.plain = true
-		default:
-			return false
-		}
-		if err = r.sendProbe(ctx, f); err == nil {
-			r.mu.Lock()
-			r.variant = f
-			r.mu.Unlock()
-			return true
-		}
-	}
-	return false
 }
 
 // sendProbe embeds a short text.
@@ -213,8 +204,9 @@ func (r *Remote) sendProbe(ctx context.Context, f requestVariant) error {
 
 // probe checks whether the service has recovered.
 func (r *Remote) probe(ctx context.Context) error {
-	err := r.sendProbe(ctx, r.currentVariant())
-	if err != nil && r.negotiateVariant(ctx, err) {
+	variant := r.currentVariant()
+	err := r.sendProbe(ctx, variant)
+	if err != nil && r.negotiateVariant(ctx, variant, err) {
 		return nil
 	}
 	return err

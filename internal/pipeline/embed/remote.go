@@ -25,9 +25,8 @@ const (
 	maxBatchBytes = 512 << 10
 	maxDims       = 16384
 
-	// A number takes at most some 25 bytes of JSON; the rest is for what
-	// surrounds the vectors.
-	bytesPerNumber   = 32
+	// A number takes at most some 25 bytes of JSON, plus its indentation.
+	bytesPerNumber   = 64
 	responseOverhead = 64 << 10
 )
 
@@ -48,6 +47,9 @@ type RemoteConfig struct {
 	// QueryPrefix and PassagePrefix are prepended to texts. Nil selects the model's known prefix,
 	// or none if Service is OpenAI, whose texts have always been sent unchanged.
 	QueryPrefix, PassagePrefix *string
+
+	// QueryTask and PassageTask are Jina's task parameter. "" selects the model's retrieval task.
+	QueryTask, PassageTask string
 
 	Log *slog.Logger // logs outages and recoveries; may be nil
 
@@ -94,6 +96,8 @@ func (c RemoteConfig) complete() (RemoteConfig, string, error) {
 		return c, "", fmt.Errorf("the batch size is %d; it must be between 1 and %d", c.Batch, maxBatch)
 	case c.Timeout < 0:
 		return c, "", errors.New("timeout must not be negative")
+	case c.QueryTask+c.PassageTask != "" && c.Service != Jina:
+		return c, "", errors.New("query_task and passage_task apply only to the provider jina")
 	}
 	return c, c.endpoint(base), nil
 }
@@ -111,11 +115,15 @@ func (c *RemoteConfig) fillPrefixes() {
 	}
 }
 
-// id returns the model id. Vectors with different ids are never compared. The passage prefix is
-// part of the id, because it changes the vectors.
+// id returns the model id. Vectors with different ids are never compared. The passage prefix and
+// a task other than the default are part of the id, because they change the vectors.
 func (c *RemoteConfig) id() string {
 	id := fmt.Sprintf("%s/%d", c.Model, c.Dims)
-	mark := roles[c.Service][passage] + strings.Trim(strings.ToLower(*c.PassagePrefix), " :\n")
+	task := roles[c.Service][passage]
+	if defaults := (RemoteConfig{Service: c.Service, Model: c.Model}); c.roleName(passage) != defaults.roleName(passage) {
+		task = c.PassageTask
+	}
+	mark := task + strings.Trim(strings.ToLower(*c.PassagePrefix), " :\n")
 	if mark != "" {
 		id += "/" + mark
 	}
@@ -131,6 +139,7 @@ type Remote struct {
 	config RemoteConfig
 	id     string
 	client *service.Client
+	native *service.Client // nil if the service has no native API
 	limits adaptiveLimits
 	outage *service.Watch
 
@@ -151,6 +160,9 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 		client.KeyHeader = "Api-Key"
 	}
 	r := &Remote{config: config, id: config.id(), client: client.Open()}
+	if address := config.Service.nativeEndpoint(endpoint); address != "" {
+		r.native, r.variant.native = r.client.At(address), true
+	}
 	r.outage = service.NewWatch("embedding service", "ingestion is paused and searches fall back to keyword search",
 		config.Breakers.For(breaker.ExternalAPI, "embedding"), r.probe, config.Log)
 	r.queryBreaker = config.Breakers.For(breaker.ExternalAPI, "question_embedding").WithRules(queryBreakerRules())
@@ -159,7 +171,7 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 
 // queryBreakerRules returns the circuit breaker rules for queries. A rejected text is not a failure.
 func queryBreakerRules() breaker.Rules {
-	return breaker.Rules{IsFailure: func(err error) bool { return !isRejection(err) }, IsRetryable: service.IsTransient, Kind: pipeline.ReasonOf}
+	return breaker.Rules{IsFailure: func(err error) bool { return !service.IsRejection(err) }, IsRetryable: service.IsTransient, Kind: pipeline.ReasonOf}
 }
 
 // Close stops background probing and closes idle connections. In-flight calls continue.
@@ -238,18 +250,18 @@ func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, e
 			return nil, r.client.Error("TIMEOUT", err, "timed out on recent queries, so its circuit breaker is open.")
 		}
 		changed := false
-		if isRejection(err) {
+		if service.IsRejection(err) {
 			changed, _ = r.checkHealth(ctx, err)
 		}
 		switch {
 		case err == nil:
 			return []pipeline.QueryVector{{Space: pipeline.SpaceModel, Vector: vectors[0]}}, nil
 		case changed:
-		case isRejection(err) && estimateTokens(text) > shortTextTokens:
+		case service.IsRejection(err) && estimateTokens(text) > shortTextTokens:
 			text, _ = halves(text)
 		default:
 			// A service that embedded passages meanwhile is slow or busy, not unavailable.
-			if ctx.Err() == nil && !isRejection(err) && !r.outage.SucceededSince(start) {
+			if ctx.Err() == nil && !service.IsRejection(err) && !r.outage.SucceededSince(start) {
 				r.outage.MarkUnavailable(err)
 			}
 			return nil, err
@@ -270,8 +282,10 @@ func (r *Remote) request(ctx context.Context, texts []string, as role) (vectors 
 		defer func() { span.End(pipeline.FailureOf(err)) }()
 	}
 	start, limit := time.Now(), r.limits.timeout(len(texts), as, r.config.Timeout)
-	vectors, err = r.call(ctx, texts, as, r.currentVariant(), limit)
-	if pipeline.ReasonOf(err) == ReasonWrongDims && r.negotiateVariant(ctx, err) {
+	variant := r.currentVariant()
+	vectors, err = r.call(ctx, texts, as, variant, limit)
+	again, err := r.renegotiate(ctx, variant, err)
+	if again {
 		vectors, err = r.call(ctx, texts, as, r.currentVariant(), limit)
 	}
 	switch {
@@ -291,13 +305,18 @@ func (r *Remote) call(ctx context.Context, texts []string, as role, f requestVar
 	if err != nil {
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
+	// One vector of any length must fit, to learn that the model's own is longer than configured.
 	// Some services echo the texts.
-	most := int64(len(texts)*r.config.Dims*bytesPerNumber + 2*len(body) + responseOverhead)
-	data, err := r.client.Post(ctx, body, limit, most)
+	most := int64(max(len(texts)*r.config.Dims, maxDims)*bytesPerNumber + 2*len(body) + responseOverhead)
+	client := r.client
+	if f.native {
+		client = r.native
+	}
+	data, err := client.Post(ctx, body, limit, most)
 	if err != nil {
 		return nil, err
 	}
-	vectors, err := r.config.vectors(data, len(texts))
+	vectors, err := r.config.vectors(data, len(texts), f)
 	switch {
 	case err != nil:
 		return nil, r.client.BadResponse(err)
@@ -322,13 +341,6 @@ func (r *Remote) withPrefix(texts []string, as role) []string {
 		out[i] = prefix + t
 	}
 	return out
-}
-
-// currentVariant returns the negotiated request variant.
-func (r *Remote) currentVariant() requestVariant {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.variant
 }
 
 // normalize scales v to unit length and reports whether that was possible.

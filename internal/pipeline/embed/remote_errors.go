@@ -3,6 +3,7 @@ package embed
 import (
 	"errors"
 	"net/http"
+	"slices"
 
 	"granary.dev/granary/internal/pipeline/service"
 )
@@ -19,22 +20,18 @@ const (
 	ReasonBadResponse  = "EMBEDDER_BAD_RESPONSE" // retryable: malformed response
 )
 
-// isRejection reports whether a request may have been rejected because of its texts.
-func isRejection(err error) bool {
+// isTooLarge reports whether a request exceeds the account's rate limit by itself.
+func isTooLarge(err error) bool {
+	s, ok := errors.AsType[*service.StatusError](err)
+	return ok && s.TooLarge
+}
+
+// isMissingRoute reports whether a status may come from a proxy that does not forward the path.
+func isMissingRoute(err error) bool {
 	s, ok := errors.AsType[*service.StatusError](err)
 	if !ok {
 		return false
 	}
-	switch s.Code {
-	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
-		return true
-	}
-	return mayBeTransient(err)
-}
-
-// mayBeTransient reports whether a rejection might not recur. Some servers return these statuses
-// for input that they reject, and all do for occasional failures.
-func mayBeTransient(err error) bool {
-	s, ok := errors.AsType[*service.StatusError](err)
-	return ok && (s.Code == http.StatusInternalServerError || s.Code == http.StatusFailedDependency)
+	redirect := s.Code >= http.StatusMultipleChoices && s.Code < http.StatusBadRequest
+	return redirect || slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed}, s.Code)
 }

@@ -125,7 +125,7 @@ func TestWhateverIsWrongWithAServiceMayPass(t *testing.T) {
 		"wrong dims":  {body(`{"data":[{"index":0,"embedding":[1,2]}]}`), ReasonWrongDims},
 		"no vectors":  {body(`{"data":[]}`), ReasonBadResponse},
 		"bad index":   {body(`{"data":[{"index":7,"embedding":[1,2,3]}]}`), ReasonBadResponse},
-		"too long":    {body(strings.Repeat(" ", 2*responseOverhead)), ReasonBadResponse},
+		"too long":    {body(`{"data":[{"index":0,"embedding":[1,2,3]}]}` + strings.Repeat(" ", 2*maxDims*bytesPerNumber)), ReasonBadResponse},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := serve(t, c.handler).Query(t.Context(), Input{Text: "x"})

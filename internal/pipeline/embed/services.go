@@ -40,7 +40,10 @@ var defaultURLs = map[Service]string{
 // azureVersion is the newest version of Azure's API that is not a preview.
 const azureVersion = "2024-10-21"
 
-// detectFromURL infers the service from its URL, for services that only accept their own format.
+// ollamaPort is Ollama's default port.
+const ollamaPort = "11434"
+
+// detectFromURL infers the service from its URL, for services that need their own format.
 func (s Service) detectFromURL(address *url.URL) Service {
 	host := address.Hostname()
 	azure := strings.HasSuffix(host, ".openai.azure.com") || strings.HasSuffix(host, ".cognitiveservices.azure.com")
@@ -51,11 +54,25 @@ func (s Service) detectFromURL(address *url.URL) Service {
 		return Azure
 	case host == "api.voyageai.com":
 		return Voyage
+	case address.Port() == ollamaPort:
+		return Ollama
 	}
 	return s
 }
 
-// endpoint returns the address that requests go to.
+// nativePaths holds the native API of the services whose OpenAI-compatible API truncates long texts
+// without notice.
+var nativePaths = map[Service]string{Ollama: "/api/embed", TEI: "/embed"}
+
+// nativeEndpoint returns the address of the native API beside a compatible endpoint, or "".
+func (s Service) nativeEndpoint(endpoint string) string {
+	if nativePaths[s] == "" {
+		return ""
+	}
+	return strings.TrimSuffix(strings.TrimSuffix(endpoint, "/embeddings"), "/v1") + nativePaths[s]
+}
+
+// endpoint returns the address that requests go to, unless the service has a native API.
 func (c *RemoteConfig) endpoint(base *url.URL) string {
 	u := *base
 	u.Path = strings.TrimSuffix(u.Path, "/")
@@ -93,10 +110,22 @@ var roles = map[Service][2]string{
 	Cohere: {"search_document", "search_query"},
 }
 
+// roleName returns the service's name for a role, or "" if it has none.
+func (c *RemoteConfig) roleName(as role) string {
+	if task := [...]string{passage: c.PassageTask, query: c.QueryTask}[as]; task != "" {
+		return task
+	}
+	name := roles[c.Service][as]
+	if c.Service == Jina && strings.Contains(c.Model, "jina-code-embeddings") { // these have no retrieval task
+		return strings.Replace(name, "retrieval", "nl2code", 1)
+	}
+	return name
+}
+
 // embeddingRequest has the fields of all services. Truncation is never requested: a rejected long
 // text is embedded in parts, so nothing is lost.
 type embeddingRequest struct {
-	Model      string   `json:"model"`
+	Model      string   `json:"model,omitempty"`
 	Input      []string `json:"input,omitempty"`
 	Encoding   string   `json:"encoding_format,omitempty"`
 	Dimensions int      `json:"dimensions,omitempty"`
@@ -107,13 +136,16 @@ type embeddingRequest struct {
 	OutputDimension int    `json:"output_dimension,omitempty"`
 	Truncation      *bool  `json:"truncation,omitempty"` // Voyage
 
-	Texts    []string `json:"texts,omitempty"` // Cohere
-	Types    []string `json:"embedding_types,omitempty"`
-	Truncate string   `json:"truncate,omitempty"`
+	Texts []string `json:"texts,omitempty"` // Cohere
+	Types []string `json:"embedding_types,omitempty"`
+
+	Inputs   []string `json:"inputs,omitempty"`   // TEI
+	Truncate any      `json:"truncate,omitempty"` // a string for Cohere, a boolean for Ollama and TEI
 }
 
 // requestVariant holds the request options negotiated with a service.
 type requestVariant struct {
+	native  bool // use the API in nativePaths
 	plain   bool // omit encoding_format
 	shorten bool // request the dimension explicitly, because the default is larger
 }
@@ -125,14 +157,18 @@ func (c *RemoteConfig) body(texts []string, as role, f requestVariant) ([]byte, 
 	if f.shorten {
 		length = c.Dims
 	}
-	name := roles[c.Service][as]
-	switch c.Service {
-	case Voyage:
+	name := c.roleName(as)
+	switch {
+	case f.native && c.Service == TEI:
+		r = embeddingRequest{Inputs: texts, Dimensions: length, Truncate: false}
+	case f.native:
+		r.Dimensions, r.Truncate = length, false
+	case c.Service == Voyage:
 		r.InputType, r.OutputDimension, r.Truncation = name, length, new(bool)
-	case Cohere:
+	case c.Service == Cohere:
 		r.Input, r.Texts = nil, texts
 		r.InputType, r.OutputDimension, r.Types, r.Truncate = name, length, []string{"float"}, "NONE"
-	case Jina:
+	case c.Service == Jina:
 		r.Task, r.Dimensions = name, length
 	default:
 		r.Dimensions = length
@@ -143,31 +179,50 @@ func (c *RemoteConfig) body(texts []string, as role, f requestVariant) ([]byte, 
 	return json.Marshal(r)
 }
 
-type embeddingResponse struct {
-	Data []struct {
-		Index     int        `json:"index"`
-		Embedding jsonVector `json:"embedding"`
-	} `json:"data"`
-	Embeddings struct { // Cohere
-		Float [][]float32 `json:"float"`
-	} `json:"embeddings"`
+// decodeVectors decodes a response in the service's format, in the order of the texts.
+func (c *RemoteConfig) decodeVectors(data []byte, f requestVariant) ([]jsonVector, error) {
+	switch {
+	case f.native && c.Service == TEI:
+		var vectors []jsonVector
+		err := json.Unmarshal(data, &vectors)
+		return vectors, err
+	case f.native:
+		var response struct{ Embeddings []jsonVector }
+		err := json.Unmarshal(data, &response)
+		return response.Embeddings, err
+	case c.Service == Cohere:
+		var response struct{ Embeddings struct{ Float []jsonVector } }
+		err := json.Unmarshal(data, &response)
+		return response.Embeddings.Float, err
+	}
+	var response struct {
+		Data []struct {
+			Index     int
+			Embedding jsonVector
+		}
+	}
+	if err := json.Unmarshal(data, &response); err != nil {
+		return nil, err
+	}
+	out := make([]jsonVector, len(response.Data))
+	for _, item := range response.Data {
+		if item.Index < 0 || item.Index >= len(out) || out[item.Index] != nil {
+			return nil, fmt.Errorf("index %d is out of range or duplicated", item.Index)
+		}
+		out[item.Index] = item.Embedding
+	}
+	return out, nil
 }
 
 // vectors reads n vectors of one length, in the order of the texts.
-func (c *RemoteConfig) vectors(data []byte, n int) ([][]float32, error) {
-	var answer embeddingResponse
-	if err := json.Unmarshal(data, &answer); err != nil {
+func (c *RemoteConfig) vectors(data []byte, n int, f requestVariant) ([][]float32, error) {
+	decoded, err := c.decodeVectors(data, f)
+	if err != nil {
 		return nil, err
 	}
-	out := answer.Embeddings.Float
-	if c.Service != Cohere {
-		out = make([][]float32, len(answer.Data))
-		for _, item := range answer.Data {
-			if item.Index < 0 || item.Index >= len(out) || out[item.Index] != nil {
-				return nil, fmt.Errorf("index %d is out of range or duplicated", item.Index)
-			}
-			out[item.Index] = item.Embedding
-		}
+	out := make([][]float32, len(decoded))
+	for i, v := range decoded {
+		out[i] = v
 	}
 	if len(out) != n {
 		return nil, fmt.Errorf("%d vectors for %d texts", len(out), n)

@@ -110,10 +110,9 @@ func New(config Config) (*Reranker, error) {
 	}
 	client := service.Client{Name: "reranking service", Settings: "rerank", Stage: "rerank", Prefix: "RERANKER", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
 	r := &Reranker{config: config, client: client.Open()}
-	r.breaker = config.Breakers.For(breaker.ExternalAPI, "reranking").WithRules(breaker.Rules{IsRetryable: service.IsTransient, Kind: pipeline.ReasonOf})
+	r.breaker = config.Breakers.For(breaker.ExternalAPI, "reranking").WithRules(breaker.Rules{IsFailure: isOutage, IsRetryable: service.IsTransient, Kind: pipeline.ReasonOf})
 	r.watch = service.NewWatch("reranking service", "search results are not reranked", r.breaker, func(ctx context.Context) error {
-		_, err := r.call(ctx, "hello", []string{"hello"}, probeTimeout)
-		return err
+		return r.probe(ctx, probeTimeout)
 	}, config.Log)
 	return r, nil
 }
@@ -142,11 +141,11 @@ func (r *Reranker) Scores(ctx context.Context, question string, texts []string) 
 	for len(out) < len(texts) {
 		var scores []float64
 		err := r.breaker.Retry(ctx, func(ctx context.Context) (err error) {
-			scores, err = r.call(ctx, question, texts[len(out):min(len(out)+batch, len(texts))], time.Until(until))
+			scores, err = r.scoreBatch(ctx, question, texts[len(out):min(len(out)+batch, len(texts))], until)
 			return err
 		})
 		if err != nil {
-			if ctx.Err() == nil && !breaker.IsRejected(err) {
+			if ctx.Err() == nil && !breaker.IsRejected(err) && isOutage(err) {
 				r.watch.MarkUnavailable(err)
 			}
 			return nil, err

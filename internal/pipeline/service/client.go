@@ -48,6 +48,12 @@ func (c Client) Open() *Client {
 	return &c
 }
 
+// At returns a client of another endpoint of the same service. It shares the connections of c.
+func (c Client) At(endpoint string) *Client {
+	c.Endpoint = endpoint
+	return &c
+}
+
 // Close closes idle connections. In-flight calls continue.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
@@ -74,7 +80,7 @@ func (c *Client) Post(parent context.Context, body []byte, limit time.Duration, 
 		return nil, c.TransportError(parent, ctx, err)
 	}
 	if int64(len(data)) > maxBytes {
-		return nil, c.BadResponse(fmt.Errorf("response longer than %d bytes", maxBytes))
+		return nil, c.BadResponse(fmt.Errorf("%w: more than %d bytes", ErrResponseTooLong, maxBytes))
 	}
 	return data, nil
 }
@@ -161,7 +167,7 @@ func (c *Client) TransportError(parent, within context.Context, err error) error
 
 // statusError returns the error for a status other than 200.
 func (c *Client) statusError(resp *http.Response) error {
-	var cause error = &StatusError{resp.StatusCode, errorCodes(resp.Body)}
+	var cause error = readStatusError(resp.StatusCode, resp.Body)
 	if after, ok := parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()); ok {
 		cause = &RetryAfterError{After: after, Err: cause}
 	}

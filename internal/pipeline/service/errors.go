@@ -68,12 +68,13 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 // errorToken is what the type and the code of an error look like.
 var errorToken = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)
 
-// errorCodes extracts the parts of an error response that are safe to log: its type and code. The
-// message may echo the API key or a tenant's text.
-func errorCodes(body io.Reader) string {
+// readStatusError extracts the parts of an error response that are safe to log: its type and code.
+// The message may echo the API key or a tenant's text.
+func readStatusError(status int, body io.Reader) *StatusError {
 	type detail struct {
-		Type any `json:"type"`
-		Code any `json:"code"` // a number on some servers
+		Type    any `json:"type"`
+		Code    any `json:"code"` // a number on some servers
+		Message any `json:"message"`
 	}
 	var answer struct {
 		Error json.RawMessage `json:"error"` // a string on some servers
@@ -83,10 +84,11 @@ func errorCodes(body io.Reader) string {
 	_ = json.NewDecoder(io.LimitReader(body, read)).Decode(&answer) // best effort
 	var inner detail
 	_ = json.Unmarshal(answer.Error, &inner)
-	var out string
+	message, _ := inner.Message.(string)
+	out := &StatusError{Code: status, TooLarge: status == http.StatusTooManyRequests && strings.Contains(message, "Request too large")}
 	for _, token := range []any{inner.Type, inner.Code, answer.Type, answer.Code} {
 		if text, ok := token.(string); ok && errorToken.MatchString(text) {
-			out += " " + text
+			out.Detail += " " + text
 		}
 	}
 	return out
@@ -96,7 +98,33 @@ func errorCodes(body io.Reader) string {
 type StatusError struct {
 	Code   int
 	Detail string // error type and code from the body
+	// TooLarge marks a 429 for a request that exceeds the account's rate limit by itself, so that
+	// waiting cannot help. OpenAI says so only in the message.
+	TooLarge bool
 }
+
+// IsRejection reports whether a request may have been rejected because of its texts.
+func IsRejection(err error) bool {
+	s, ok := errors.AsType[*StatusError](err)
+	if !ok {
+		return false
+	}
+	switch s.Code {
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+		return true
+	}
+	return s.TooLarge || MayBeTransient(err)
+}
+
+// MayBeTransient reports whether a rejection might not recur. Some servers return these statuses
+// for input that they reject, and all do for occasional failures.
+func MayBeTransient(err error) bool {
+	s, ok := errors.AsType[*StatusError](err)
+	return ok && (s.Code == http.StatusInternalServerError || s.Code == http.StatusFailedDependency)
+}
+
+// ErrResponseTooLong is the cause of an error for a response above the caller's limit.
+var ErrResponseTooLong = errors.New("response too long")
 
 // Error implements error.
 func (e *StatusError) Error() string { return fmt.Sprintf("status %d%s", e.Code, e.Detail) }

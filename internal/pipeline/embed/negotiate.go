@@ -1,0 +1,74 @@
+package embed
+
+import (
+	"context"
+	"errors"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/service"
+)
+
+// currentVariant returns the negotiated request variant.
+func (r *Remote) currentVariant() requestVariant {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.variant
+}
+
+// renegotiate reports whether a request that failed in variant f should be repeated in the
+// current one. Otherwise it returns the best explanation of the failure.
+func (r *Remote) renegotiate(ctx context.Context, f requestVariant, err error) (bool, error) {
+	if errors.Is(err, service.ErrResponseTooLong) {
+		// A single vector shows whether the model's own are longer than configured.
+		if probeErr := r.sendProbe(ctx, f); pipeline.ReasonOf(probeErr) == ReasonWrongDims {
+			err = probeErr
+		}
+	}
+	if pipeline.ReasonOf(err) != ReasonWrongDims && !lacksNativeAPI(f, err) {
+		return false, err
+	}
+	return r.currentVariant() != f || r.negotiateVariant(ctx, f, err), err
+}
+
+// lacksNativeAPI reports whether err suggests that only the OpenAI-compatible API is reachable.
+func lacksNativeAPI(f requestVariant, err error) bool {
+	return f.native && (isMissingRoute(err) || pipeline.ReasonOf(err) == ReasonBadResponse)
+}
+
+// negotiateVariant looks for a request variant that the service accepts. err is the failure of f,
+// and must not be the fault of the texts.
+func (r *Remote) negotiateVariant(ctx context.Context, f requestVariant, err error) bool {
+	wasNative := f.native
+	for err != nil {
+		switch {
+		case pipeline.ReasonOf(err) == ReasonWrongDims && !f.shorten:
+			f.shorten = true
+		case f.native && (lacksNativeAPI(f, err) || service.IsRejection(err)):
+			f.native = false
+		case service.IsRejection(err) && !f.plain:
+			f.plain = true
+		default:
+			return false
+		}
+		err = r.sendProbe(ctx, f)
+	}
+	if wasNative && !f.native {
+		// The failure may have passed: Ollama also answers 404 until the model is pulled.
+		native := requestVariant{native: true, shorten: f.shorten}
+		if err := r.sendProbe(ctx, native); !lacksNativeAPI(native, err) && !service.IsRejection(err) {
+			f = native
+		}
+	}
+	r.setVariant(f)
+	return true
+}
+
+func (r *Remote) setVariant(f requestVariant) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.variant.native && !f.native && r.config.Log != nil {
+		r.config.Log.Warn("the embedding service's native API is unreachable, and its OpenAI-compatible API may truncate long chunks; forward the path and restart",
+			"path", nativePaths[r.config.Service])
+	}
+	r.variant = f
+}
