@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -32,7 +33,7 @@ func archived(d *nodev1.ExportDocument) (archive.Document, error) {
 	}
 	var err error
 	for key, value := range spec.GetTypedMetadata() {
-		if out.TypedMetadata[key], err = message(value); err != nil {
+		if out.TypedMetadata[key], err = typedmeta.Marshal(value); err != nil {
 			return out, err
 		}
 	}
@@ -58,7 +59,7 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	}
 	for key, text := range d.TypedMetadata {
 		spec.TypedMetadata[key] = &v1.MetadataValue{}
-		if protojson.Unmarshal(text, spec.TypedMetadata[key]) != nil {
+		if typedmeta.Unmarshal(text, spec.TypedMetadata[key]) != nil {
 			return nil, invalid(kb.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid metadata.", d.ID)
 		}
 	}

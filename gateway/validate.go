@@ -25,7 +25,7 @@ import (
 func strictCodecs(a *again) []connect.Codec {
 	json := connectproto.NewJSONCodec()
 	json.UnmarshalOptions.DiscardUnknown = false
-	return []connect.Codec{againCodec{connectproto.NewBinaryCodec(), a}, againCodec{json, a}}
+	return []connect.Codec{againCodec{connectproto.NewBinaryCodec(), a}, againCodec{&exactJSONCodec{StableCodec: json}, a}}
 }
 
 // rules are those written in the protos for every request. They are the same for each
@@ -61,6 +61,9 @@ func (g *Gateway) readable(next connect.ServerFunc) connect.ServerFunc {
 
 // valid checks a message that came by another way than as a request.
 func (g *Gateway) valid(m proto.Message) error {
+	if err := g.normalizeNumbers(m); err != nil {
+		return err
+	}
 	err := g.validator.Validate(m)
 	if failed, ok := errors.AsType[*protovalidate.ValidationError](err); ok {
 		return violations(failed)
@@ -86,6 +89,9 @@ func (s *checkedStream) Receive(msg any) error {
 	m, ok := msg.(proto.Message)
 	if !ok {
 		return fmt.Errorf("gateway: received %T, which is not a protobuf message", msg)
+	}
+	if err := s.g.normalizeNumbers(m); err != nil {
+		return err
 	}
 	err := s.validator.Validate(m)
 	if err == nil {

@@ -148,7 +148,8 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 	r := m.GetUpdateDocument()
 	d, paths := r.GetDocument(), r.GetUpdateMask().GetPaths()
 	id := wire.ResourceID(d.GetName())
-	if _, err := g.findDocument(id); err != nil {
+	stored, err := g.findDocument(id)
+	if err != nil {
 		return decision{}, err
 	}
 	q := kb.UpdateRequest{ID: id, Revision: r.GetRevision(), Paths: paths, Now: g.cfg.Now(), Description: kb.Description{
@@ -162,6 +163,7 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 		typed = d.GetTypedMetadata()
 	}
 	q.Metadata, q.Types = wire.MetadataOf(untyped, typed)
+	wire.KeepExactNumbers(q.Metadata, typed, stored)
 	events, err := g.kb.UpdateDocument(q)
 	return decision{events: events, reply: g.documentReply(id)}, err
 }

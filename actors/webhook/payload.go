@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -146,7 +147,7 @@ func metadataJSON(d *granaryv1.Document) map[string]any {
 	for key, value := range d.GetTypedMetadata() {
 		switch v := value.GetValue().(type) {
 		case *granaryv1.MetadataValue_Number:
-			out[key] = v.Number
+			out[key] = typedmeta.JSONNumber(value)
 		case *granaryv1.MetadataValue_Boolean:
 			out[key] = v.Boolean
 		}

@@ -1,6 +1,7 @@
 package dify
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // conditions are on metadata of documents.
@@ -19,7 +21,15 @@ type conditions struct {
 type condition struct {
 	Name     names  `json:"name"`
 	Operator string `json:"comparison_operator"`
-	Value    any    `json:"value"` // text, number, boolean, a list of them, or nil
+	Value    any    `json:"value"` // text, json.Number, boolean, a list of them, or nil
+}
+
+// UnmarshalJSON implements json.Unmarshaler. It keeps all digits of numbers.
+func (c *condition) UnmarshalJSON(data []byte) error {
+	type fields condition
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	return d.Decode((*fields)(c))
 }
 
 // names are the keys of metadata that a condition looks at: a text, or a list of texts as
@@ -163,8 +173,11 @@ func textOf(value any) string {
 	switch v := value.(type) {
 	case string:
 		return v
-	case float64:
-		return strconv.FormatFloat(v, 'f', -1, 64)
+	case json.Number:
+		if text, err := kb.ParseNumber(v.String()); err == nil && !strings.Contains(text, "e") {
+			return text
+		}
+		return v.String()
 	case bool:
 		return strconv.FormatBool(v)
 	case []any:
@@ -179,8 +192,10 @@ func textOf(value any) string {
 
 // momentOf is a time: Dify has them as seconds since 1970.
 func momentOf(value any) string {
-	if seconds, ok := value.(float64); ok {
-		return time.Unix(int64(seconds), 0).UTC().Format(time.RFC3339)
+	if number, ok := value.(json.Number); ok {
+		if seconds, err := number.Float64(); err == nil {
+			return time.Unix(int64(seconds), 0).UTC().Format(time.RFC3339)
+		}
 	}
 	return textOf(value)
 }

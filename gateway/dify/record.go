@@ -5,6 +5,7 @@ import (
 	"path"
 	"time"
 
+	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -61,12 +62,12 @@ func metadataOf(hit *v1.Hit) map[string]any {
 
 func typed(values map[string]*v1.MetadataValue) map[string]any {
 	out := make(map[string]any, len(values))
-	for key, v := range values {
-		switch v := v.GetValue().(type) {
+	for key, value := range values {
+		switch v := value.GetValue().(type) {
 		case *v1.MetadataValue_Text:
 			out[key] = v.Text
 		case *v1.MetadataValue_Number:
-			out[key] = v.Number
+			out[key] = typedmeta.JSONNumber(value)
 		case *v1.MetadataValue_Boolean:
 			out[key] = v.Boolean
 		case *v1.MetadataValue_Time:

@@ -13,10 +13,10 @@ import (
 const batchMost = 2000
 
 type newBatchRequest struct {
-	FileIDs    []string       `json:"file_ids"`
-	Attributes map[string]any `json:"attributes"`
-	Chunking   *strategy      `json:"chunking_strategy"`
-	Files      []attachment   `json:"files"`
+	FileIDs    []string     `json:"file_ids"`
+	Attributes attributes   `json:"attributes"`
+	Chunking   *strategy    `json:"chunking_strategy"`
+	Files      []attachment `json:"files"`
 }
 
 // documents are what a batch makes of its files. Those that are named alone share attributes

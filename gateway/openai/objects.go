@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -184,7 +185,7 @@ func attributesOf(texts map[string]string, typed map[string]*v1.MetadataValue) m
 	for key, value := range typed {
 		switch v := value.GetValue().(type) {
 		case *v1.MetadataValue_Number:
-			out[key] = v.Number
+			out[key] = typedmeta.JSONNumber(value)
 		case *v1.MetadataValue_Boolean:
 			out[key] = v.Boolean
 		}

@@ -1,6 +1,7 @@
 package openai
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -9,8 +10,19 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/gateway/openai/wire"
+	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
+
+// attributes are the attributes of a request. Numbers are a [json.Number], which keeps all digits.
+type attributes map[string]any
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (a *attributes) UnmarshalJSON(data []byte) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	return d.Decode((*map[string]any)(a))
+}
 
 // typedOf are attributes as metadata of a document.
 func typedOf(at string, attributes map[string]any) (map[string]*v1.MetadataValue, error) {
@@ -19,8 +31,12 @@ func typedOf(at string, attributes map[string]any) (map[string]*v1.MetadataValue
 		switch v := value.(type) {
 		case string:
 			out[key] = &v1.MetadataValue{Value: &v1.MetadataValue_Text{Text: v}}
-		case float64:
-			out[key] = &v1.MetadataValue{Value: &v1.MetadataValue_Number{Number: v}}
+		case json.Number:
+			number, err := typedmeta.ParseNumber(v.String())
+			if err != nil {
+				return nil, wire.Invalid(at, fmt.Sprintf("Invalid value for '%.64s': %v.", key, err))
+			}
+			out[key] = number
 		case bool:
 			out[key] = &v1.MetadataValue{Value: &v1.MetadataValue_Boolean{Boolean: v}}
 		default:
@@ -32,9 +48,9 @@ func typedOf(at string, attributes map[string]any) (map[string]*v1.MetadataValue
 
 // attachment says how a file is put into a vector store.
 type attachment struct {
-	FileID     string         `json:"file_id"`
-	Attributes map[string]any `json:"attributes"`
-	Chunking   *strategy      `json:"chunking_strategy"`
+	FileID     string     `json:"file_id"`
+	Attributes attributes `json:"attributes"`
+	Chunking   *strategy  `json:"chunking_strategy"`
 }
 
 // attach makes a document of a file. The same file is the same document, so that the call can
@@ -122,7 +138,7 @@ func (s *server) updateStoreFile(w http.ResponseWriter, r *http.Request) (any, e
 		return nil, err
 	}
 	var in struct {
-		Attributes sent[map[string]any] `json:"attributes"`
+		Attributes sent[attributes] `json:"attributes"`
 	}
 	if err := wire.Read(w, r, &in); err != nil {
 		return nil, err

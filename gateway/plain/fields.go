@@ -1,13 +1,14 @@
 package plain
 
 import (
+	"bytes"
 	"encoding/json"
 	"strings"
 	"unicode"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -18,6 +19,13 @@ var (
 	requestFields = (*v1.CreateDocumentRequest)(nil).ProtoReflect().Descriptor().Fields()
 	specFields    = (*v1.DocumentSpec)(nil).ProtoReflect().Descriptor().Fields()
 )
+
+// UnmarshalJSON implements json.Unmarshaler. It keeps all digits of numbers.
+func (v *values) UnmarshalJSON(data []byte) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	return d.Decode((*map[string]any)(v))
+}
 
 // path are the names that lead to a value. A form has them in one: metadata.team, or
 // metadata[team] as some tools write it.
@@ -114,7 +122,7 @@ func (v values) request() (*v1.CreateDocumentRequest, error) {
 		return nil, err
 	}
 	request := &v1.CreateDocumentRequest{Spec: &v1.DocumentSpec{}}
-	if err := protojson.Unmarshal(text, request); err != nil {
+	if err := typedmeta.Unmarshal(text, request); err != nil {
 		reason := strings.TrimLeftFunc(strings.TrimPrefix(err.Error(), "proto:"), unicode.IsSpace)
 		return nil, wrong("Invalid form fields: %.300s.", reason)
 	}

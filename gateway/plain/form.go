@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"connectrpc.com/connect/v2"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/inside"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -252,7 +252,7 @@ func (f *forms) create(ctx context.Context, request *v1.CreateDocumentRequest, f
 		if err != nil {
 			return answers, err
 		}
-		text, err := protojson.Marshal(a)
+		text, err := typedmeta.Marshal(a)
 		if err != nil {
 			return answers, err
 		}

@@ -1,8 +1,6 @@
 package search
 
 import (
-	"cmp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,15 +14,14 @@ type metadataComparison struct {
 	value string
 	like  pattern // for opHas
 
-	number   float64
+	number   kb.Number
 	isNumber bool
 	from, to string // range of a time or a date, see sortableTime
 }
 
 func newMetadataComparison(key string, op operator, value string) *metadataComparison {
 	m := &metadataComparison{key: key, op: op, value: value, like: newPattern(value)}
-	number, err := strconv.ParseFloat(value, 64)
-	m.number, m.isNumber = number, err == nil
+	m.number, m.isNumber = kb.NumberOf(value)
 	if from, to, ok := parseTimeRange(value); ok {
 		m.from, m.to = sortableTime(kb.TimeText(from)), sortableTime(kb.TimeText(to))
 	}
@@ -41,8 +38,8 @@ func (m *metadataComparison) match(d *filterInput, _ uint32) bool {
 	}
 	switch v.typ {
 	case kb.ValueNumber:
-		x, err := strconv.ParseFloat(v.value, 64)
-		return err == nil && m.isNumber && m.op.holds(cmp.Compare(x, m.number))
+		x, ok := kb.NumberOf(v.value)
+		return ok && m.isNumber && m.op.holds(x.Compare(m.number))
 	case kb.ValueTime:
 		return m.from != "" && m.matchTime(sortableTime(v.value))
 	case kb.ValueBoolean:
@@ -54,8 +51,8 @@ func (m *metadataComparison) match(d *filterInput, _ uint32) bool {
 // matchText compares a text value. Ordering operators compare numerically if both sides are numbers.
 func (m *metadataComparison) matchText(value string) bool {
 	if m.op != opEqual && m.isNumber {
-		if x, err := strconv.ParseFloat(value, 64); err == nil {
-			return m.op.holds(cmp.Compare(x, m.number))
+		if x, ok := kb.NumberOf(value); ok {
+			return m.op.holds(x.Compare(m.number))
 		}
 	}
 	return m.op.holds(strings.Compare(value, m.value))

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -27,15 +28,29 @@ func MetadataOf(plain map[string]string, typed map[string]*granaryv1.MetadataVal
 	return texts, types
 }
 
+// KeepExactNumbers restores in texts the numbers of d that typed repeats as their nearest double,
+// so that a read-modify-write by a client that ignores decimal does not round them.
+func KeepExactNumbers(texts map[string]string, typed map[string]*granaryv1.MetadataValue, d *kb.Document) {
+	for key, v := range typed {
+		number, ok := v.GetValue().(*granaryv1.MetadataValue_Number)
+		if !ok || v.GetDecimal() != "" || d.Types[key] != kb.ValueNumber {
+			continue
+		}
+		if stored, err := strconv.ParseFloat(d.Metadata[key], 64); err == nil && stored == number.Number {
+			texts[key] = d.Metadata[key]
+		}
+	}
+}
+
 // valueOf returns the text and the type of a metadata value.
 func valueOf(v *granaryv1.MetadataValue) (string, kb.ValueType) {
-	switch v := v.GetValue().(type) {
+	switch value := v.GetValue().(type) {
 	case *granaryv1.MetadataValue_Number:
-		return kb.NumberText(v.Number), kb.ValueNumber
+		return typedmeta.NumberText(v), kb.ValueNumber
 	case *granaryv1.MetadataValue_Boolean:
-		return strconv.FormatBool(v.Boolean), kb.ValueBoolean
+		return strconv.FormatBool(value.Boolean), kb.ValueBoolean
 	case *granaryv1.MetadataValue_Time:
-		return kb.TimeText(v.Time.AsTime()), kb.ValueTime
+		return kb.TimeText(value.Time.AsTime()), kb.ValueTime
 	}
 	return v.GetText(), kb.ValueText
 }
@@ -55,8 +70,8 @@ func TypedMetadataProto(texts map[string]string, types kb.ValueTypes) map[string
 func valueProto(text string, typ kb.ValueType) *granaryv1.MetadataValue {
 	switch typ {
 	case kb.ValueNumber:
-		if n, err := strconv.ParseFloat(text, 64); err == nil {
-			return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Number{Number: n}}
+		if v, err := typedmeta.ParseNumber(text); err == nil {
+			return v
 		}
 	case kb.ValueBoolean:
 		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Boolean{Boolean: text == strconv.FormatBool(true)}}

@@ -4,6 +4,7 @@ import socket
 import tempfile
 import unittest
 from datetime import datetime, timedelta, timezone
+from decimal import Decimal
 from pathlib import Path
 
 from granary_client import Granary, GranaryError, errors, v1
@@ -51,6 +52,18 @@ class Client(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.folder = Path(folder.name)
+
+    def test_integers_keep_their_digits_c5(self) -> None:
+        kb = self.granary.create_kb("integers")
+        owners = {"mine": 1234567890123456789, "theirs": 1234567890123456700, "lowest": -(2**63), "highest": 2**64 - 1}
+        for name, owner in owners.items():
+            kb.add_text(f"contract {name}", name=name, wait=True, metadata={"owner": owner, "column": Decimal(owner)})
+        for name, owner in owners.items():
+            [hit] = kb.search("contract", filter=f"metadata.owner = {owner} AND metadata.column = {owner}")
+            self.assertEqual((hit.display_name, hit.typed_metadata["owner"].number), (name, owner))
+        self.assertEqual(v1.MetadataValue(number=2**63 - 1).to_json(), {"number": 2**63 - 1})
+        with self.assertRaisesRegex(errors.InvalidArgument, "cannot be stored exactly"):
+            kb.add_text("contract", metadata={"owner": 2**64 + 1})
 
     def test_a_folder_is_added_found_and_cited(self) -> None:
         kb = self.granary.create_kb("folder")

@@ -13,8 +13,8 @@ export interface AddOptions {
   name?: string;
   /** The id of a single document. Reusing an id creates a new version of that document. */
   id?: string;
-  /** Document metadata, for use in search filters. */
-  metadata?: Record<string, string | number | boolean | Date>;
+  /** Document metadata, for use in search filters. Pass integers beyond 2^53 as a bigint to keep all digits. */
+  metadata?: Record<string, string | number | bigint | boolean | Date>;
   /** When the documents expire and are erased. */
   expires?: Date;
   /** The upload concurrency. Default: 4. */
@@ -67,13 +67,17 @@ export function describe(options: AddOptions): Partial<Pick<DocumentSpec, "typed
   const typedMetadata = Object.fromEntries(
     Object.entries(options.metadata ?? {}).map(([key, value]) => [
       key,
-      create(MetadataValueSchema, { value: typed(value) }),
+      create(MetadataValueSchema, typeof value === "bigint" ? integer(value) : { value: typed(value) }),
     ]),
   );
   if (!options.expires) {
     return { typedMetadata };
   }
   return { typedMetadata, expiration: { case: "expireTime", value: timestampFromDate(options.expires) } };
+}
+
+function integer(value: bigint): Partial<Pick<MetadataValue, "value" | "decimal">> {
+  return Number.isSafeInteger(Number(value)) ? { value: typed(Number(value)) } : { decimal: String(value) };
 }
 
 function typed(value: string | number | boolean | Date): MetadataValue["value"] {

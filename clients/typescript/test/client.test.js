@@ -65,6 +65,21 @@ test("a folder is added, found and cited", async () => {
   assert.equal((await kb.search("keys")).hits.length, 0);
 });
 
+test("C5: a bigint keeps its digits", async () => {
+  const kb = await granary.createKb("js-integers");
+  const owners = { mine: 1234567890123456789n, theirs: 1234567890123456700n, highest: 2n ** 64n - 1n, small: 7n };
+  for (const [name, owner] of Object.entries(owners)) {
+    await kb.add(new Blob([`contract ${name}`]), { name, wait: true, metadata: { owner } });
+  }
+  for (const [name, owner] of Object.entries(owners)) {
+    const { hits } = await kb.search("contract", { filter: `metadata.owner = ${owner}` });
+    assert.deepEqual(
+      hits.map((hit) => [hit.displayName, BigInt(hit.metadata.owner), hit.typedMetadata.owner.value.case]),
+      [[name, owner, "number"]],
+    );
+  }
+});
+
 test("errors say what went wrong", async () => {
   await assert.rejects(granary.kb("nope").search("x"), (error) => {
     assert.ok(error instanceof NotFound && !(error instanceof InvalidArgument));

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -23,8 +26,11 @@ func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 			spec.Metadata[key] = value
 			continue
 		}
-		v := typedValue(value)
-		if v == nil {
+		v, err := typedValue(value)
+		if errors.Is(err, kb.ErrInexactNumber) {
+			return usagef("--meta %s: %v (%s=%s)", text, err, key, value)
+		}
+		if err != nil {
 			return usagef("--meta %s: %q is not a number, a boolean or a time (2027-03-01, 2027-03-01T09:00:00Z); for a string, use %s=%s",
 				text, value, key, value)
 		}
@@ -36,19 +42,25 @@ func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 	return nil
 }
 
-// typedValue reads a value that is no text; nil when it is.
-func typedValue(text string) *granaryv1.MetadataValue {
+// typedValue parses a boolean, a time or a number.
+func typedValue(text string) (*granaryv1.MetadataValue, error) {
 	switch text {
 	case "true", "false":
-		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Boolean{Boolean: text == "true"}}
-	}
-	if n, err := strconv.ParseFloat(text, 64); err == nil {
-		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Number{Number: n}}
+		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Boolean{Boolean: text == "true"}}, nil
 	}
 	for _, layout := range []string{time.RFC3339Nano, time.DateOnly} {
 		if t, err := time.Parse(layout, text); err == nil {
-			return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Time{Time: timestamppb.New(t)}}
+			return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Time{Time: timestamppb.New(t)}}, nil
 		}
 	}
-	return nil
+	v, err := typedmeta.ParseNumber(text)
+	if errors.Is(err, kb.ErrNotNumber) {
+		if n, err := strconv.ParseFloat(text, 64); err == nil { // hexadecimal notation
+			return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Number{Number: n}}, nil
+		}
+	}
+	if v.GetDecimal() != "" {
+		v.Value = nil // so that an older server rejects the value instead of rounding it
+	}
+	return v, err
 }

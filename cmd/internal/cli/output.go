@@ -10,9 +10,10 @@ import (
 	"unicode"
 
 	"golang.org/x/text/width"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/internal/typedmeta"
 )
 
 // style is how a terminal shows a text.
@@ -76,7 +77,7 @@ func (o *output) show(answer proto.Message, err error, text func() error) error 
 
 // message prints m as protobuf JSON.
 func (o *output) message(m proto.Message) error {
-	raw, err := protojson.Marshal(m)
+	raw, err := typedmeta.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("encode the response: %w", err)
 	}

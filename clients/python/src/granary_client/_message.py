@@ -9,6 +9,7 @@ import inspect
 import re
 import types
 from collections.abc import Callable, Mapping
+from numbers import Integral
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple, TypeVar, Union, get_args, get_origin, get_type_hints
 
 if TYPE_CHECKING:
@@ -21,6 +22,9 @@ else:
 
 
 M = TypeVar("M", bound="Message")
+
+MAX_SAFE_INTEGER = 2**53 - 1
+"""The largest integer that shares its float with no other."""
 
 FieldMask = Annotated[list[str], "FieldMask"]
 """Names of fields, such as ``["display_name", "config.retrieval.top_n"]``."""
@@ -145,11 +149,16 @@ def _write_duration(duration: datetime.timedelta) -> str:
     return f"{'-' if micros < 0 else ''}{abs(micros) // 1_000_000}.{abs(micros) % 1_000_000:06}s"
 
 
+def _number(value: Any) -> float:
+    """Converts to a float, except integers that would lose digits."""
+    return int(value) if isinstance(value, Integral) and abs(int(value)) > MAX_SAFE_INTEGER else float(value)
+
+
 _FORMS = {
     str: _Form(str, str),
     bool: _Form(bool, bool),
     int: _Form(int, int),  # 64-bit integers arrive as strings
-    float: _Form(float, float),
+    float: _Form(_number, _number),
     bytes: _Form(base64.b64decode, lambda data: base64.b64encode(data).decode()),
     datetime.datetime: _Form(_read_time, _write_time),
     datetime.timedelta: _Form(lambda text: datetime.timedelta(seconds=float(text[:-1])), _write_duration),

@@ -9,16 +9,19 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from decimal import Decimal
+from numbers import Integral
 from pathlib import Path
 from typing import IO, Union
 
+from ._message import MAX_SAFE_INTEGER
 from .v1 import Document, DocumentSpec, MetadataValue
 
 Source = Union[str, "os.PathLike[str]", bytes]
 """A file path, a folder path, an http(s) URL, or the content of a document."""
 
-Metadata = Mapping[str, Union[str, int, float, bool, datetime.datetime]]
-"""Document metadata, for use in search filters."""
+Metadata = Mapping[str, Union[str, int, float, Decimal, bool, datetime.datetime]]
+"""Document metadata, for use in search filters. 64-bit integers keep all their digits."""
 
 PART = 4 << 20
 """The maximum number of content bytes in one request."""
@@ -125,12 +128,21 @@ def describe(spec: DocumentSpec, metadata: Metadata, expires: datetime.datetime 
             spec.typed_metadata[key] = MetadataValue(boolean=value)
         elif isinstance(value, datetime.datetime):
             spec.typed_metadata[key] = MetadataValue(time=value)
+        elif _needs_decimal(value):
+            spec.typed_metadata[key] = MetadataValue(decimal=str(value))
         else:
-            spec.typed_metadata[key] = MetadataValue(number=value)
+            spec.typed_metadata[key] = MetadataValue(number=float(value))
     if isinstance(expires, datetime.timedelta):
         spec.ttl = expires
     else:
         spec.expire_time = expires
+
+
+def _needs_decimal(value: object) -> bool:
+    """Reports whether a float could lose digits of a number."""
+    if isinstance(value, Decimal):
+        return abs(value) > MAX_SAFE_INTEGER or Decimal(repr(float(value))) != value
+    return isinstance(value, Integral) and abs(int(value)) > MAX_SAFE_INTEGER
 
 
 NO_TEXT = frozenset(

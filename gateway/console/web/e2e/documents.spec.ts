@@ -90,14 +90,16 @@ test("J1, J3: documents are filtered, labelled, retried and deleted by keyboard"
   await page.reload();
   await expect(page.getByRole("dialog")).toContainText("Edit metadata: 1 document");
   await tabTo(page.getByLabel("Key", { exact: true }));
-  for (const text of ["year", "N", "2027"]) {
+  for (const text of ["owner", "N", "1234567890123456789"]) {
     await page.keyboard.type(text);
     await page.keyboard.press("Tab");
   }
   await looksRight(page, "documents-metadata");
   await tabTo(button(page, "Save"), "Enter");
-  await expect(row(page, "keys.md")).toContainText("year: 2027");
-  expect((await listed(admin))[0].typedMetadata).toEqual({ year: { number: 2027 } });
+  await expect(row(page, "keys.md")).toContainText("owner: 1234567890123456789");
+  expect((await listed(admin))[0].typedMetadata).toEqual({
+    owner: { number: Number("1234567890123456789"), decimal: "1234567890123456789" },
+  });
 
   await button(page, "all 4").click();
   await expect(row(page, "broken.docx")).toContainText("failed");

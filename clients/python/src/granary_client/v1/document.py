@@ -65,9 +65,15 @@ class MetadataValue(Message):
     """
 
     text: str | None = None
+    # In JSON, a 64-bit integer keeps all its digits. In the binary encoding, use decimal for
+    # integers beyond 2^53.
     number: float | None = None
     boolean: bool | None = None
     time: datetime.datetime | None = None
+    # The exact number in decimal notation, such as "1234567890123456789". In a request it can replace
+    # number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
+    # number for integers from 2^53 on, which a double cannot tell apart.
+    decimal: str = ""
 
 
 class DocumentError(Message):

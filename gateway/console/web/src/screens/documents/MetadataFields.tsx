@@ -59,9 +59,16 @@ export function metadataEdit(form: FormData) {
     .filter(({ key }) => key);
   const set = lines.filter(({ kind }) => kind !== "remove");
   return {
-    setMetadata: Object.fromEntries(set.map(({ key, kind, text }) => [key, { value: typed(kind, text) }])),
+    setMetadata: Object.fromEntries(set.map(({ key, kind, text }) => [key, metadataValue(kind, text)])),
     removeMetadata: lines.filter(({ kind }) => kind === "remove").map(({ key }) => key),
   };
+}
+
+/** A number that a double might round is sent as text. The server keeps all its digits or rejects it. */
+function metadataValue(kind: string, text: string): Partial<Pick<MetadataValue, "value" | "decimal">> {
+  const safeDigits = 15;
+  const mayRound = kind === "number" && (text.length > safeDigits || /e/i.test(text));
+  return mayRound ? { decimal: text } : { value: typed(kind, text) };
 }
 
 function typed(kind: string, text: string): MetadataValue["value"] {

@@ -1,0 +1,17 @@
+package client
+
+import (
+	"fmt"
+
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Integer returns a metadata value that keeps all digits of n, which a double does only up to 2^53.
+// To read one, parse the text in the Metadata of a document or hit.
+func Integer[T ~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64](n T) *granaryv1.MetadataValue {
+	if x := float64(n); -1<<53 < x && x < 1<<53 {
+		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Number{Number: x}}
+	}
+	// Without a number beside it, an older server rejects the value instead of rounding it.
+	return &granaryv1.MetadataValue{Decimal: fmt.Sprintf("%d", n)}
+}

@@ -1,0 +1,74 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"sync"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
+)
+
+// normalizeNumbers checks the metadata numbers of a request and brings them into canonical form.
+// During a rolling upgrade it rejects integers that an older node would round.
+func (g *Gateway) normalizeNumbers(request proto.Message) error {
+	needsDecimal, err := typedmeta.Normalize(request)
+	if err == nil && needsDecimal && g.cfg.Upgraded != nil && !g.cfg.Upgraded() {
+		e := kb.UpgradeUnfinished()
+		e.Message = "metadata has an integer that the previous release would round; " + e.Message
+		return e
+	}
+	return err
+}
+
+// exactJSONCodec is a JSON codec that keeps all digits of metadata numbers.
+type exactJSONCodec struct {
+	connect.StableCodec
+	buffers sync.Pool // of *bytes.Buffer
+}
+
+// withBuffer lends use an empty buffer.
+func (c *exactJSONCodec) withBuffer(use func(*bytes.Buffer) error) error {
+	const maxPooled = 8 << 20
+	b, ok := c.buffers.Get().(*bytes.Buffer)
+	if !ok {
+		b = new(bytes.Buffer)
+	}
+	err := use(b)
+	if b.Reset(); b.Cap() <= maxPooled {
+		c.buffers.Put(b)
+	}
+	return err
+}
+
+// MarshalWrite implements connect.Codec.
+func (c *exactJSONCodec) MarshalWrite(ctx context.Context, dst io.Writer, msg any) error {
+	return c.withBuffer(func(b *bytes.Buffer) error {
+		if err := c.StableCodec.MarshalWrite(ctx, b, msg); err != nil {
+			return err
+		}
+		_, err := dst.Write(typedmeta.ExactJSON(b.Bytes()))
+		return err
+	})
+}
+
+// UnmarshalRead implements connect.Codec.
+func (c *exactJSONCodec) UnmarshalRead(ctx context.Context, src io.Reader, msg any) error {
+	m, ok := msg.(proto.Message)
+	if !ok || !typedmeta.CanContain(m) {
+		return c.StableCodec.UnmarshalRead(ctx, src, msg)
+	}
+	return c.withBuffer(func(b *bytes.Buffer) error {
+		if _, err := b.ReadFrom(src); err != nil {
+			return err
+		}
+		if b.Len() == 0 { // the wrapped codec has the clearer error
+			return c.StableCodec.UnmarshalRead(ctx, b, msg)
+		}
+		return typedmeta.Unmarshal(b.Bytes(), m)
+	})
+}
