@@ -75,7 +75,7 @@ type Config struct {
 	// it or KeyPepper, which signs them, no scoped token can be created.
 	CheckScopeFilter func(filter string) error
 	// Upgraded reports whether format 3 is in force, so that no node ignores the restrictions of a
-	// scoped token or an API key; nil: it is.
+	// scoped token or an API key, or rounds a large integer; nil: it is.
 	Upgraded func() bool
 	// RefuseUnknownTenants refuses tenants that no operator created, as bad
 	// credentials; else one comes to be by its first use.
