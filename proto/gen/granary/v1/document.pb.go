@@ -237,7 +237,11 @@ type MetadataValue struct {
 	//	*MetadataValue_Number
 	//	*MetadataValue_Boolean
 	//	*MetadataValue_Time
-	Value         isMetadataValue_Value `protobuf_oneof:"value"`
+	Value isMetadataValue_Value `protobuf_oneof:"value"`
+	// The exact number in decimal notation, such as "1234567890123456789". In a request it can replace
+	// number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
+	// number for integers from 2^53 on, which a double cannot tell apart.
+	Decimal       string `protobuf:"bytes,5,opt,name=decimal,proto3" json:"decimal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -315,6 +319,13 @@ func (x *MetadataValue) GetTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *MetadataValue) GetDecimal() string {
+	if x != nil {
+		return x.Decimal
+	}
+	return ""
+}
+
 type isMetadataValue_Value interface {
 	isMetadataValue_Value()
 }
@@ -324,6 +335,8 @@ type MetadataValue_Text struct {
 }
 
 type MetadataValue_Number struct {
+	// In JSON, a 64-bit integer keeps all its digits. In the binary encoding, use decimal for
+	// integers beyond 2^53.
 	Number float64 `protobuf:"fixed64,2,opt,name=number,proto3,oneof"`
 }
 
@@ -3348,12 +3361,13 @@ var File_granary_v1_document_proto protoreflect.FileDescriptor
 const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"\x19granary/v1/document.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xb0\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xca\x01\n" +
 	"\rMetadataValue\x12\x1e\n" +
 	"\x04text\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bH\x00R\x04text\x12!\n" +
 	"\x06number\x18\x02 \x01(\x01B\a\xbaH\x04\x12\x02@\x01H\x00R\x06number\x12\x1a\n" +
 	"\aboolean\x18\x03 \x01(\bH\x00R\aboolean\x120\n" +
-	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04timeB\x0e\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04time\x12\x18\n" +
+	"\adecimal\x18\x05 \x01(\tR\adecimalB\x0e\n" +
 	"\x05value\x12\x05\xbaH\x02\b\x01\"\xb0\x01\n" +
 	"\rDocumentError\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
