@@ -3,6 +3,7 @@ package actors_test
 import (
 	"context"
 	"errors"
+	"math"
 	"strings"
 	"testing"
 
@@ -72,6 +73,47 @@ func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
 		}
 		if use := w.grains.Rerankings(10); len(use) != 1 || use[0].KnowledgeBase != "notes" || use[0].Searches != 1 || use[0].Changed != 1 {
 			t.Errorf("what it brought: %+v", use)
+		}
+	})
+}
+
+// blendingJudge reranks two hits, and counts for a quarter. It prefers the second hit.
+type blendingJudge struct{}
+
+func (blendingJudge) Blend() (int, float64) { return 2, 0.25 }
+
+func (blendingJudge) Scores(_ context.Context, _ string, texts []string) ([]float64, error) {
+	if len(texts) != 2 {
+		return nil, errors.New("asked for more than its depth")
+	}
+	return []float64{0, 1}, nil
+}
+
+func TestALocalRerankerIsBlendedWithTheFirstStage_N4(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{reranker: blendingJudge{}}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.mustAdd("doc", page("alpha", 30))
+		c.ready("doc")
+		search := func(rerank bool, n int32) []*granaryv1.Hit {
+			t.Helper()
+			m := searchCall("alpha paragraph", 0)
+			m.GetSearch().Retrieval.TopN, m.GetSearch().Retrieval.Rerank, m.GetSearch().Retrieval.Diversity = &n, &rerank, ptr(0.0)
+			r, err := c.call(m)
+			if err != nil || len(r.GetSearch().GetHits()) != int(n) || r.GetSearch().GetFallbackUsed() != "" {
+				t.Fatalf("%v, %v", r, err)
+			}
+			return r.GetSearch().GetHits()
+		}
+		plain, blended := search(false, 4), search(true, 4)
+		for i, from := range []int{1, 0, 2, 3} {
+			want := 0.75*plain[from].GetScore() + []float64{0.25, 0, 0, 0}[i]
+			if blended[i].GetText() != plain[from].GetText() || math.Abs(blended[i].GetScore()-want) > 1e-9 {
+				t.Errorf("hit %d has the score %v, want hit %d with %v", i, blended[i].GetScore(), from, want)
+			}
+		}
+		if got := search(true, 1)[0]; got.GetText() != plain[1].GetText() {
+			t.Errorf("a search for one hit does not rerank two: %v", got)
 		}
 	})
 }

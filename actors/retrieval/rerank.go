@@ -16,6 +16,13 @@ type Reranker interface {
 	Scores(ctx context.Context, query string, texts []string) ([]float64, error)
 }
 
+// BlendingReranker is a reranker that is too slow for all hits and too small to be trusted alone. It scores
+// the first depth hits, and its scores are averaged with those of the first stage, with this weight.
+type BlendingReranker interface {
+	Reranker
+	Blend() (depth int, weight float64)
+}
+
 // rerankDepth is how many hits are reranked, unless the request asks for more. It fits into one request of
 // any reranking service, and is about what a service without a GPU handles within its timeout.
 const rerankDepth = 32
@@ -28,7 +35,16 @@ func (q *Query) searchDepth() int {
 	if !q.usesReranker() {
 		return q.config.TopN
 	}
-	return max(q.config.TopN, rerankDepth)
+	depth, _ := q.rerankBlend()
+	return max(q.config.TopN, depth)
+}
+
+// rerankBlend returns how many hits are reranked, and the reranker's share of their scores.
+func (q *Query) rerankBlend() (depth int, weight float64) {
+	if r, ok := q.searcher.Reranker.(BlendingReranker); ok {
+		return r.Blend()
+	}
+	return max(q.config.TopN, rerankDepth), 1
 }
 
 // rerank orders the hits by the reranker's scores and returns the top N. If the reranker fails, the hits
@@ -40,7 +56,8 @@ func (q *Query) rerank(ctx context.Context, res search.Result) ([]search.Hit, er
 		return found[:best], nil
 	}
 	start := time.Now()
-	texts, err := q.loadPassages(ctx, found)
+	depth, weight := q.rerankBlend()
+	texts, err := q.loadPassages(ctx, found[:min(depth, len(found))])
 	if err != nil || len(texts) == 0 {
 		return found[:best], err
 	}
@@ -59,7 +76,10 @@ func (q *Query) rerank(ctx context.Context, res search.Result) ([]search.Hit, er
 		return found[:best], nil
 	}
 	for i := range found {
-		found[i].Score = scores[i]
+		found[i].Score *= 1 - weight
+		if i < len(scores) {
+			found[i].Score += weight * scores[i]
+		}
 	}
 	first := found[0]
 	slices.SortStableFunc(found, func(a, b search.Hit) int { return cmp.Compare(b.Score, a.Score) })

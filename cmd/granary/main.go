@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/cmd/internal/certs"
 	"granary.dev/granary/cmd/internal/cli"
 	"granary.dev/granary/cmd/internal/masterkey"
+	"granary.dev/granary/cmd/internal/model"
 	"granary.dev/granary/cmd/internal/node"
 )
 
@@ -46,6 +47,6 @@ func untilSignal() (context.Context, func()) {
 
 // command is the whole command line.
 func command(env cli.Env) *cobra.Command {
-	env.ExtraCommands = []*cobra.Command{node.ServeCommand(), node.TokenCommand(), certs.Command(), masterkey.Command(), node.ParseWorkerCommand()}
+	env.ExtraCommands = []*cobra.Command{node.ServeCommand(), node.TokenCommand(), certs.Command(), masterkey.Command(), model.Command(env), node.ParseWorkerCommand()}
 	return cli.Root(env)
 }

@@ -185,7 +185,7 @@ func arrange(root *cobra.Command) {
 		{"Knowledge bases and documents:", "kb doc file draft sync site watch"}, {"Search:", "search ask feedback mcp"},
 		{"Authentication:", "login logout whoami"},
 		{"Tenant administration:", "tenant usage workspace role key webhook audit receipt"},
-		{"Server and cluster:", "serve ready cluster token cert master-key"},
+		{"Server and cluster:", "serve ready cluster token cert master-key model"},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, cmd := range root.Commands() {

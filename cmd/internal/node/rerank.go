@@ -10,13 +10,13 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// RerankConfig names a service that puts hits in their last order.
+// RerankConfig names a service or a local model that reorders the best hits.
 type RerankConfig struct {
-	// Provider: cohere, jina (and what is compatible with it), voyage or tei. Default: none.
+	// Provider: local, cohere, jina (and what is compatible with it), voyage or tei. Default: none.
 	Provider string `yaml:"provider"`
 	// URL of the service, up to and without /rerank. Needed unless the provider has one place.
 	URL string `yaml:"url"`
-	// Model is needed for every provider but tei.
+	// Model is needed for every service but tei. With local, it is a name on the hub or a folder.
 	Model string `yaml:"model"`
 	// APIKeyFile holds the key; else the environment variable GRANARY_RERANK_API_KEY.
 	APIKeyFile string `yaml:"api_key_file"`
@@ -27,12 +27,15 @@ type RerankConfig struct {
 func (c *Completed) checkRerank() (err error) {
 	if c.Rerank.Provider == "" {
 		if c.Rerank.URL != "" || c.Rerank.Model != "" {
-			return configErrorf("rerank.provider is required: use one of %s", namesOf(rerank.Providers()))
+			return configErrorf("rerank.provider is required: use one of local, %s", namesOf(rerank.Providers()))
 		}
 		return nil
 	}
+	if c.Rerank.Provider == localReranker {
+		return c.checkLocalRerank()
+	}
 	if !slices.Contains(rerank.Providers(), rerank.Provider(c.Rerank.Provider)) {
-		return configErrorf("rerank.provider: %q is not one of %s", c.Rerank.Provider, namesOf(rerank.Providers()))
+		return configErrorf("rerank.provider: %q is not one of local, %s", c.Rerank.Provider, namesOf(rerank.Providers()))
 	}
 	if c.rerankKey, err = secretOf("rerank.api_key_file", c.Rerank.APIKeyFile, "GRANARY_RERANK_API_KEY"); err != nil {
 		return err
@@ -53,6 +56,9 @@ func (c *Completed) reranker() rerank.Config {
 func (n *Node) newReranker() (retrieval.Reranker, error) {
 	if n.cfg.Rerank.Provider == "" {
 		return nil, nil
+	}
+	if n.cfg.Rerank.Provider == localReranker {
+		return n.newLocalReranker()
 	}
 	config := n.cfg.reranker()
 	config.Log, config.Breakers = n.log, n.breakers

@@ -50,6 +50,13 @@ func (c Cache) Pull(ctx context.Context, name string, o PullOptions) (Model, err
 	if err != nil {
 		return Model{}, err
 	}
+	cached, err := c.Find(name)
+	if err == nil && repo.isCopiedIn(cached) {
+		return cached, cached.compile()
+	}
+	if _, absent := os.Lstat(c.path(name)); absent == nil && errors.Is(err, ErrNotFound) {
+		return Model{}, fmt.Errorf("%s exists but is not a pulled model; move it out of the cache", c.path(name))
+	}
 	staging := c.path(downloadsDir, name)
 	if err := os.MkdirAll(staging, 0o755); err != nil {
 		return Model{}, err
@@ -97,12 +104,29 @@ func (c Cache) stage(ctx context.Context, repo *repository, staging string, repo
 		return Model{}, err
 	}
 	m.Name = repo.name
+	err = m.compile()
+	m.Revision = repo.commit // only now: an error of compile must not suggest pulling again
+	return m, err
+}
+
+// compile makes sure that the model loads, and that its compiled form exists.
+func (m Model) compile() error {
 	loaded, err := m.Open(1)
 	if err != nil {
-		return Model{}, err
+		return err
 	}
-	m.Revision = repo.commit
-	return m, loaded.Close()
+	return loaded.Close()
+}
+
+// isCopiedIn reports whether a cached model is an intact copy of this commit.
+func (r *repository) isCopiedIn(m Model) bool {
+	settings, large, err := r.selectFiles()
+	differs := func(f file) bool { return !f.matches(filepath.Join(m.Dir, f.Path)) }
+	if err != nil || m.Revision != r.commit || slices.ContainsFunc(slices.Concat(settings, large), differs) {
+		return false
+	}
+	fingerprint, err := transformer.Fingerprint(m.Dir)
+	return err == nil && fingerprint == m.Fingerprint
 }
 
 // install moves a staged model into place.

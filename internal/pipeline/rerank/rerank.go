@@ -1,4 +1,4 @@
-// Package rerank is the client of a reranking service. A reranker (cross-encoder) reads the query
+// Package rerank runs a local reranking model or calls a service. A reranker (cross-encoder) reads the query
 // and a text together, so it ranks better than independently computed vectors, but it is too slow
 // for more than a few dozen texts.
 package rerank

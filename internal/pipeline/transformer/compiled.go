@@ -91,8 +91,9 @@ func load(data []byte, o Options) (*Model, error) {
 	if t.Size() > s.Config.Vocabulary {
 		return nil, damaged(TokenizerFile, fmt.Errorf("it has %d tokens, but the model has %d", t.Size(), s.Config.Vocabulary))
 	}
-	if tokens, _ := t.EncodePair("", "", s.MaxTokens); max(len(tokens), len(t.Encode("", s.MaxTokens))) >= minTokens {
-		return nil, unsupported("%s adds too many special tokens", TokenizerFile)
+	single := t.Encode("", 0)
+	if pair, _ := t.EncodePair("", "", 0); len(single) == 0 || max(len(single), len(pair)) >= minTokens {
+		return nil, unsupported("%s adds no special tokens to a text, or too many", TokenizerFile)
 	}
 	n := s.network(l, l.kernel)
 	if l.in.Err != nil {

@@ -66,7 +66,11 @@ func Open(dir string, o Options) (*Model, error) {
 	}
 	err = compileToFile(dir, s, o)
 	if err == nil {
-		return openCompiled(o)
+		m, err := openCompiled(o)
+		if path, _ := o.compiledPath(); err != nil {
+			_ = os.Remove(path)
+		}
+		return m, err
 	}
 	if errors.Is(err, ErrDamaged) || errors.Is(err, ErrUnsupported) {
 		return nil, err

@@ -1,0 +1,68 @@
+package rerank
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"runtime"
+	"time"
+)
+
+const (
+	// localDepth is how many hits a local model reranks. Each takes tens of milliseconds of CPU.
+	localDepth = 10
+	// localWeight is the local model's share of a hit's score. The rest is the first-stage score.
+	localWeight = 0.5
+	// temperature flattens the sigmoid. Logits span about ±10, and the plain sigmoid would give all
+	// good hits the same score.
+	temperature = 4
+)
+
+// ErrBusy means that a local model had no CPU for a search.
+var ErrBusy = errors.New("the local reranker is busy")
+
+// CrossEncoder returns a logit for a query and each passage.
+type CrossEncoder interface {
+	Score(ctx context.Context, query string, passages []string) ([]float32, error)
+}
+
+// Local reranks with a model in this process. It is safe for concurrent use.
+type Local struct {
+	model   CrossEncoder
+	timeout time.Duration
+	slots   chan struct{}
+}
+
+// NewLocal returns a reranker that scores for one search per CPU at a time. A timeout of 0 is [DefaultTimeout].
+func NewLocal(model CrossEncoder, timeout time.Duration) *Local {
+	return &Local{model: model, timeout: cmp.Or(timeout, DefaultTimeout), slots: make(chan struct{}, runtime.GOMAXPROCS(0))}
+}
+
+// Blend returns how many hits to rerank, and the weight of [Local.Scores] against the first stage.
+func (l *Local) Blend() (depth int, weight float64) { return localDepth, localWeight }
+
+// Scores returns the relevance of each text to the query, from 0 to 1. It takes at most the timeout.
+// A search waits for its turn only for a quarter of that. Otherwise an overloaded node would spend
+// its CPU on searches that all time out halfway.
+func (l *Local) Scores(ctx context.Context, query string, texts []string) ([]float64, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+	select {
+	case l.slots <- struct{}{}:
+		defer func() { <-l.slots }()
+	case <-time.After(l.timeout / 4):
+		return nil, ErrBusy
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	logits, err := l.model.Score(ctx, query, texts)
+	if err != nil {
+		return nil, err
+	}
+	scores := make([]float64, len(logits))
+	for i, logit := range logits {
+		scores[i] = 1 / (1 + math.Exp(-float64(logit)/temperature))
+	}
+	return scores, nil
+}
