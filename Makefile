@@ -44,6 +44,10 @@ test: ## Run all tests, the multi-process ones included, with the race detector
 test-collector: build ## Send traces to the receiver of OpenTelemetry's own Collector
 	cd deploy/collector && $(GO) test -count 1 ./...
 
+.PHONY: test-models
+test-models: ## Compare four published models with their reference outputs (downloads 1 GB)
+	GRANARY_TEST_MODELS="$${GRANARY_TEST_MODELS:-$(CURDIR)/build/models}" $(GO) test -count 1 -v -run TestPublishedModels ./internal/pipeline/transformer
+
 .PHONY: test-mcp
 test-mcp: ## Ask a server with each package for assistants, those for Python included
 	GRANARY_TEST_MCP=1 GRANARY_TEST_REQUIRE_TOOLS=1 $(GO) test -count 1 -run TestAssistants ./deploy/e2e

@@ -2,7 +2,7 @@
 # Runs the benchmarks, each compared with its peer or its goal in the same run. Go benchmarks
 # print the format that benchstat reads; cmd/internal/bench prints rows of a Markdown table.
 # BENCH_LARGE=1 runs the sizes of the goals, which takes more than an hour.
-# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 store.
+# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p12 store.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,7 +25,7 @@ failed=0
 part() {
 	local name=$1
 	shift
-	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 store} " in *" $name "*) ;; *) return 0 ;; esac
+	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p12 store} " in *" $name "*) ;; *) return 0 ;; esac
 	echo "== $name" >&2
 	"$@" || { echo "bench: $name failed" >&2; failed=1; }
 }
@@ -45,7 +45,7 @@ onnx() {
 		fi
 		export GRANARY_BENCH_PYTHON="$work/onnx/bin/python"
 	fi
-	gobench "all-MiniLM-L6-v2, one thread each, in turns; cosines to the floats" ./internal/pipeline/embed BesideONNX 10x
+	gobench "int8, one thread each, in turns; ratio = ONNX Runtime / Granary" ./internal/pipeline/transformer 'P12' 10x
 }
 
 part p1 gobench "one node, 64-byte calls, medians of $p1_time rounds" ./tools/peers 'AskLocal_P1' "$p1_time"
@@ -53,7 +53,6 @@ part p1 gobench "two nodes over loopback in one process, 64-byte calls, medians 
 part p2 gobench "calls with and without their audit on the disk, no network; ratio = audited / bare" ./gateway '^BenchmarkAudited$' "$store_time"
 part p2 gobench "one node, no network, JSON, a grain that answers at once; beside the same without the quota check" ./gateway '^BenchmarkUnary_P2$' "$p2_time"
 part p3 gobench "the built-in models, one thread" ./internal/pipeline/embed '^BenchmarkEmbed$' "$p4_time"
-part p3 onnx
 part p3 "$bench" ingest -docs "$p3_docs" -latency-docs "$p3_latency"
 part p4 gobench "10 best, 384 dimensions or 80 words a chunk" ./tools/peers 'P4' "$p4_time"
 part p4 gobench "hybrid search of 10,000 chunks; keyword search of a million" ./internal/search 'P4' "$p4_time"
@@ -70,6 +69,9 @@ part p9 "$bench" engine -idle 15s -granary "$granary" -chunks 1000 -model builti
 if [ -n "${BENCH_LARGE:-}" ]; then
 	part p9 "$bench" engine -idle 15s -granary "$granary" -chunks 1000000 -per-document 1000 -memory 2000
 fi
+export GRANARY_TEST_MODELS="${GRANARY_TEST_MODELS:-$PWD/build/models}"
+part p12 gobench "downloaded models, one thread" ./internal/pipeline/transformer '^BenchmarkSizing$' 30x
+part p12 onnx
 part store gobench "encrypted beside plain, embedded store, in turns; ratio = plain time / sealed time" ./storage/sealed '^BenchmarkSealed(Append|Activate)$' "$store_time"
 part store gobench "encrypted beside plain, embedded store; 2,000 chunks with vectors, blobs of 8 MiB, an index of 16 MiB" ./storage/sealed '^BenchmarkSealed(Chunks|Blobs|Index)$' "$bulk_time"
 part store gobench "embedded store, encrypted, 25,000 chunks of 800 bytes" ./storage/sealed '^BenchmarkTenHits$' "$store_time"
