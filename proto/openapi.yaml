@@ -104,8 +104,8 @@ tags:
       accept. Any node can answer for the whole cluster.
 
       On a standalone server, methods fail with FAILED_PRECONDITION (CLUSTER_SINGLE_NODE). The
-      exceptions are GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache and the dead
-      letter methods.
+      exceptions are GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache, ResumeCluster
+      and the dead letter methods.
 
       For operators.
 paths:
@@ -4651,6 +4651,67 @@ paths:
                 $ref: "#/components/schemas/FinishUpgradeResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.ClusterService/ResumeCluster:
+    post:
+      tags:
+        - ClusterService
+      operationId: resumeCluster
+      summary: Resumes a cluster that is paused because it runs on a restored backup or on a copy of another cluster's database
+      description: |-
+        Resumes a cluster that is paused because it runs on a restored backup or on a copy of another
+        cluster's database. It starts to send webhooks, run scheduled syncs and use Qdrant and Redis.
+        Succeeds if the cluster is not paused.
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ResumeClusterRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ResumeClusterResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ClusterService/AcknowledgeRewind:
+    post:
+      tags:
+        - ClusterService
+      operationId: acknowledgeRewind
+      summary: Clears the DATABASE_REWOUND problems from the cluster's health, after an operator has dealt with the lost writes
+      description: |-
+        Clears the DATABASE_REWOUND problems from the cluster's health, after an operator has dealt with
+        the lost writes.
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/AcknowledgeRewindRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AcknowledgeRewindResponse"
+        default:
+          $ref: "#/components/responses/Error"
 components:
   schemas:
     AccessGrant:
@@ -4678,6 +4739,15 @@ components:
           type: string
           pattern: ^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 63
+    AcknowledgeRewindRequest:
+      type: object
+    AcknowledgeRewindResponse:
+      type: object
+      properties:
+        reportCount:
+          description: Number of reports that were cleared. Each node reports a rewind separately.
+          type: string
+          format: int64
     Activation:
       description: A grain (virtual actor) that is loaded on a node.
       type: object
@@ -4777,7 +4847,7 @@ components:
         reason:
           description: |-
             A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
-            CONNECTIONS_SHORT or RERANKING_IDLE. Later versions may add values.
+            CONNECTIONS_SHORT, RERANKING_IDLE or REPLICATION_ASYNCHRONOUS. Later versions may add values.
           type: string
         subject:
           description: |-
@@ -5706,6 +5776,14 @@ components:
       properties:
         knowledgeBase:
           $ref: "#/components/schemas/KnowledgeBase"
+    Correction:
+      description: A misspelled word of a query, and the word that was searched instead.
+      type: object
+      properties:
+        original:
+          type: string
+        corrected:
+          type: string
     CreateApiKeyRequest:
       type: object
       required:
@@ -7019,6 +7097,7 @@ components:
                       - BUSY
                       - CHECKPOINT_NOT_FOUND
                       - CLUSTER_MOVING
+                      - CLUSTER_PAUSED
                       - CLUSTER_SINGLE_NODE
                       - CONCURRENCY_LIMIT
                       - CONFIG_INVALID
@@ -8183,7 +8262,8 @@ components:
         reason:
           description: |-
             A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
-            (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS or DEPENDENCY_AWAY (dependency unavailable).
+            (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
+            CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time) or GRAINS_FAILING.
             Later versions may add values.
           type: string
         message:
@@ -10300,6 +10380,14 @@ components:
           description: The version that now holds the restored content.
           type: string
           format: int64
+    ResumeClusterRequest:
+      type: object
+    ResumeClusterResponse:
+      type: object
+      properties:
+        resumed:
+          description: False if the cluster was not paused.
+          type: boolean
     ResumeTenantRequest:
       type: object
       required:
@@ -10400,6 +10488,17 @@ components:
           format: double
           minimum: 0
           maximum: 1
+        typoTolerance:
+          description: "Whether to correct misspelled words of the query; see SearchResponse.corrections. Default: true."
+          type: boolean
+        synonyms:
+          description: |-
+            Synonym rules for keyword matching, separated by newlines or semicolons. "pto, paid time off"
+            makes terms equivalent, and "k8s => kubernetes" expands in one direction. The value replaces
+            that of lower layers, and the empty string means no synonyms.
+
+            At most 32 KiB in UTF-8.
+          type: string
     RetryDeadLetterRequest:
       type: object
       required:
@@ -10834,7 +10933,9 @@ components:
           format: int64
         applied:
           $ref: "#/components/schemas/EffectiveConfig"
-          description: The settings that were applied and the layer that each comes from.
+          description: |-
+            The settings that were applied and the layer that each comes from. The text of
+            retrieval.synonyms is included only if the request sets explain or trial.
         fallbackUsed:
           description: |-
             The fallback method that was used, for example keyword_search. Empty if the search ran as
@@ -10860,6 +10961,16 @@ components:
           description: The current revision of the knowledge base. Set only with asOfRevision or generation.
           type: string
           format: int64
+        corrections:
+          description: |-
+            The misspelled words that were corrected, in query order. Set retrieval.typoTolerance to false
+            to search for the query as typed.
+          type: array
+          items:
+            $ref: "#/components/schemas/Correction"
+        correctedQuery:
+          description: The query that was searched. Set only if there are corrections.
+          type: string
     SetRoleBindingRequest:
       type: object
       required:
@@ -11314,7 +11425,7 @@ components:
           $ref: "#/components/schemas/RetrievalConfig"
           description: |-
             The retrieval settings that were applied. keywordWeight is present only if it was set
-            explicitly.
+            explicitly, and typoTolerance and synonyms only if they differ from their defaults.
         model:
           description: The embedding model.
           type: string

@@ -185,7 +185,7 @@ func (g *kbGrain) decideRecordTestRun(m *nodev1.KnowledgeBaseCall) (decision, er
 	for i, result := range run.GetResults() {
 		results[i] = kb.TestResult{Question: result.GetQuestionId(), Rank: int(result.GetRank())}
 	}
-	events, err := g.kb.RecordTestRun(kb.TestRun{Label: r.GetRequest().GetLabel(), Revision: run.GetRevision(), Retrieval: wire.RetrievalOf(run.GetRetrieval()),
+	events, err := g.kb.RecordTestRun(kb.TestRun{Label: r.GetRequest().GetLabel(), Revision: run.GetRevision(), Retrieval: wire.RetrievalOf(run.GetRetrieval()).WithoutNewDefaults(),
 		Model: run.GetModel(), QuestionsHash: run.GetQuestionsHash(), Score: quality.Score(results), Fallbacks: int(run.GetFallbackCount()),
 		Unsettled: run.GetUnsettled()}, results)
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {

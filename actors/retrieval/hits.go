@@ -157,6 +157,6 @@ const staleReadTimeout = time.Second
 
 // highlightHits loads the hits of a result and highlights the query's terms in them.
 func (q *Query) highlightHits(ctx context.Context, res search.Result) (hits []*granaryv1.Hit, replacedAny bool, err error) {
-	q.highlighter = res.Highlighter(q.request.GetQuery())
+	q.highlighter = res.Highlighter(q.text())
 	return q.loadHits(ctx, res.Hits)
 }

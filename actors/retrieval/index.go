@@ -26,6 +26,7 @@ type Index struct {
 
 	successor atomic.Pointer[successor]
 	applied   atomic.Pointer[appliedConfig] // effective configuration of the last search
+	synonyms  atomic.Pointer[compiledSynonyms]
 }
 
 // successor is the index of the generation that replaced another one.

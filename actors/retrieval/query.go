@@ -54,6 +54,7 @@ type Query struct {
 	// The progress of the search.
 	language     string
 	highlighter  *search.Highlighter
+	corrected    search.Corrected
 	counted      bool   // the rate limit was charged
 	fallback     string // the response's fallback_used
 	unavailable  string // the failure that caused the keyword fallback
@@ -113,6 +114,9 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 		return nil, err
 	}
 	defer q.releaseSlot()
+	if err := q.correctTypos(ctx); err != nil {
+		return nil, err
+	}
 	q.detectLanguage()
 	vectors, err := q.embedQuery(ctx)
 	if err != nil {
@@ -131,16 +135,22 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 	return out, nil
 }
 
-// retrieve searches the index, reranks the hits and loads their texts. It starts over on a newer view
-// if a hit was replaced meanwhile.
-func (q *Query) retrieve(ctx context.Context, vectors []pipeline.QueryVector, rescoring []float32) (res search.Result, hits []*granaryv1.Hit, err error) {
-	sq := search.Query{
-		Text: q.request.GetQuery(), Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
+// indexQuery returns the query for the index. Typo correction uses it too, and so sees the same documents.
+func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) search.Query {
+	return search.Query{
+		Text: q.text(), Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
 		Mode: q.mode(), Vectors: vectors, RescoringVector: rescoring, Calibrated: q.model.Name() == embed.BuiltinModel,
 		Fusion: fusionOf(q.config.Fusion), KeywordWeight: keywordWeight(q.config),
 		TopN: q.searchDepth(), Candidates: q.config.Candidates, MinScore: q.config.MinScore, Diversity: q.config.Diversity,
 		Texts: q.loadPassages, External: q.withPreviousVersions(q.externalVectorSearch()),
+		Synonyms: q.synonyms(), IsCommonWord: q.searcher.isCommonWord, Selection: q.corrected.Selection,
 	}
+}
+
+// retrieve searches the index, reranks the hits and loads their texts. It starts over on a newer view
+// if a hit was replaced meanwhile.
+func (q *Query) retrieve(ctx context.Context, vectors []pipeline.QueryVector, rescoring []float32) (res search.Result, hits []*granaryv1.Hit, err error) {
+	sq := q.indexQuery(vectors, rescoring)
 	start := time.Now()
 	for attempt, replaced := 1, true; replaced && attempt <= maxAttempts; attempt++ {
 		if res, err = q.searchIndex(ctx, &sq); err != nil {
@@ -183,7 +193,7 @@ func (q *Query) releaseSlot() { <-q.searcher.slots }
 // need it: it matches terms in all languages of the index.
 func (q *Query) detectLanguage() {
 	if q.language = q.request.GetLanguage(); q.language == "" && q.needsLanguage() {
-		q.language = q.view().Language(q.request.GetQuery())
+		q.language = q.view().Language(q.text())
 	}
 }
 

@@ -22,7 +22,7 @@ func (q *Query) embedQuery(ctx context.Context) ([]pipeline.QueryVector, error) 
 		return nil, nil
 	}
 	start := time.Now()
-	v, err := q.searcher.cachedEmbedding(ctx, q.model, q.scope.Tenant, embed.Input{Text: q.request.GetQuery(), Language: q.language})
+	v, err := q.searcher.cachedEmbedding(ctx, q.model, q.scope.Tenant, embed.Input{Text: q.text(), Language: q.language})
 	q.recordStep("embed", time.Since(start), q.model.Name())
 	if err == nil {
 		return v, nil
@@ -48,7 +48,7 @@ func (q *Query) needsLanguage() bool {
 // embedForRescoring embeds the query with the rescoring model. It returns nil if the index has no vectors
 // of that model.
 func (q *Query) embedForRescoring(ctx context.Context) []float32 {
-	s, in := q.model.Rescorer, embed.Input{Text: q.request.GetQuery(), Language: q.language}
+	s, in := q.model.Rescorer, embed.Input{Text: q.text(), Language: q.language}
 	if s == nil || q.mode() == search.ModeKeyword || !q.view().UsesRescoringModel() {
 		return nil
 	}

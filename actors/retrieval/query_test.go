@@ -49,7 +49,9 @@ type fixture struct {
 	onRead   func() // runs once, while a search reads its texts
 	embedErr error
 	embeds   int
-	allowed  int // vector operations left, if config.Meters is the fixture
+	embedded string    // the last query that was embedded
+	settings kb.Config // of the knowledge base
+	allowed  int       // vector operations left, if config.Meters is the fixture
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -95,7 +97,7 @@ func (f *fixture) trySearch(query string, mode granaryv1.SearchMode) (*granaryv1
 		return nil, err
 	}
 	target := retrieval.Target{KB: "docs", Scope: journal.Scope{Tenant: "acme", UID: "u1"}, Index: f.index, Engine: f.engine,
-		Config: kb.Resolve(kb.BuiltIn("test"), kb.Config{}, kb.Config{}, request.Override), Results: f.results}
+		Config: kb.Resolve(kb.BuiltIn("test"), kb.Config{}, f.settings, request.Override), Results: f.results}
 	return retrieval.NewSearcher(f.config).NewQuery(request, target).Run(f.t.Context())
 }
 
@@ -148,7 +150,8 @@ func (*fixture) Passages(context.Context, []embed.Input) ([]pipeline.Embedding, 
 }
 
 // Query embeds every query as one about baking.
-func (f *fixture) Query(context.Context, embed.Input) ([]pipeline.QueryVector, error) {
+func (f *fixture) Query(_ context.Context, in embed.Input) ([]pipeline.QueryVector, error) {
+	f.embedded = in.Text
 	f.embeds++
 	return []pipeline.QueryVector{{Vector: baking}}, f.embedErr
 }

@@ -32,6 +32,9 @@ type ranking struct {
 	Weights  map[string]float64 `json:"weights"`
 	Doubtful bool               `json:"doubtful"`
 	NoPhrase bool               `json:"no_phrase"`
+
+	Expansions map[string][]string `json:"expansions,omitempty"`
+	Corrected  search.Corrected    `json:"corrected,omitzero"`
 }
 
 var rankingCodec = cache.Codec[*ranking]{

@@ -66,7 +66,7 @@ func (q *Query) rerank(ctx context.Context, res search.Result) ([]search.Hit, er
 			texts[i] = "-"
 		}
 	}
-	scores, err := q.searcher.Reranker.Scores(ctx, q.request.GetQuery(), texts)
+	scores, err := q.searcher.Reranker.Scores(ctx, q.text(), texts)
 	q.recordStep("rerank", time.Since(start), fmt.Sprintf("%d chunks", len(texts)))
 	switch {
 	case ctx.Err() != nil:

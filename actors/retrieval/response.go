@@ -17,7 +17,7 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 	method, message := q.fallbackStatus()
 	return &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
 		Applied: q.appliedConfig(), OnTheWay: q.pending, CurrentRevision: q.currentRevision,
-		Doubtful: res.LowConfidence && len(hits) > 0}
+		Doubtful: res.LowConfidence && len(hits) > 0, Corrections: correctionsProto(q.corrected.Corrections), CorrectedQuery: q.corrected.Text}
 }
 
 // appliedConfig memoizes the EffectiveConfig message of a configuration. Responses share the message, so
@@ -31,10 +31,16 @@ type appliedConfig struct {
 // appliedConfig returns the effective configuration for the response. It usually equals that of the
 // previous search.
 func (q *Query) appliedConfig() *granaryv1.EffectiveConfig {
-	a := q.index.applied.Load()
-	if a == nil || a.config != q.config || a.configVersion != q.configVersion || a.tenantVersion != q.tenantVersion {
-		a = &appliedConfig{config: q.config, configVersion: q.configVersion, tenantVersion: q.tenantVersion,
-			proto: wire.EffectiveProto(q.config, q.configVersion, q.tenantVersion)}
+	a, config := q.index.applied.Load(), q.config
+	if q.log != nil && !q.request.GetExplain() {
+		config.Synonyms = "" // they may be longer than the hits
+	}
+	if a == nil || a.config != config || a.configVersion != q.configVersion || a.tenantVersion != q.tenantVersion {
+		a = &appliedConfig{config: config, configVersion: q.configVersion, tenantVersion: q.tenantVersion,
+			proto: wire.EffectiveProto(config, q.configVersion, q.tenantVersion)}
+		if config.Synonyms == "" {
+			a.proto.Config.Retrieval.Synonyms = nil
+		}
 		q.index.applied.Store(a)
 	}
 	return a.proto

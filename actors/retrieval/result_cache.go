@@ -74,7 +74,8 @@ func (q *Query) fromResultCache(ctx context.Context, key []string) *granaryv1.Se
 
 // respondFromRanking builds a response from a cached ranking. It returns nil if a hit is no longer valid.
 func (q *Query) respondFromRanking(ctx context.Context, key []string, r *ranking) *granaryv1.SearchResponse {
-	res := search.Result{Hits: r.Hits, Weights: r.Weights, LowConfidence: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
+	res := search.Result{Hits: r.Hits, Weights: r.Weights, Expansions: r.Expansions, LowConfidence: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
+	q.corrected = r.Corrected
 	hits, replacedAny, err := q.highlightHits(ctx, res)
 	if err != nil || replacedAny || q.partial || len(hits) != len(r.Hits) || q.isDropped() {
 		q.partial = false
@@ -103,8 +104,12 @@ func (q *Query) cacheResult(key []string, out *granaryv1.SearchResponse, res sea
 	if len(shown) != len(out.GetHits()) { // a document changed while the response was built
 		return nil
 	}
-	a := &cachedResult{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.LowConfidence, NoPhrase: res.Plan.NoPhrase}}
-	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights)
+	a := &cachedResult{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.LowConfidence, NoPhrase: res.Plan.NoPhrase,
+		Expansions: res.Expansions, Corrected: search.Corrected{Text: q.corrected.Text, Corrections: q.corrected.Corrections}}}
+	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights) + 2*len(q.corrected.Text)
+	for _, terms := range res.Expansions {
+		size += 32 * len(terms)
+	}
 	if withResponse {
 		a.response, size = out, size+proto.Size(out)+hitBytes*(1+len(shown))
 	}

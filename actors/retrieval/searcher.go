@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/embed/usemulti"
 )
 
 // Config is what the searches of a node share.
@@ -49,11 +50,12 @@ type Searcher struct {
 	Config
 	slots          chan struct{} // one token for each running search
 	rerankCounters rerankCounters
+	isCommonWord   func(string) bool
 }
 
 // NewSearcher returns the searcher of a node.
 func NewSearcher(c Config) *Searcher {
-	return &Searcher{Config: c, slots: make(chan struct{}, searchesPerCore*runtime.GOMAXPROCS(0))}
+	return &Searcher{Config: c, slots: make(chan struct{}, searchesPerCore*runtime.GOMAXPROCS(0)), isCommonWord: usemulti.NewLexicon().Contains}
 }
 
 // Busy reports whether a search is running.

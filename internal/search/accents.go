@@ -21,6 +21,33 @@ func stripAccents(word string) string {
 		return word
 	}
 	var b strings.Builder
+	b.Grow(len(word))
+	for _, r := range word {
+		switch {
+		case r < utf8.RuneSelf:
+			b.WriteByte(byte(r))
+		case r < latinEnd:
+			b.WriteString(bareLatin[r-utf8.RuneSelf])
+		default:
+			return decomposeAndStrip(word)
+		}
+	}
+	return b.String()
+}
+
+// latinEnd is the end of the block Latin Extended-A, which completes most European alphabets.
+const latinEnd = 0x180
+
+// bareLatin spares the letters below latinEnd the cost of Unicode normalisation.
+var bareLatin = func() (t [latinEnd - utf8.RuneSelf]string) {
+	for i := range t {
+		t[i] = decomposeAndStrip(string(rune(i + utf8.RuneSelf)))
+	}
+	return t
+}()
+
+func decomposeAndStrip(word string) string {
+	var b strings.Builder
 	var base rune
 	for _, r := range norm.NFD.String(word) {
 		if isAccent(r) && (r != '\u0306' || !unicode.Is(unicode.Cyrillic, base)) { // й and и are distinct letters

@@ -66,8 +66,11 @@ type builder struct {
 
 	chunk     uint32
 	words     *vocabulary // of the current language
-	freq      []uint32    // id → frequency in the current chunk
-	touched   []uint32    // ids with a frequency
+	freq      []uint32    // id → frequency in the current chunk; for a spelling, the last document with it, from 1
+	wordTerms []uint32    // the ids of each [indexedWord]
+	text      string      // being analysed
+	table     rowRecorder
+	touched   []uint32 // ids with a frequency
 	length    int
 	tokenizer tokenizer
 }
@@ -75,8 +78,13 @@ type builder struct {
 // vocabulary maps the words seen so far in one language to the ids of their terms.
 type vocabulary struct {
 	stemmer *stemmer
-	single  map[string]uint32   // words with one term
-	multi   map[string][]uint32 // words with accents, which have several terms
+	known   map[string]indexedWord
+}
+
+// indexedWord has the ids of a word's terms. A word with accents has several.
+type indexedWord struct {
+	from, to uint32 // in builder.wordTerms
+	spelling uint32 // id plus one; 0: none
 }
 
 func newBuilder() *builder {
@@ -142,12 +150,16 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 	}
 	b.setLanguage(language)
 	b.length = 0
-	b.tokenizer.run(norm.NFC.String(c.Text))
+	text := norm.NFC.String(c.Text)
+	b.table.begin(c, text)
+	b.analyze(text)
+	b.table.inText = false
 	length := min(b.length, math.MaxUint16)
 	for _, h := range c.Headings {
-		b.tokenizer.run(norm.NFC.String(h))
+		b.analyze(norm.NFC.String(h))
 	}
-	b.tokenizer.run(norm.NFC.String(d.Title))
+	b.analyze(norm.NFC.String(d.Title))
+	b.addRows()
 	for _, id := range b.touched {
 		b.hits = append(b.hits, occurrence{id, b.chunk, b.freq[id]})
 		b.freq[id] = 0
@@ -167,7 +179,7 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 func (b *builder) setLanguage(language string) {
 	b.words = b.vocabularies[language]
 	if b.words == nil {
-		b.words = &vocabulary{stemmer: newStemmer(language), single: make(map[string]uint32), multi: make(map[string][]uint32)}
+		b.words = &vocabulary{stemmer: newStemmer(language), known: make(map[string]indexedWord)}
 		b.vocabularies[language] = b.words
 	}
 }
@@ -176,49 +188,48 @@ func (b *builder) addToken(t token) {
 	if t.counted {
 		b.length++
 	}
-	table := b.words.single
-	if !t.stem && (t.dense || isASCII(string(t.text))) {
-		table = b.ids
+	if len(b.table.rows) > 0 {
+		b.table.moveTo(t.start)
 	}
-	if id, ok := table[string(t.text)]; ok {
+	if t.acronym {
+		b.countOncePerDocument(b.id(string(markAcronym) + b.text[t.start:t.end]))
+	}
+	if !t.stem && (t.dense || isASCII(string(t.text))) {
+		id, ok := b.ids[string(t.text)]
+		if !ok {
+			id = b.id(string(t.text))
+		}
 		b.count(id)
 		return
 	}
-	if more, ok := b.words.multi[string(t.text)]; ok {
-		for _, id := range more {
-			b.count(id)
-		}
-		return
+	w, ok := b.words.known[string(t.text)]
+	if !ok || t.stem && t.counted && w.spelling == 0 && len(t.text) >= minSpellingBytes {
+		w = b.addWord(t)
 	}
-	b.addNewWord(string(t.text), t)
+	for _, id := range b.wordTerms[w.from:w.to] {
+		b.count(id)
+	}
+	if t.counted && w.spelling != 0 {
+		b.countOncePerDocument(w.spelling - 1)
+	}
 }
 
-// addNewWord counts a word that is not yet in the current vocabulary.
-func (b *builder) addNewWord(word string, t token) {
-	if t.dense || t.name {
-		b.count(b.id(word))
-		return
-	}
+// addWord adds the word of a token to the current vocabulary.
+func (b *builder) addWord(t token) indexedWord {
+	spelling := string(markSpelling) + string(t.text)
+	word, w := spelling[1:], indexedWord{from: uint32(len(b.wordTerms))}
 	if isASCII(word) {
-		id := b.id(b.words.stemmer.root(word, t.stem))
-		if t.stem {
-			b.words.single[word] = id
+		b.wordTerms = append(b.wordTerms, b.id(b.words.stemmer.root(word, t.stem)))
+	} else {
+		for _, term := range b.words.stemmer.terms(word, t.stem) {
+			b.wordTerms = append(b.wordTerms, b.id(term))
 		}
-		b.count(id)
-		return
 	}
-	terms := b.words.stemmer.terms(word, t.stem)
-	if len(terms) == 1 {
-		b.words.single[word] = b.id(terms[0])
-		b.count(b.words.single[word])
-		return
+	if w.to = uint32(len(b.wordTerms)); t.stem && t.counted && len(word) >= minSpellingBytes {
+		w.spelling = 1 + b.id(spelling)
 	}
-	ids := make([]uint32, len(terms))
-	for i, term := range terms {
-		ids[i] = b.id(term)
-		b.count(ids[i])
-	}
-	b.words.multi[word] = ids
+	b.words.known[word] = w
+	return w
 }
 
 func (b *builder) count(id uint32) {
@@ -226,6 +237,23 @@ func (b *builder) count(id uint32) {
 		b.touched = append(b.touched, id)
 	}
 	b.freq[id]++
+	if len(b.table.rows) > 0 {
+		b.table.cells = append(b.table.cells, rowTerm{id, b.table.row})
+	}
+}
+
+// countOncePerDocument adds a posting for the current chunk, unless the document has one.
+func (b *builder) countOncePerDocument(id uint32) {
+	if doc := uint32(len(b.seg.docs)); b.freq[id] != doc {
+		b.freq[id] = doc
+		b.hits = append(b.hits, occurrence{id, b.chunk, 1})
+	}
+}
+
+// analyze counts the words of a text in NFC.
+func (b *builder) analyze(text string) {
+	b.text = text
+	b.tokenizer.run(text)
 }
 
 func (b *builder) id(term string) uint32 {

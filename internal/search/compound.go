@@ -3,6 +3,7 @@ package search
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 	"unicode"
 	"unicode/utf8"
 )
@@ -32,9 +33,12 @@ func (t *tokenizer) scanWord(text string, start int) int {
 	}
 	if len(t.parts) == 1 {
 		t.emitAcronym(text, start, end)
-		t.emitSpan(text, start, end, token{stem: !t.parts[0].digits, counted: true})
+		t.emitSpan(text, start, end, token{stem: !t.parts[0].digits, counted: true, acronym: isAcronym(text[start:end])})
 	} else {
 		t.emitCompound(text)
+	}
+	if slices.ContainsFunc(t.parts, func(p part) bool { return p.digits }) {
+		t.emitNumberForms(text, start, end)
 	}
 	return t.emitWithSigns(text, end)
 }
@@ -201,7 +205,7 @@ func (t *tokenizer) emitCompound(text string) {
 		if i > 0 && (n > 2 || t.hasDigitSeparator(text, i) && text[t.parts[i-1].end] != '-') {
 			t.emitJoined(text, i-1, i+1, false)
 		}
-		t.emitSpan(text, p.start, p.end, token{stem: !p.digits, counted: true, part: true})
+		t.emitSpan(text, p.start, p.end, token{stem: !p.digits, counted: true, part: true, acronym: isAcronym(text[p.start:p.end])})
 	}
 }
 

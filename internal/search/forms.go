@@ -2,18 +2,24 @@ package search
 
 import "slices"
 
-// The index holds four kinds of terms, distinguished by their first byte:
+// The index holds these kinds of terms, distinguished by their first byte:
 //
 //	stem      a word as it is spelled; each word of a text has one
 //	~stem     a word with accents, folded: école is indexed as ~ecol
 //	=word     the exact spelling of a word whose stemmer drops its accents
 //	^word     a stop word in capitals, which is a name
+//	*word     a word in lower case and unstemmed, see spellings.go
+//	!WORD     an acronym as it is written, such as SLA or SLAs
+//	|term     the table rows that contain a term, see rows_build.go
 //
 // No token begins with such a byte.
 const (
-	markFolded = '~'
-	markExact  = '='
-	markName   = '^'
+	markFolded   = '~'
+	markExact    = '='
+	markName     = '^'
+	markSpelling = '*'
+	markAcronym  = '!'
+	markRow      = '|'
 )
 
 // foldedShare is the weight of a match that differs from the query only in accents. Such words

@@ -28,6 +28,8 @@ type Highlighter struct {
 	analysed  []queryTerm
 	languages []string
 
+	expansions map[string][]string // see [Result.Expansions]
+
 	// These buffers are reused for each text.
 	found  []match
 	parts  []Range
@@ -51,7 +53,7 @@ func NewHighlighter(query string) *Highlighter {
 // Highlighter returns a highlighter of the query that this result answers.
 func (r *Result) Highlighter(query string) *Highlighter {
 	h := NewHighlighter(query)
-	h.Weights = r.Weights
+	h.Weights, h.expansions = r.Weights, r.Expansions
 	h.analysed, h.languages = r.words, r.languages
 	return h
 }
@@ -160,6 +162,12 @@ type wordMatcher struct {
 func (h *Highlighter) newWordMatcher(words []queryTerm, language string) *wordMatcher {
 	w := &wordMatcher{forms: make(map[string]int, 2*len(words)), prefixes: make(map[string]int), seen: make(map[string]int),
 		filter: newPrefixFilter(language), stemmer: newStemmer(language)}
+	for i, q := range words { // first, so that a term that is also a word's own form belongs to that word
+		for _, term := range h.expansions[q.word] {
+			w.forms[term] = i
+			w.filter.add(term)
+		}
+	}
 	for i, q := range words {
 		w.weights = append(w.weights, h.weightOf(q.word))
 		for _, f := range q.forms {

@@ -127,7 +127,7 @@ func (x *Index) ReplaceWith(by *Index) error {
 func (x *Index) publish(segs []segView, revision uint64) {
 	old := x.view.Load()
 	segs = slices.DeleteFunc(segs, func(s segView) bool { return s.deadCount == len(s.seg.docs) })
-	next := &View{segs: segs, revision: revision, legacyTerms: old.legacyTerms, shared: old.shared}
+	next := &View{segs: segs, revision: revision, analyzer: old.analyzer, shared: old.shared}
 	next.layOut()
 	x.view.Store(next)
 	x.updateUsage()

@@ -46,6 +46,7 @@ type decoder struct {
 
 	reserved  reservation
 	authentic bool
+	analyzer  analyzerVersion // the oldest of the segments read so far
 	scratch   [256]byte
 }
 
@@ -68,7 +69,6 @@ func (d *decoder) run(v *View) error {
 	case version < legacyVersion || version > snapshotVersion:
 		return fmt.Errorf("%w: %d", ErrVersion, version)
 	}
-	v.legacyTerms = version == legacyVersion
 	v.revision = d.u64()
 	chunks := 0
 	for range d.u32() {
@@ -82,6 +82,9 @@ func (d *decoder) run(v *View) error {
 		s.seg.measure()
 		d.reserved.add(s.seg.fixedBytes)
 		v.segs = append(v.segs, s)
+	}
+	if v.analyzer = d.analyzer; version == legacyVersion {
+		v.analyzer = analyzerFirst
 	}
 	if d.err == nil && d.left != 0 {
 		d.fail("bytes left over")
@@ -251,6 +254,9 @@ func (d *decoder) segment() segView {
 		s.countLanguages()
 	}
 	flags := d.u8()
+	if flags&hasSpellings == 0 {
+		d.analyzer = analyzerSecond
+	}
 	if flags&hasPages != 0 {
 		s.pages = d.u32s(chunks)
 	}

@@ -12,7 +12,7 @@ func (v *View) Overlay(hidden []string, top *View) *View {
 		e.remove(id)
 	}
 	segs := slices.DeleteFunc(e.segs, func(s segView) bool { return s.deadCount == len(s.seg.docs) })
-	out := &View{segs: append(segs, top.segs...), revision: top.revision, legacyTerms: v.legacyTerms, shared: v.shared}
+	out := &View{segs: append(segs, top.segs...), revision: top.revision, analyzer: v.analyzer, shared: v.shared}
 	out.layOut()
 	return out
 }

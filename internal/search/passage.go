@@ -83,13 +83,22 @@ func (h *Highlighter) hashMatcherFor(language string) *hashMatcher {
 	w := &hashMatcher{language: language, terms: make([]uint64, 0, 2*len(words)), words: make([]match, 0, 2*len(words))}
 	for i, q := range slices.Backward(words) { // if two words share a term, the later one wins
 		for _, f := range q.forms {
-			term := maphash.String(termSeed, f.term)
-			w.maybe[term>>6&3] |= 1 << (term & 63)
-			w.terms, w.words = append(w.terms, term), append(w.words, match{word: i, weight: h.weightOf(q.word)})
+			w.add(f.term, match{word: i, weight: h.weightOf(q.word)})
+		}
+	}
+	for i, q := range slices.Backward(words) {
+		for _, term := range h.expansions[q.word] {
+			w.add(term, match{word: i, weight: h.weightOf(q.word)})
 		}
 	}
 	h.hashMatchers = append(h.hashMatchers, w)
 	return w
+}
+
+func (w *hashMatcher) add(term string, m match) {
+	hash := maphash.String(termSeed, term)
+	w.maybe[hash>>6&3] |= 1 << (hash & 63)
+	w.terms, w.words = append(w.terms, hash), append(w.words, m)
 }
 
 // matches appends the matches in p.

@@ -115,14 +115,7 @@ func (r *searchRun) findPhraseCandidates(list []phrase) phraseCandidates {
 func (s *segView) withAll(i int, words []wordTerm) bitmap {
 	var all bitmap
 	for _, w := range words {
-		with := newBitmap(s.seg.Chunks())
-		for _, l := range w.lists {
-			if l.seg == i {
-				for p := readPostings(l.list); p.next(); {
-					with.set(uint32(p.chunk))
-				}
-			}
-		}
+		with := w.chunksIn(i, s.seg.Chunks())
 		for _, n := range w.named {
 			if n.seg == i {
 				with.setRange(s.seg.docStart[n.doc], s.seg.docStart[n.doc+1])

@@ -174,10 +174,7 @@ func (w *wordScores) scoreIfAbove(chunk uint32, floor float32) float32 {
 		first := sort.Search(len(u.lists), func(j int) bool { return u.lists[j].seg >= seg })
 		for j := first; j < len(u.lists) && u.lists[j].seg == seg; j++ {
 			l := &u.lists[j]
-			if l.skips == nil {
-				l.skips = s.seg.terms.skipsOf(l.term)
-			}
-			if f := frequencyIn(l.list, l.skips, chunk-s.base); f > 0 {
+			if f := l.frequency(&s.seg.terms, chunk-s.base); f > 0 {
 				score += termScore(u.weight*l.share, float32(f), w.fixed, w.perTerm, s.seg.lengths[chunk-s.base])
 			}
 		}

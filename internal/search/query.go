@@ -61,6 +61,9 @@ type Query struct {
 	Explain         bool                 // fill Plan.Terms
 	Texts           TextReader           // reads chunks for phrase matching; nil: quotation marks are ignored
 	External        ExternalVectorSearch // searches an external vector store; nil: the index has the vectors
+	Synonyms        *Synonyms            // nil: none
+	IsCommonWord    func(string) bool    // reports whether a lower-case word is spelled correctly; may be nil
+	Selection       *Selection           // from [View.Correct] with the same filter, which is then not evaluated again; may be nil
 }
 
 // complete checks q and fills the defaults; errors wrap [ErrInvalidQuery].
@@ -113,11 +116,12 @@ func (q Query) complete() (Query, error) {
 
 // Result answers a [Query].
 type Result struct {
-	Hits          []Hit              // best first
-	LowConfidence bool               // low confidence: no chunk seems to answer the query
-	Candidates    int                // chunks that were scored by both lists
-	Revision      uint64             // of the view that answered
-	Weights       map[string]float64 // of the query words, for a [Highlighter]
+	Hits          []Hit               // best first
+	LowConfidence bool                // low confidence: no chunk seems to answer the query
+	Candidates    int                 // chunks that were scored by both lists
+	Revision      uint64              // of the view that answered
+	Weights       map[string]float64  // of the query words, for a [Highlighter]
+	Expansions    map[string][]string // further index terms that each query word matched, for a [Highlighter]
 	Plan          Plan
 	view          *View       // the view that was searched
 	words         []queryTerm // the analysed query

@@ -17,22 +17,33 @@ var closingQuotes = map[rune]string{
 // cutQuotes splits a query into its quoted phrases and the rest.
 func cutQuotes(query string) (quoted []string, rest string) {
 	var other strings.Builder
+	done := 0
+	for _, q := range quotedRanges(query) {
+		_, opening := utf8.DecodeRuneInString(query[q.Start:])
+		_, closing := utf8.DecodeLastRuneInString(query[:q.End])
+		quoted = append(quoted, query[q.Start+opening:q.End-closing])
+		other.WriteString(query[done:q.Start] + " ")
+		done = q.End
+	}
+	return quoted, other.String() + query[done:]
+}
+
+// quotedRanges returns the quoted phrases of a query, with their quotation marks.
+func quotedRanges(query string) (quoted []Range) {
 	word := false // the previous character is part of a word, so a mark here is an apostrophe or an inch sign
 	for i := 0; i < len(query); {
 		r, size := decode(query, i)
-		if ends := closingQuotes[r]; ends != "" && (!word || r >= 0x3000) {
-			if to, after := findClosingQuote(query, i+size, ends); to > 0 && hasWords(query[i+size:to]) {
-				quoted = append(quoted, query[i+size:to])
-				other.WriteByte(' ')
+		if (r == '"' || r == '\'' || r >= utf8.RuneSelf) && closingQuotes[r] != "" && (!word || r >= 0x3000) {
+			if to, after := findClosingQuote(query, i+size, closingQuotes[r]); to > 0 && hasWords(query[i+size:to]) {
+				quoted = append(quoted, Range{i, after})
 				i, word = after, false
 				continue
 			}
 		}
-		other.WriteString(query[i : i+size])
 		word = isWord(r)
 		i += size
 	}
-	return quoted, other.String()
+	return quoted
 }
 
 // findClosingQuote returns the position of the first of marks that closes a quotation opened

@@ -38,6 +38,10 @@ type searchRun struct {
 	scan     *scan               // nil: no vector search, or an external one
 	external map[uint32]neighbor // cosines from the external vector store; nil: it was not queried
 	found    []candidate
+
+	cachedStemmers []stemmer
+	rows           rowMatcher
+	sole           soleMatch
 }
 
 // candidate is a chunk with both its exact scores.
@@ -47,6 +51,7 @@ type candidate struct {
 	near       neighbor
 	embedded   bool // near is real, not an estimate
 	score      float64
+	promoted   bool     // by a rule that overrides scores
 	doc        *docMeta // set by locate, as are version, ordinal and page
 	version    int64
 	ordinal    int
@@ -73,26 +78,14 @@ func (r *searchRun) execute(ctx context.Context) error {
 		now := time.Now()
 		*d, clock = now.Sub(clock), now
 	}
-	if r.query.Mode != ModeVector {
-		r.terms = v.lookUp(r.analyze())
-		r.terms, r.bound = weighTerms(r.terms)
-		r.result.Weights = make(map[string]float64, len(r.terms))
-		for i := range r.terms {
-			r.result.Weights[r.terms[i].word] = r.terms[i].idf
-		}
-	}
-	step(&plan.AnalyzeTime)
-	if err := r.applyFilter(ctx); err != nil {
+	if err := r.selectChunks(ctx); err != nil {
 		return err
 	}
 	step(&plan.FilterTime)
+	r.prepareTerms()
+	step(&plan.AnalyzeTime)
 	r.words = v.scoreWords(r.terms, sums)
-	if r.query.Mode != ModeVector {
-		if err := r.applyPhrases(ctx); err != nil {
-			return err
-		}
-	}
-	words, err := r.bestByWords(ctx)
+	words, err := r.searchKeywords(ctx)
 	if err != nil {
 		return err
 	}
@@ -111,13 +104,41 @@ func (r *searchRun) execute(ctx context.Context) error {
 	r.result.LowConfidence = r.isLowConfidence()
 	r.applyRescoringModel()
 	r.fuse()
+	r.promoteExactMatches()
 	r.buildHits()
 	step(&plan.FuseTime)
 	r.explain()
 	return nil
 }
 
-// bestByWords returns the keyword candidates. In keyword mode, no hit ranks below the best chunks
+// prepareTerms analyses, expands and weights the query words.
+func (r *searchRun) prepareTerms() {
+	if r.query.Mode == ModeVector {
+		return
+	}
+	r.terms, r.bound = weighTerms(r.expand(r.analyze()))
+	r.result.Weights = make(map[string]float64, len(r.terms))
+	for i := range r.terms {
+		r.result.Weights[r.terms[i].word] = r.terms[i].idf
+	}
+}
+
+// searchKeywords returns the keyword candidates.
+func (r *searchRun) searchKeywords(ctx context.Context) ([]scoredChunk, error) {
+	if r.query.Mode == ModeVector {
+		return nil, nil
+	}
+	if err := r.applyPhrases(ctx); err != nil {
+		return nil, err
+	}
+	words, err := r.bestByWords(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.addRowMatches(ctx, r.addSoleMatch(words))
+}
+
+// bestByWords returns the best chunks by BM25. In keyword mode, no hit ranks below the best chunks
 // of TopN documents, so a few candidates are usually enough.
 func (r *searchRun) bestByWords(ctx context.Context) ([]scoredChunk, error) {
 	q := &r.query
@@ -285,7 +306,10 @@ func (r *searchRun) compare(a, b *candidate) int {
 	if a.score != b.score {
 		return cmp.Compare(b.score, a.score)
 	}
-	if a.bm25 != b.bm25 { // keyword scores are capped at 1
+	if a.promoted != b.promoted { // keyword scores are capped at 1
+		return int(flagIf(b.promoted, 1)) - int(flagIf(a.promoted, 1))
+	}
+	if a.bm25 != b.bm25 {
 		return cmp.Compare(b.bm25, a.bm25)
 	}
 	r.locate(a)

@@ -166,6 +166,7 @@ func (s *Segment) measure() {
 	n := int64(len(s.byID)+len(s.docStart)+len(s.pages)+len(s.terms.offsets)+len(s.terms.starts)) * 4
 	n += int64(len(s.lengths))*2 + int64(len(s.names.all()))*8 + int64(len(s.terms.blob)+len(s.terms.postings))
 	n += int64(len(s.terms.sparseIndex))*8 + int64(len(s.terms.postings))*8/skipEvery // skip lists, if every term were queried
+	n += s.compoundBytes()
 	for i := range s.vectors {
 		v := &s.vectors[i]
 		n += v.codeBytes() + int64(len(v.chunks)+len(v.scales))*4

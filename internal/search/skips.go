@@ -16,6 +16,10 @@ type termCache struct {
 	skips          sync.Map // index of a term → []skip
 	languageCounts sync.Map // termLanguage → float64, see [Segment.countInLanguage]
 	chunks         sync.Map // language → bitmap
+
+	compoundsOnce, tablesOnce sync.Once
+	compounds                 compoundIndex
+	tables                    bitmap // chunks that contain a table
 }
 
 // skip is a position in a posting list where decoding can resume.
@@ -27,21 +31,35 @@ type skip struct {
 // skipsOf returns the skips of term i; none for a short list.
 func (d *termDict) skipsOf(i int) []skip {
 	list := d.list(i)
-	p := readPostings(list)
-	if p.left < 2*skipEvery {
+	if postingCount(list) < 2*skipEvery {
 		return nil
 	}
 	if known, ok := d.cache.skips.Load(i); ok {
 		return known.([]skip)
 	}
+	skips := buildSkips(list)
+	d.cache.skips.Store(i, skips)
+	return skips
+}
+
+// buildSkips returns the skips of a list. The result is never nil.
+func buildSkips(list []byte) []skip {
+	p := readPostings(list)
 	skips := make([]skip, 0, p.left/skipEvery)
 	for read := 1; p.next(); read++ {
 		if read%skipEvery == 0 {
 			skips = append(skips, skip{uint32(p.chunk), uint32(len(list) - len(p.data))})
 		}
 	}
-	d.cache.skips.Store(i, skips)
 	return skips
+}
+
+// frequency returns how often the list's term occurs in a chunk. d is the dictionary of its segment.
+func (l *wordList) frequency(d *termDict, chunk uint32) uint32 {
+	if l.skips == nil {
+		l.skips = d.skipsOf(l.term)
+	}
+	return frequencyIn(l.list, l.skips, chunk)
 }
 
 // frequencyIn returns how often the term of a list occurs in a chunk.

@@ -28,6 +28,9 @@ const (
 const (
 	hasPages = 1
 	hasNames = 2 // the name index follows the terms
+	// hasSpellings marks the terms of the current analyzer, which only adds to those of the second.
+	// So the second release can use such a snapshot. It ignores the flag, and drops it when it saves.
+	hasSpellings = 4
 
 	lacksLow = 1 << 31
 	hasCodes = 1 << 30 // the codes follow the planes
@@ -55,7 +58,7 @@ type Snapshot struct {
 
 // Snapshot freezes v for writing. It reads every document: call it outside the mailbox.
 func (v *View) Snapshot() *Snapshot {
-	s := &Snapshot{view: View{segs: slices.Clone(v.segs), revision: v.revision, legacyTerms: v.legacyTerms}}
+	s := &Snapshot{view: View{segs: slices.Clone(v.segs), revision: v.revision, analyzer: v.analyzer}}
 	for i := range v.segs {
 		still := *v.segs[i].seg
 		still.descs = make(descriptions, len(still.docs))
@@ -84,7 +87,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	e := &encoder{w: io.MultiWriter(buffered, sum)}
 	e.raw([]byte(snapshotMagic))
-	if v.legacyTerms {
+	if v.analyzer == analyzerFirst {
 		e.u32(legacyVersion)
 	} else {
 		e.u32(snapshotVersion)
@@ -106,6 +109,7 @@ type encoder struct {
 	err     error
 	dry     bool
 	legacy  bool // write the format of the first release
+	current bool // the terms are those of the current analyzer
 	scratch [4096]byte
 }
 
@@ -145,7 +149,7 @@ func (e *encoder) u32s(x []uint32) {
 }
 
 func (e *encoder) view(v *View) {
-	e.legacy = v.legacyTerms
+	e.legacy, e.current = v.analyzer == analyzerFirst, v.analyzer == analyzerCurrent
 	e.u64(v.revision)
 	e.u32(uint32(len(v.segs)))
 	for i := range v.segs {
@@ -166,7 +170,7 @@ func (e *encoder) segment(v *segView) {
 		}
 	}
 	e.u32s(s.docStart[1:])
-	e.u8(uint8(flagIf(s.pages != nil, hasPages) | flagIf(!e.legacy, hasNames)))
+	e.u8(uint8(flagIf(s.pages != nil, hasPages) | flagIf(!e.legacy, hasNames) | flagIf(e.current, hasSpellings)))
 	e.u32s(s.pages)
 	for _, n := range s.lengths {
 		e.raw(binary.LittleEndian.AppendUint16(e.scratch[:0], n))

@@ -28,7 +28,17 @@ type queryTerm struct {
 	part    bool   // a part of the preceding compound
 	whole   bool   // several parts of a compound; ignored if the index lacks it
 	joint   bool   // like whole, but only letters, so it duplicates its parts
+	acronym acronymKind
+	derived derivation
 }
+
+// acronymKind tells whether a query word is written as an acronym; 0 if it is not.
+type acronymKind uint8
+
+const (
+	acronymSingular acronymKind = iota + 1
+	acronymPlural
+)
 
 // partShare is the weight of a part of a compound, relative to the same word by itself.
 const partShare = 0.5
@@ -36,6 +46,8 @@ const partShare = 0.5
 // queryReader gathers the words of a query.
 type queryReader struct {
 	stemmers     []stemmer
+	text         string
+	lastStart    int            // of the last token
 	all          bool           // keep stop words and repeats
 	names        bool           // capitals are significant
 	seen         map[string]int // occurrences by word
@@ -66,7 +78,7 @@ func analyzeAll(text string, languages []string) []queryTerm {
 func readQuery(text string, languages []string, all bool) *queryReader {
 	text = norm.NFC.String(cutText(text, MaxQueryBytes))
 	q := &queryReader{all: all, seen: make(map[string]int), words: make([]queryTerm, 0, 10), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
-	q.stemmers = stemmersOf(languages)
+	q.stemmers, q.text = stemmersOf(languages), text
 	t := tokenizer{emit: q.addToken}
 	t.run(text)
 	return q
@@ -113,6 +125,10 @@ func (q *queryReader) addToken(t token) {
 	if t.tail && !q.all || t.name && !q.names || len(q.words) >= maxQueryWords {
 		return
 	}
+	if t.derived != 0 {
+		q.addDerived(t)
+		return
+	}
 	w := queryTerm{word: string(t.text), part: t.part, whole: !t.counted, joint: !t.counted && t.stem}
 	switch {
 	case t.dense:
@@ -126,12 +142,35 @@ func (q *queryReader) addToken(t token) {
 		w.word = strings.ToUpper(w.word[1:])
 	default:
 		w.code, w.stem = isCode(t.text, w.whole), t.stem
+		if t.acronym && q.text[t.end-1] == 's' {
+			w.acronym = acronymPlural
+		} else if t.acronym {
+			w.acronym = acronymSingular
+		}
 	}
 	if q.all {
 		q.words = append(q.words, w)
 		return
 	}
-	q.last = w
+	q.last, q.lastStart = w, t.start
+	q.addWord(w)
+}
+
+// addDerived adds the other spelling of a number with letters. Phrases do not need it, because the
+// index has both.
+func (q *queryReader) addDerived(t token) {
+	if q.all || t.derived == derivedPrefix {
+		return
+	}
+	if n := len(q.words); t.derived == derivedPiece && n > 0 && q.words[n-1].word == q.last.word && q.last.code && q.lastStart <= t.start {
+		q.words[n-1].whole = true // the pieces stand in for a code that the index lacks
+	}
+	if joined := t.derived == derivedJoined; q.seen[string(t.text)] == 0 && !isStopWord(string(t.text)) {
+		q.addWord(queryTerm{word: string(t.text), stem: t.stem, part: t.part, whole: joined, joint: joined, derived: t.derived})
+	}
+}
+
+func (q *queryReader) addWord(w queryTerm) {
 	if q.seen[w.word]++; q.seen[w.word] > 1 {
 		return
 	}

@@ -18,7 +18,18 @@ type token struct {
 	tail       bool // the last character of a dense run, which begins no bigram
 	part       bool // a part of a compound that was also emitted whole
 	name       bool // an upper-case word that would otherwise be a stop word
+	acronym    bool // written like SLA or SLAs
+	derived    derivation
 }
+
+// derivation tells how a token that is not in the text was derived from it, see numbers.go.
+type derivation uint8
+
+const (
+	derivedPiece  derivation = iota + 1 // the number or the word of 16GB or Windows11
+	derivedPrefix                       // the letters of QX7130, which a query omits because other codes share them
+	derivedJoined                       // 16 GB as 16gb
+)
 
 const (
 	maxTokenRunes = 64 // longer words are cut here
@@ -32,6 +43,7 @@ type tokenizer struct {
 	buf    []byte
 	parts  []part
 	emit   func(token)
+	piece  *tokenizer    // for the pieces of a word, see numbers.go
 	filter *prefixFilter // words that it rejects may be skipped; nil: emit all
 }
 

@@ -10,14 +10,23 @@ import (
 // View is one state of an index. It is immutable except for descriptions, and safe for concurrent
 // use. It stays valid after newer views exist and after Close.
 type View struct {
-	segs        []segView
-	chunks      int    // in all segments, dead ones included
-	total       uint64 // sum of their lengths
-	languages   []string
-	revision    uint64
-	legacyTerms bool // its terms follow the analysis rules of an earlier version
-	shared      *viewShared
+	segs      []segView
+	chunks    int    // in all segments, dead ones included
+	total     uint64 // sum of their lengths
+	languages []string
+	revision  uint64
+	analyzer  analyzerVersion // the oldest that any of its terms were made by
+	shared    *viewShared
 }
+
+// analyzerVersion identifies the rules by which texts were turned into terms.
+type analyzerVersion uint8
+
+const (
+	analyzerCurrent analyzerVersion = iota
+	analyzerSecond                  // no spellings, table rows, or derived forms of numbers
+	analyzerFirst                   // of the first release, with its own snapshot version
+)
 
 // segView is a segment with the deletions made since it was built.
 type segView struct {
@@ -40,7 +49,7 @@ func (v *View) Revision() uint64 { return v.revision }
 
 // HasLegacyTerms reports whether the terms were indexed by the rules of an earlier version of this package.
 // Searches work, but miss some spellings until the index is rebuilt; see [Index.ReplaceWith].
-func (v *View) HasLegacyTerms() bool { return v.legacyTerms }
+func (v *View) HasLegacyTerms() bool { return v.analyzer != analyzerCurrent }
 
 // live finds the segment and the index of the live document with that id.
 func (v *View) live(id string) (at int, doc uint32, ok bool) {

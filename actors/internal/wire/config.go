@@ -70,7 +70,7 @@ func RetrievalOf(r *granaryv1.RetrievalConfig) kb.RetrievalConfig {
 	}
 	return kb.RetrievalConfig{Mode: enum[granaryv1.SearchMode, kb.SearchMode](r.Mode), TopN: ConvertInt[int32, int](r.TopN),
 		KeywordWeight: r.KeywordWeight, Fusion: enum[granaryv1.Fusion, kb.Fusion](r.Fusion), MinScore: r.MinScore,
-		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity}
+		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity, TypoTolerance: r.TypoTolerance, Synonyms: r.Synonyms}
 }
 
 // ConfigOf converts a configuration from its API form.
@@ -95,7 +95,8 @@ func ConfigProto(c kb.Config) *granaryv1.Config {
 		Retrieval: &granaryv1.RetrievalConfig{Mode: enumProto[kb.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
 			TopN: ConvertInt[int, int32](c.Retrieval.TopN), KeywordWeight: c.Retrieval.KeywordWeight,
 			Fusion: enumProto[kb.Fusion, granaryv1.Fusion](c.Retrieval.Fusion), MinScore: c.Retrieval.MinScore,
-			Candidates: ConvertInt[int, int32](c.Retrieval.Candidates), Rerank: c.Retrieval.Rerank, Diversity: c.Retrieval.Diversity},
+			Candidates: ConvertInt[int, int32](c.Retrieval.Candidates), Rerank: c.Retrieval.Rerank, Diversity: c.Retrieval.Diversity,
+			TypoTolerance: c.Retrieval.TypoTolerance, Synonyms: c.Retrieval.Synonyms},
 	}
 }
 
@@ -110,7 +111,8 @@ func EffectiveProto(e kb.Effective, own, tenant int64) *granaryv1.EffectiveConfi
 		Chunking:  kb.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences},
 		Embedding: kb.EmbeddingConfig{Model: &e.Model},
 		Retrieval: kb.RetrievalConfig{Mode: &e.Mode, TopN: &e.TopN, KeywordWeight: &e.KeywordWeight, Fusion: &e.Fusion,
-			MinScore: &e.MinScore, Candidates: &e.Candidates, Rerank: &e.Rerank, Diversity: &e.Diversity},
+			MinScore: &e.MinScore, Candidates: &e.Candidates, Rerank: &e.Rerank, Diversity: &e.Diversity,
+			TypoTolerance: &e.TypoTolerance, Synonyms: &e.Synonyms},
 	})
 	return out
 }

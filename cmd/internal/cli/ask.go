@@ -93,6 +93,7 @@ func (r *reply) show(m *granaryv1.AskResponse) error {
 		return r.message(m)
 	case m.GetFound() != nil:
 		r.hits = m.GetFound().GetHits()
+		r.noteCorrections(m.GetFound())
 	case m.GetStatement() != nil:
 		return r.statement(m.GetStatement())
 	case m.GetEnd() != nil:

@@ -417,6 +417,17 @@ func TestSearchSendsItsFlags(t *testing.T) {
 	}
 }
 
+func TestSearchReportsCorrectedTypos_K3(t *testing.T) {
+	f := &fake{answer: func(proto.Message) (proto.Message, error) {
+		return &granaryv1.SearchResponse{Corrections: []*granaryv1.Correction{{Original: "pasword", Corrected: "password"}}, Hits: sampleAnswer().GetHits()}, nil
+	}}
+	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "pasword")
+	wantCode(t, r, ExitOK)
+	if want := "note: corrected \"pasword\" to \"password\"; use --typo-tolerance=false to search as typed\n"; r.stderr != want {
+		t.Errorf("stderr %q, want %q", r.stderr, want)
+	}
+}
+
 // C5: an answer that may well be none says so.
 func TestAnswersSayWhenNothingSeemsToAnswer_C5(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) {

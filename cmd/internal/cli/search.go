@@ -19,8 +19,8 @@ func (a *app) searchCommand() *cobra.Command {
 semantic (vector) search. Options that you omit come from the knowledge base's settings. Put a
 phrase in double quotes to require an exact match.
 
-Notes about the results, such as low confidence or documents that are still being processed, go to
-standard error.`,
+Notes about the results, such as corrected typos, low confidence or documents that are still being
+processed, go to standard error.`,
 		Example: `  granary search handbook "how do I take parental leave"
   granary search papers attention --mode keyword --top 3 --filter 'metadata.year = "2017" AND page >= 3'
   granary search handbook leave --explain
@@ -54,6 +54,7 @@ func (o *output) answer(res *granaryv1.SearchResponse) error {
 	} else if res.GetMessage() != "" {
 		o.notef("note: %s", oneLine(res.GetMessage()))
 	}
+	o.noteCorrections(res)
 	if res.GetStale() {
 		o.notef("note: stale results as of revision %d; newer changes may be missing", res.GetRevision())
 	}
@@ -77,6 +78,16 @@ func (o *output) answer(res *granaryv1.SearchResponse) error {
 		return err
 	}
 	return o.explanation(res)
+}
+
+func (o *output) noteCorrections(res *granaryv1.SearchResponse) {
+	var words []string
+	for _, c := range res.GetCorrections() {
+		words = append(words, fmt.Sprintf("%q to %q", c.GetOriginal(), c.GetCorrected()))
+	}
+	if len(words) > 0 {
+		o.notef("note: corrected %s; use --typo-tolerance=false to search as typed", strings.Join(words, ", "))
+	}
 }
 
 func (o *output) hitBlocks(hits []*granaryv1.Hit, explain bool) error {

@@ -29,6 +29,8 @@ func settingFlags() []setting {
 		{"min-score", "retrieval.min_score", "minimum score of a hit, 0 to 1"},
 		{"rerank", "retrieval.rerank", "reorder hits with the server's reranker; --rerank=false disables it"},
 		{"diversity", "retrieval.diversity", "penalty for passages similar to a better hit from the same document, 0 to 1"},
+		{"typo-tolerance", "retrieval.typo_tolerance", "correct misspelled query words; --typo-tolerance=false disables it"},
+		{"synonyms", "retrieval.synonyms", `synonym rules, such as "pto, paid time off; k8s => kubernetes"`},
 	}
 }
 
@@ -242,5 +244,5 @@ func valueText(field protoreflect.FieldDescriptor, v protoreflect.Value) string 
 	if field.Kind() == protoreflect.EnumKind {
 		return flagName(shortEnum(field.Enum(), v.Enum()))
 	}
-	return v.String()
+	return strings.ReplaceAll(strings.TrimSpace(v.String()), "\n", "; ") // synonym rules may span lines
 }

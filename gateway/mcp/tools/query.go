@@ -3,6 +3,7 @@ package tools
 import (
 	"context"
 	"fmt"
+"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -74,6 +75,9 @@ func notes(r *v1.SearchResponse) []string {
 	case r.GetDoubtful():
 		out = append(out, "Low confidence: these are the closest passages, but they may not answer the question.")
 	}
+	if note := correctionNote([]*v1.SearchResponse{r}); note != "" {
+		out = append(out, note)
+	}
 	if r.GetFallbackUsed() != "" {
 		out = append(out, "The search used a fallback: "+inside.Sentence(r.GetMessage()))
 	}
@@ -81,6 +85,22 @@ func notes(r *v1.SearchResponse) []string {
 		out = append(out, fmt.Sprintf("%d documents are still being processed and are not searchable yet.", n))
 	}
 	return out
+}
+
+// correctionNote reports the typos that searches corrected, or returns "".
+func correctionNote(found []*v1.SearchResponse) string {
+	var words []string
+	for _, r := range found {
+		for _, c := range r.GetCorrections() {
+			if text := fmt.Sprintf("%q to %q", c.GetOriginal(), c.GetCorrected()); !slices.Contains(words, text) {
+				words = append(words, text)
+			}
+		}
+	}
+	if len(words) == 0 {
+		return ""
+	}
+	return "Corrected " + strings.Join(words, ", ") + ". Put a word in quotation marks to search for it as typed."
 }
 
 // passage is a hit as a model reads it.

@@ -84,6 +84,9 @@ func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, e
 	if failures > 0 {
 		out.Message = fmt.Sprintf("The search failed in %d of %d knowledge bases: %s", failures, len(bases), t.Explain(ctx, err))
 	}
+	if note := correctionNote(found); note != "" {
+		out.Message = strings.TrimSpace(out.Message + " " + note)
+	}
 	if more {
 		out.Message = strings.TrimSpace(fmt.Sprintf("%s Only the first %d knowledge bases were searched. Use list_knowledge_bases to see all of them, and query to search one.",
 			out.Message, maxSearched))

@@ -63,6 +63,8 @@ func (w *world) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchRespon
 	switch r.GetQuery() {
 	case "panic":
 		panic("no secret here")
+	case "neddle":
+		return &v1.SearchResponse{Hits: w.hits, Corrections: []*v1.Correction{{Original: "neddle", Corrected: "needle"}}}, nil
 	case "busy":
 		err := connect.NewError(connect.CodeResourceExhausted, "the limit is reached")
 		detail, e := connectproto.NewErrorDetail(&errdetails.ErrorInfo{Reason: "API_CALL_LIMIT"})
@@ -135,6 +137,15 @@ func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
 		out := w.call(t, "", c.tool, c.args)
 		if n := utf8.RuneCountInString(read(out)); out.IsError || n > c.most || n < c.most/4 || !strings.Contains(read(out), c.next) {
 			t.Errorf("%s %v: %d characters, ending in %q", c.tool, c.args, n, read(out)[max(0, len(read(out))-300):])
+		}
+	}
+}
+
+func TestSearchToolsReportCorrectionsOnce_K3(t *testing.T) {
+	w := &world{bases: 2, hits: []*v1.Hit{hit("d", "A needle.")}}
+	for tool, args := range map[string]map[string]any{"search": {"query": "neddle"}, "query": {"query": "neddle", "knowledge_base": "k0"}} {
+		if got := strings.ReplaceAll(read(w.call(t, "", tool, args)), `\`, ""); !strings.Contains(got, `Corrected "neddle" to "needle". `) {
+			t.Errorf("%s answered %q", tool, got)
 		}
 	}
 }

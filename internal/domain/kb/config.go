@@ -68,6 +68,20 @@ type RetrievalConfig struct {
 	Candidates    *int        `json:"candidates,omitempty"`
 	Rerank        *bool       `json:"rerank,omitempty"`
 	Diversity     *float64    `json:"diversity,omitempty"`
+	TypoTolerance *bool       `json:"typo_tolerance,omitempty"`
+	Synonyms      *string     `json:"synonyms,omitempty"` // see [ParseSynonyms]
+}
+
+// WithoutNewDefaults unsets the settings of [FormatThird] that have their built-in values, so that
+// an earlier format can store the result.
+func (c RetrievalConfig) WithoutNewDefaults() RetrievalConfig {
+	if equal(c.TypoTolerance, ptr(true)) {
+		c.TypoTolerance = nil
+	}
+	if equal(c.Synonyms, ptr("")) {
+		c.Synonyms = nil
+	}
+	return c
 }
 
 // Effective is a configuration with every field resolved.
@@ -84,6 +98,8 @@ type Effective struct {
 	Candidates       int
 	Rerank           bool // use the server's reranker, if configured
 	Diversity        float64
+	TypoTolerance    bool
+	Synonyms         string
 	Sources          Sources
 }
 
@@ -93,7 +109,7 @@ type Sources [len(SettingPaths)]Layer
 // SettingPaths name the fields of a [Config].
 var SettingPaths = [...]string{"chunking.target_words", "chunking.max_words", "chunking.overlap_sentences", "embedding.model",
 	"retrieval.mode", "retrieval.top_n", "retrieval.keyword_weight", "retrieval.fusion", "retrieval.min_score", "retrieval.candidates",
-	"retrieval.rerank", "retrieval.diversity"}
+	"retrieval.rerank", "retrieval.diversity", "retrieval.typo_tolerance", "retrieval.synonyms"}
 
 // Of returns the layer that decided the field of a path.
 func (s Sources) Of(path string) Layer { return s[slices.Index(SettingPaths[:], path)] }
@@ -116,7 +132,8 @@ func BuiltIn(model string) Config {
 		Chunking:  ChunkingConfig{TargetWords: ptr(120), MaxWords: ptr(150), OverlapSentences: ptr(1)},
 		Embedding: EmbeddingConfig{Model: &model},
 		Retrieval: RetrievalConfig{Mode: ptr(ModeHybrid), TopN: ptr(10), KeywordWeight: ptr(0.5),
-			Fusion: ptr(FusionConvex), MinScore: ptr(0.0), Candidates: ptr(100), Rerank: ptr(true), Diversity: ptr(0.5)},
+			Fusion: ptr(FusionConvex), MinScore: ptr(0.0), Candidates: ptr(100), Rerank: ptr(true), Diversity: ptr(0.5),
+			TypoTolerance: ptr(true), Synonyms: ptr("")},
 	}
 }
 
@@ -139,6 +156,8 @@ func Resolve(builtIn, tenant, own, call Config) Effective {
 	pick(&e, "retrieval.candidates", &e.Candidates, layers, func(c *Config) *int { return c.Retrieval.Candidates })
 	pick(&e, "retrieval.rerank", &e.Rerank, layers, func(c *Config) *bool { return c.Retrieval.Rerank })
 	pick(&e, "retrieval.diversity", &e.Diversity, layers, func(c *Config) *float64 { return c.Retrieval.Diversity })
+	pick(&e, "retrieval.typo_tolerance", &e.TypoTolerance, layers, func(c *Config) *bool { return c.Retrieval.TypoTolerance })
+	pick(&e, "retrieval.synonyms", &e.Synonyms, layers, func(c *Config) *string { return c.Retrieval.Synonyms })
 	return e
 }
 
@@ -169,6 +188,11 @@ func (c Config) Validate(known func(model string) bool) error {
 	v = checkRange(v, "config.retrieval.min_score", c.Retrieval.MinScore, 0, 1)
 	v = checkRange(v, "config.retrieval.candidates", c.Retrieval.Candidates, 10, 1000)
 	v = checkRange(v, "config.retrieval.diversity", c.Retrieval.Diversity, 0, 1)
+	if s := c.Retrieval.Synonyms; s != nil {
+		if _, err := ParseSynonyms(*s); err != nil {
+			v = append(v, FieldViolation{"config.retrieval.synonyms", err.Error()})
+		}
+	}
 	if m := c.Embedding.Model; m != nil {
 		switch {
 		case !modelPattern.MatchString(*m):
@@ -224,4 +248,6 @@ var configFields = map[string]func(dst, src *Config){
 	"config.retrieval.candidates":       func(d, s *Config) { d.Retrieval.Candidates = s.Retrieval.Candidates },
 	"config.retrieval.rerank":           func(d, s *Config) { d.Retrieval.Rerank = s.Retrieval.Rerank },
 	"config.retrieval.diversity":        func(d, s *Config) { d.Retrieval.Diversity = s.Retrieval.Diversity },
+	"config.retrieval.typo_tolerance":   func(d, s *Config) { d.Retrieval.TypoTolerance = s.Retrieval.TypoTolerance },
+	"config.retrieval.synonyms":         func(d, s *Config) { d.Retrieval.Synonyms = s.Retrieval.Synonyms },
 }

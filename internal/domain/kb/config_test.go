@@ -20,7 +20,8 @@ func full(n int) kb.Config {
 		Chunking:  kb.ChunkingConfig{TargetWords: ptr(100 + n), MaxWords: ptr(200 + n), OverlapSentences: ptr(n)},
 		Embedding: kb.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
 		Retrieval: kb.RetrievalConfig{Mode: ptr(kb.SearchMode(1 + n%3)), TopN: ptr(1 + n), KeywordWeight: ptr(0.1 * float64(n)),
-			Fusion: ptr(kb.Fusion(1 + n%2)), MinScore: ptr(0.01 * float64(n)), Candidates: ptr(50 + n), Rerank: ptr(n%2 == 0), Diversity: ptr(0.2 * float64(n))},
+			Fusion: ptr(kb.Fusion(1 + n%2)), MinScore: ptr(0.01 * float64(n)), Candidates: ptr(50 + n), Rerank: ptr(n%2 == 0), Diversity: ptr(0.2 * float64(n)),
+			TypoTolerance: ptr(n%2 == 1), Synonyms: ptr(fmt.Sprintf("a, b%d", n))},
 	}
 }
 
@@ -51,7 +52,7 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 	for path := range leaves(&have) {
 		paths = append(paths, path)
 	}
-	if len(paths) != 4+12 {
+	if len(paths) != 4+14 {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {
@@ -169,7 +170,8 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 		c := layers[want]
 		expected := kb.Effective{TargetWords: *c.Chunking.TargetWords, MaxWords: *c.Chunking.MaxWords, OverlapSentences: *c.Chunking.OverlapSentences,
 			Model: *c.Embedding.Model, Mode: *c.Retrieval.Mode, TopN: *c.Retrieval.TopN, KeywordWeight: *c.Retrieval.KeywordWeight,
-			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity}
+			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity,
+			TypoTolerance: *c.Retrieval.TypoTolerance, Synonyms: *c.Retrieval.Synonyms}
 		for path := range leaves(&c) {
 			expected.Sources[slices.Index(kb.SettingPaths[:], strings.TrimPrefix(path, "config."))] = kb.LayerBuiltIn + kb.Layer(want)
 		}

@@ -403,7 +403,13 @@ type RetrievalConfig struct {
 	Rerank *bool `protobuf:"varint,7,opt,name=rerank,proto3,oneof" json:"rerank,omitempty"`
 	// Result diversity, from 0 to 1: how strongly a chunk is demoted if it resembles a better hit
 	// from the same document. Default: 0.5.
-	Diversity     *float64 `protobuf:"fixed64,8,opt,name=diversity,proto3,oneof" json:"diversity,omitempty"`
+	Diversity *float64 `protobuf:"fixed64,8,opt,name=diversity,proto3,oneof" json:"diversity,omitempty"`
+	// Whether to correct misspelled words of the query; see SearchResponse.corrections. Default: true.
+	TypoTolerance *bool `protobuf:"varint,9,opt,name=typo_tolerance,json=typoTolerance,proto3,oneof" json:"typo_tolerance,omitempty"`
+	// Synonym rules for keyword matching, separated by newlines or semicolons. "pto, paid time off"
+	// makes terms equivalent, and "k8s => kubernetes" expands in one direction. The value replaces
+	// that of lower layers, and the empty string means no synonyms.
+	Synonyms      *string `protobuf:"bytes,10,opt,name=synonyms,proto3,oneof" json:"synonyms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -492,6 +498,20 @@ func (x *RetrievalConfig) GetDiversity() float64 {
 		return *x.Diversity
 	}
 	return 0
+}
+
+func (x *RetrievalConfig) GetTypoTolerance() bool {
+	if x != nil && x.TypoTolerance != nil {
+		return *x.TypoTolerance
+	}
+	return false
+}
+
+func (x *RetrievalConfig) GetSynonyms() string {
+	if x != nil && x.Synonyms != nil {
+		return *x.Synonyms
+	}
+	return ""
 }
 
 // A resolved configuration: the value of every setting and the layer it comes from.
@@ -595,7 +615,7 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x0f_overlap_tokens\"b\n" +
 	"\x0fEmbeddingConfig\x12E\n" +
 	"\x05model\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18\x80\x012\x1e^[A-Za-z0-9][A-Za-z0-9._:/-]*$H\x00R\x05model\x88\x01\x01B\b\n" +
-	"\x06_model\"\xa1\x04\n" +
+	"\x06_model\"\x99\x05\n" +
 	"\x0fRetrievalConfig\x12;\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x16.granary.v1.SearchModeB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00H\x00R\x04mode\x88\x01\x01\x12#\n" +
@@ -610,7 +630,10 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"H\x05R\n" +
 	"candidates\x88\x01\x01\x12\x1b\n" +
 	"\x06rerank\x18\a \x01(\bH\x06R\x06rerank\x88\x01\x01\x12:\n" +
-	"\tdiversity\x18\b \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00\xf0?)\x00\x00\x00\x00\x00\x00\x00\x00H\aR\tdiversity\x88\x01\x01B\a\n" +
+	"\tdiversity\x18\b \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00\xf0?)\x00\x00\x00\x00\x00\x00\x00\x00H\aR\tdiversity\x88\x01\x01\x12*\n" +
+	"\x0etypo_tolerance\x18\t \x01(\bH\bR\rtypoTolerance\x88\x01\x01\x12*\n" +
+	"\bsynonyms\x18\n" +
+	" \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x02H\tR\bsynonyms\x88\x01\x01B\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_top_nB\x11\n" +
 	"\x0f_keyword_weightB\t\n" +
@@ -620,7 +643,9 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\v_candidatesB\t\n" +
 	"\a_rerankB\f\n" +
 	"\n" +
-	"_diversity\"\xa4\x02\n" +
+	"_diversityB\x11\n" +
+	"\x0f_typo_toleranceB\v\n" +
+	"\t_synonyms\"\xa4\x02\n" +
 	"\x0fEffectiveConfig\x12*\n" +
 	"\x06config\x18\x01 \x01(\v2\x12.granary.v1.ConfigR\x06config\x12B\n" +
 	"\asources\x18\x02 \x03(\v2(.granary.v1.EffectiveConfig.SourcesEntryR\asources\x12%\n" +

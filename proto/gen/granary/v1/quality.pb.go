@@ -1197,7 +1197,7 @@ type TestRun struct {
 	// as changes, so runs over the same content have the same revision.
 	Revision int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The retrieval settings that were applied. keyword_weight is present only if it was set
-	// explicitly.
+	// explicitly, and typo_tolerance and synonyms only if they differ from their defaults.
 	Retrieval *RetrievalConfig `protobuf:"bytes,5,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
 	// The embedding model.
 	Model string `protobuf:"bytes,6,opt,name=model,proto3" json:"model,omitempty"`

@@ -591,7 +591,8 @@ type SearchResponse struct {
 	Hits []*Hit `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
 	// The knowledge base revision that was searched.
 	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The settings that were applied and the layer that each comes from.
+	// The settings that were applied and the layer that each comes from. The text of
+	// retrieval.synonyms is included only if the request sets explain or trial.
 	Applied *EffectiveConfig `protobuf:"bytes,3,opt,name=applied,proto3" json:"applied,omitempty"`
 	// The fallback method that was used, for example keyword_search. Empty if the search ran as
 	// requested.
@@ -608,8 +609,13 @@ type SearchResponse struct {
 	Doubtful bool `protobuf:"varint,9,opt,name=doubtful,proto3" json:"doubtful,omitempty"`
 	// The current revision of the knowledge base. Set only with as_of_revision or generation.
 	CurrentRevision int64 `protobuf:"varint,10,opt,name=current_revision,json=currentRevision,proto3" json:"current_revision,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The misspelled words that were corrected, in query order. Set retrieval.typo_tolerance to false
+	// to search for the query as typed.
+	Corrections []*Correction `protobuf:"bytes,14,rep,name=corrections,proto3" json:"corrections,omitempty"`
+	// The query that was searched. Set only if there are corrections.
+	CorrectedQuery string `protobuf:"bytes,15,opt,name=corrected_query,json=correctedQuery,proto3" json:"corrected_query,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
@@ -712,6 +718,73 @@ func (x *SearchResponse) GetCurrentRevision() int64 {
 	return 0
 }
 
+func (x *SearchResponse) GetCorrections() []*Correction {
+	if x != nil {
+		return x.Corrections
+	}
+	return nil
+}
+
+func (x *SearchResponse) GetCorrectedQuery() string {
+	if x != nil {
+		return x.CorrectedQuery
+	}
+	return ""
+}
+
+// A misspelled word of a query, and the word that was searched instead.
+type Correction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Original      string                 `protobuf:"bytes,1,opt,name=original,proto3" json:"original,omitempty"`
+	Corrected     string                 `protobuf:"bytes,2,opt,name=corrected,proto3" json:"corrected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Correction) Reset() {
+	*x = Correction{}
+	mi := &file_granary_v1_search_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Correction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Correction) ProtoMessage() {}
+
+func (x *Correction) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_search_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Correction.ProtoReflect.Descriptor instead.
+func (*Correction) Descriptor() ([]byte, []int) {
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Correction) GetOriginal() string {
+	if x != nil {
+		return x.Original
+	}
+	return ""
+}
+
+func (x *Correction) GetCorrected() string {
+	if x != nil {
+		return x.Corrected
+	}
+	return ""
+}
+
 // The query plan of a search. All fields except hit_count are the same as in SearchResponse.
 type ExplainSearchResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -730,7 +803,7 @@ type ExplainSearchResponse struct {
 
 func (x *ExplainSearchResponse) Reset() {
 	*x = ExplainSearchResponse{}
-	mi := &file_granary_v1_search_proto_msgTypes[7]
+	mi := &file_granary_v1_search_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +815,7 @@ func (x *ExplainSearchResponse) String() string {
 func (*ExplainSearchResponse) ProtoMessage() {}
 
 func (x *ExplainSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[7]
+	mi := &file_granary_v1_search_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +828,7 @@ func (x *ExplainSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainSearchResponse.ProtoReflect.Descriptor instead.
 func (*ExplainSearchResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ExplainSearchResponse) GetExplain() *Explain {
@@ -829,7 +902,7 @@ type DocumentsOnTheWay struct {
 
 func (x *DocumentsOnTheWay) Reset() {
 	*x = DocumentsOnTheWay{}
-	mi := &file_granary_v1_search_proto_msgTypes[8]
+	mi := &file_granary_v1_search_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -841,7 +914,7 @@ func (x *DocumentsOnTheWay) String() string {
 func (*DocumentsOnTheWay) ProtoMessage() {}
 
 func (x *DocumentsOnTheWay) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[8]
+	mi := &file_granary_v1_search_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -854,7 +927,7 @@ func (x *DocumentsOnTheWay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentsOnTheWay.ProtoReflect.Descriptor instead.
 func (*DocumentsOnTheWay) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DocumentsOnTheWay) GetNotFound() int32 {
@@ -916,7 +989,7 @@ type Hit struct {
 
 func (x *Hit) Reset() {
 	*x = Hit{}
-	mi := &file_granary_v1_search_proto_msgTypes[9]
+	mi := &file_granary_v1_search_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +1001,7 @@ func (x *Hit) String() string {
 func (*Hit) ProtoMessage() {}
 
 func (x *Hit) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[9]
+	mi := &file_granary_v1_search_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +1014,7 @@ func (x *Hit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hit.ProtoReflect.Descriptor instead.
 func (*Hit) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Hit) GetDocument() string {
@@ -1113,7 +1186,7 @@ type ScoreParts struct {
 
 func (x *ScoreParts) Reset() {
 	*x = ScoreParts{}
-	mi := &file_granary_v1_search_proto_msgTypes[10]
+	mi := &file_granary_v1_search_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1198,7 @@ func (x *ScoreParts) String() string {
 func (*ScoreParts) ProtoMessage() {}
 
 func (x *ScoreParts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[10]
+	mi := &file_granary_v1_search_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1211,7 @@ func (x *ScoreParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScoreParts.ProtoReflect.Descriptor instead.
 func (*ScoreParts) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ScoreParts) GetBm25() float64 {
@@ -1179,7 +1252,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_granary_v1_search_proto_msgTypes[11]
+	mi := &file_granary_v1_search_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1264,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[11]
+	mi := &file_granary_v1_search_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1277,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Range) GetStart() int32 {
@@ -1250,7 +1323,7 @@ type Explain struct {
 
 func (x *Explain) Reset() {
 	*x = Explain{}
-	mi := &file_granary_v1_search_proto_msgTypes[12]
+	mi := &file_granary_v1_search_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1335,7 @@ func (x *Explain) String() string {
 func (*Explain) ProtoMessage() {}
 
 func (x *Explain) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[12]
+	mi := &file_granary_v1_search_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1348,7 @@ func (x *Explain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explain.ProtoReflect.Descriptor instead.
 func (*Explain) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Explain) GetPlan() string {
@@ -1366,7 +1439,7 @@ type ExplainStep struct {
 
 func (x *ExplainStep) Reset() {
 	*x = ExplainStep{}
-	mi := &file_granary_v1_search_proto_msgTypes[13]
+	mi := &file_granary_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1451,7 @@ func (x *ExplainStep) String() string {
 func (*ExplainStep) ProtoMessage() {}
 
 func (x *ExplainStep) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[13]
+	mi := &file_granary_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1464,7 @@ func (x *ExplainStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainStep.ProtoReflect.Descriptor instead.
 func (*ExplainStep) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExplainStep) GetName() string {
@@ -1471,7 +1544,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\v \x01(\x03B\a\xbaH\x04\"\x02(\x00R\n" +
 	"generation\x12\x14\n" +
-	"\x05trial\x18\f \x01(\bR\x05trial\"\x90\x03\n" +
+	"\x05trial\x18\f \x01(\bR\x05trial\"\xf3\x03\n" +
 	"\x0eSearchResponse\x12#\n" +
 	"\x04hits\x18\x01 \x03(\v2\x0f.granary.v1.HitR\x04hits\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +
@@ -1484,7 +1557,13 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"on_the_way\x18\b \x01(\v2\x1d.granary.v1.DocumentsOnTheWayR\bonTheWay\x12\x1a\n" +
 	"\bdoubtful\x18\t \x01(\bR\bdoubtful\x12)\n" +
 	"\x10current_revision\x18\n" +
-	" \x01(\x03R\x0fcurrentRevision\"\xa7\x02\n" +
+	" \x01(\x03R\x0fcurrentRevision\x128\n" +
+	"\vcorrections\x18\x0e \x03(\v2\x16.granary.v1.CorrectionR\vcorrections\x12'\n" +
+	"\x0fcorrected_query\x18\x0f \x01(\tR\x0ecorrectedQuery\"F\n" +
+	"\n" +
+	"Correction\x12\x1a\n" +
+	"\boriginal\x18\x01 \x01(\tR\boriginal\x12\x1c\n" +
+	"\tcorrected\x18\x02 \x01(\tR\tcorrected\"\xa7\x02\n" +
 	"\x15ExplainSearchResponse\x12-\n" +
 	"\aexplain\x18\x01 \x01(\v2\x13.granary.v1.ExplainR\aexplain\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +
@@ -1584,7 +1663,7 @@ func file_granary_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_granary_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_granary_v1_search_proto_goTypes = []any{
 	(FeedbackKind)(0),             // 0: granary.v1.FeedbackKind
 	(*Feedback)(nil),              // 1: granary.v1.Feedback
@@ -1594,58 +1673,60 @@ var file_granary_v1_search_proto_goTypes = []any{
 	(*ListFeedbackResponse)(nil),  // 5: granary.v1.ListFeedbackResponse
 	(*SearchRequest)(nil),         // 6: granary.v1.SearchRequest
 	(*SearchResponse)(nil),        // 7: granary.v1.SearchResponse
-	(*ExplainSearchResponse)(nil), // 8: granary.v1.ExplainSearchResponse
-	(*DocumentsOnTheWay)(nil),     // 9: granary.v1.DocumentsOnTheWay
-	(*Hit)(nil),                   // 10: granary.v1.Hit
-	(*ScoreParts)(nil),            // 11: granary.v1.ScoreParts
-	(*Range)(nil),                 // 12: granary.v1.Range
-	(*Explain)(nil),               // 13: granary.v1.Explain
-	(*ExplainStep)(nil),           // 14: granary.v1.ExplainStep
-	nil,                           // 15: granary.v1.Hit.MetadataEntry
-	nil,                           // 16: granary.v1.Hit.TypedMetadataEntry
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*RetrievalConfig)(nil),       // 18: granary.v1.RetrievalConfig
-	(*EffectiveConfig)(nil),       // 19: granary.v1.EffectiveConfig
-	(*Chunk)(nil),                 // 20: granary.v1.Chunk
-	(*durationpb.Duration)(nil),   // 21: google.protobuf.Duration
-	(*MetadataValue)(nil),         // 22: granary.v1.MetadataValue
+	(*Correction)(nil),            // 8: granary.v1.Correction
+	(*ExplainSearchResponse)(nil), // 9: granary.v1.ExplainSearchResponse
+	(*DocumentsOnTheWay)(nil),     // 10: granary.v1.DocumentsOnTheWay
+	(*Hit)(nil),                   // 11: granary.v1.Hit
+	(*ScoreParts)(nil),            // 12: granary.v1.ScoreParts
+	(*Range)(nil),                 // 13: granary.v1.Range
+	(*Explain)(nil),               // 14: granary.v1.Explain
+	(*ExplainStep)(nil),           // 15: granary.v1.ExplainStep
+	nil,                           // 16: granary.v1.Hit.MetadataEntry
+	nil,                           // 17: granary.v1.Hit.TypedMetadataEntry
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*RetrievalConfig)(nil),       // 19: granary.v1.RetrievalConfig
+	(*EffectiveConfig)(nil),       // 20: granary.v1.EffectiveConfig
+	(*Chunk)(nil),                 // 21: granary.v1.Chunk
+	(*durationpb.Duration)(nil),   // 22: google.protobuf.Duration
+	(*MetadataValue)(nil),         // 23: granary.v1.MetadataValue
 }
 var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Feedback.kind:type_name -> granary.v1.FeedbackKind
-	17, // 1: granary.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	18, // 1: granary.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
 	1,  // 2: granary.v1.GiveFeedbackRequest.feedback:type_name -> granary.v1.Feedback
 	1,  // 3: granary.v1.GiveFeedbackResponse.feedback:type_name -> granary.v1.Feedback
 	0,  // 4: granary.v1.ListFeedbackRequest.kind:type_name -> granary.v1.FeedbackKind
 	1,  // 5: granary.v1.ListFeedbackResponse.feedback:type_name -> granary.v1.Feedback
-	18, // 6: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	10, // 7: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
-	19, // 8: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	13, // 9: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
-	9,  // 10: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
-	13, // 11: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
-	19, // 12: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	11, // 13: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
-	12, // 14: granary.v1.Hit.highlights:type_name -> granary.v1.Range
-	15, // 15: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
-	16, // 16: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
-	20, // 17: granary.v1.Hit.before:type_name -> granary.v1.Chunk
-	20, // 18: granary.v1.Hit.after:type_name -> granary.v1.Chunk
-	14, // 19: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	21, // 20: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	22, // 21: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,  // 22: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	6,  // 23: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	2,  // 24: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	4,  // 25: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	7,  // 26: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	8,  // 27: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	3,  // 28: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	5,  // 29: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	19, // 6: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	11, // 7: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
+	20, // 8: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	14, // 9: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
+	10, // 10: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
+	8,  // 11: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
+	14, // 12: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
+	20, // 13: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	12, // 14: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
+	13, // 15: granary.v1.Hit.highlights:type_name -> granary.v1.Range
+	16, // 16: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
+	17, // 17: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
+	21, // 18: granary.v1.Hit.before:type_name -> granary.v1.Chunk
+	21, // 19: granary.v1.Hit.after:type_name -> granary.v1.Chunk
+	15, // 20: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	22, // 21: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	23, // 22: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,  // 23: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	6,  // 24: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	2,  // 25: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	4,  // 26: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	7,  // 27: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	9,  // 28: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	3,  // 29: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	5,  // 30: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	27, // [27:31] is the sub-list for method output_type
+	23, // [23:27] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }
@@ -1663,7 +1744,7 @@ func file_granary_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_search_proto_rawDesc), len(file_granary_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

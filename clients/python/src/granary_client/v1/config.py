@@ -97,6 +97,12 @@ class RetrievalConfig(Message):
     # Result diversity, from 0 to 1: how strongly a chunk is demoted if it resembles a better hit
     # from the same document. Default: 0.5.
     diversity: float | None = None
+    # Whether to correct misspelled words of the query; see SearchResponse.corrections. Default: true.
+    typo_tolerance: bool | None = None
+    # Synonym rules for keyword matching, separated by newlines or semicolons. "pto, paid time off"
+    # makes terms equivalent, and "k8s => kubernetes" expands in one direction. The value replaces
+    # that of lower layers, and the empty string means no synonyms.
+    synonyms: str | None = None
 
 
 class EffectiveConfig(Message):

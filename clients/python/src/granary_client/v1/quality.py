@@ -207,7 +207,7 @@ class TestRun(Message):
     # as changes, so runs over the same content have the same revision.
     revision: int = 0
     # The retrieval settings that were applied. keyword_weight is present only if it was set
-    # explicitly.
+    # explicitly, and typo_tolerance and synonyms only if they differ from their defaults.
     retrieval: RetrievalConfig | None = None
     # The embedding model.
     model: str = ""

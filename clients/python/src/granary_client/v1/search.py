@@ -123,7 +123,8 @@ class SearchResponse(Hits, Message):
     hits: list[Hit] = []
     # The knowledge base revision that was searched.
     revision: int = 0
-    # The settings that were applied and the layer that each comes from.
+    # The settings that were applied and the layer that each comes from. The text of
+    # retrieval.synonyms is included only if the request sets explain or trial.
     applied: EffectiveConfig | None = None
     # The fallback method that was used, for example keyword_search. Empty if the search ran as
     # requested.
@@ -140,6 +141,18 @@ class SearchResponse(Hits, Message):
     doubtful: bool = False
     # The current revision of the knowledge base. Set only with as_of_revision or generation.
     current_revision: int = 0
+    # The misspelled words that were corrected, in query order. Set retrieval.typo_tolerance to false
+    # to search for the query as typed.
+    corrections: list[Correction] = []
+    # The query that was searched. Set only if there are corrections.
+    corrected_query: str = ""
+
+
+class Correction(Message):
+    """A misspelled word of a query, and the word that was searched instead."""
+
+    original: str = ""
+    corrected: str = ""
 
 
 class ExplainSearchResponse(Message):

@@ -6,6 +6,7 @@ import { Copyable } from "../../ui/Copyable";
 import { count } from "../../ui/format";
 import { Empty } from "../../ui/Loaded";
 import { asCurl, asMcp, asPython } from "./copies";
+import { Corrections } from "./Corrections";
 import { AnswerFeedback, HitFeedback } from "./Feedback";
 import { HitList } from "./HitList";
 import { Making } from "./Making";
@@ -44,6 +45,7 @@ export function Answer({ side, request, found, other }: Props): ReactNode {
           <Copyable label="MCP" text={asMcp(request)} />
         </Fold>
       </Paper>
+      <Corrections found={found} />
       {note && (
         <Alert color="yellow" role="status">
           {note}

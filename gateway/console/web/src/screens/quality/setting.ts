@@ -16,6 +16,8 @@ function details({ retrieval, model }: TestRun): string[] {
     `${retrieval?.candidates} candidates`,
     `diversity ${retrieval?.diversity}`,
     retrieval?.rerank ? "reranking on" : "reranking off",
+    retrieval?.typoTolerance === false ? "typo tolerance off" : "typo tolerance on",
+    count(retrieval?.synonyms?.match(/[^;\n]*(,|=>)[^;\n]*/g)?.length ?? 0, "synonym rule"),
     model,
   ];
 }

@@ -7,6 +7,7 @@ import { Link } from "wouter";
 import { useRead } from "../../api/calls";
 import { queryOf, useAddress } from "../../ui/address";
 import { Empty, Loaded } from "../../ui/Loaded";
+import { Corrections } from "../ask/Corrections";
 import { HitList } from "../ask/HitList";
 import { isSample, sampleQuestions } from "./sample";
 
@@ -91,8 +92,9 @@ function Found({ kb, query, documents }: Props): ReactNode {
   const found = useRead(SearchService.method.search, { knowledgeBase: kb, query, minRevision, retrieval: { topN: 2 } });
   return (
     <Loaded of={found}>
-      {({ hits, doubtful }) => (
+      {({ hits, doubtful, corrections }) => (
         <>
+          <Corrections found={{ corrections }} />
           {hits.length === 0 && <Empty title="No results">Try a different query.</Empty>}
           {hits.length > 0 && doubtful && (
             <Alert color="yellow" role="status">

@@ -1,0 +1,261 @@
+package search
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// German, Dutch and the Nordic languages write compounds as one word. Splitting them at indexing
+// time would need a dictionary of each language. Instead a query word matches the compounds of the
+// index that contain it, and a compound in the query is split into words of the index.
+
+const (
+	minPartLetters     = 4    // of a word that is searched as a part
+	minOtherLetters    = 3    // of the rest of its compound
+	minLonePartLetters = 5    // of a part whose neighbour is unknown
+	maxLinkLetters     = 2    // between two parts: Arbeit-s-zeit
+	maxCompounds       = 256  // per word and segment
+	frequentWordShare  = 0.25 // of all chunks: a more frequent word is probably a function word
+	frequentWordChunks = 20
+)
+
+// writesClosedCompounds reports whether a language joins nouns without a space.
+func writesClosedCompounds(language string) bool {
+	switch language {
+	case "de", "nl", "af", "lb", "sv", "da", "no", "nb", "nn", "is", "fi", "et", "hu":
+		return true
+	}
+	return false
+}
+
+// The endings by which a part may differ from the query word, longest first, and the prefixes that
+// derive another word instead of forming a compound.
+var (
+	partEndings        = []string{"erna", "arna", "orna", "ern", "ens", "ene", "en", "er", "es", "ar", "or", "et", "e", "s", "n", ""}
+	derivationPrefixes = []string{"ver", "ent", "zer", "vor", "aus", "auf", "ein", "ont", "her", "uit", "aan", "for", "pro", "con", "kon"}
+)
+
+// compoundIndex finds the long words of a segment by any four bytes that they contain.
+type compoundIndex struct {
+	chunks bitmap   // of the documents that may contain compounds; nil: there are none
+	starts []uint32 // bucket b is terms[starts[b]:starts[b+1]]
+	terms  []uint32
+}
+
+// compounds returns the segment's compound index, which is built on first use.
+func (s *Segment) compounds() *compoundIndex {
+	c := s.terms.cache
+	c.compoundsOnce.Do(func() {
+		if c.compounds.chunks = s.compoundingChunks(); c.compounds.chunks != nil {
+			c.compounds.build(&s.terms)
+		}
+	})
+	return &c.compounds
+}
+
+// compoundingChunks returns the chunks of the documents in a language with closed compounds. A
+// document too short for language detection counts too, unless it has an English function word.
+func (s *Segment) compoundingChunks() (chunks bitmap) {
+	english := newBitmap(len(s.docs))
+	if s.languageChunks[""] > 0 {
+		for _, o := range s.terms.union([]string{"the", "and", "are", "with", "you", "this", "that", "to", "a"}) {
+			english.set(s.docOf(o.chunk))
+		}
+	}
+	for i := range s.docs {
+		if l := s.docs[i].language; writesClosedCompounds(l) || l == "" && !english.has(uint32(i)) {
+			if chunks == nil {
+				chunks = newBitmap(s.Chunks())
+			}
+			chunks.setRange(s.docStart[i], s.docStart[i+1])
+		}
+	}
+	return chunks
+}
+
+// build sorts the words into buckets with a counting sort.
+func (c *compoundIndex) build(d *termDict) {
+	var terms []uint32
+	var words []string
+	size := 0
+	for i, word := range d.withPrefix(string(markSpelling)) {
+		if len(word) >= minPartLetters+minOtherLetters && c.occursIn(d.list(i), nil) {
+			terms, words, size = append(terms, uint32(i)), append(words, stripAccents(string(word))), size+len(word)
+		}
+	}
+	c.starts = make([]uint32, 1<<bits.Len(uint(size/16))+1)
+	for _, word := range words {
+		for at := 0; at+4 <= len(word); at++ {
+			c.starts[c.bucket(word[at:])+1]++
+		}
+	}
+	for b := 1; b < len(c.starts); b++ {
+		c.starts[b] += c.starts[b-1]
+	}
+	next := slices.Clone(c.starts)
+	c.terms = make([]uint32, c.starts[len(c.starts)-1])
+	for i, word := range words {
+		for at := 0; at+4 <= len(word); at++ {
+			b := c.bucket(word[at:])
+			c.terms[next[b]] = terms[i]
+			next[b]++
+		}
+	}
+}
+
+func (c *compoundIndex) bucket(text string) uint64 {
+	return uint64(binary.LittleEndian.Uint32([]byte(text[:4]))*0x9E3779B1) * uint64(len(c.starts)-1) >> 32
+}
+
+// candidates returns terms that may contain text, in order and perhaps repeated.
+func (c *compoundIndex) candidates(text string) (terms []uint32) {
+	for at := 0; at+4 <= len(text); at++ {
+		if b := c.bucket(text[at:]); at == 0 || int(c.starts[b+1]-c.starts[b]) < len(terms) {
+			terms = c.terms[c.starts[b]:c.starts[b+1]]
+		}
+	}
+	return terms
+}
+
+// occursIn reports whether a posting list has an allowed chunk that may contain compounds.
+func (c *compoundIndex) occursIn(list []byte, allowed bitmap) bool {
+	for p := readPostings(list); p.next(); {
+		if chunk := uint32(p.chunk); c.chunks.has(chunk) && (allowed == nil || allowed.has(chunk)) {
+			return true
+		}
+	}
+	return false
+}
+
+// compoundBytes estimates the size of the compound index, whether or not it is built.
+func (s *Segment) compoundBytes() int64 {
+	share := 0
+	for language, chunks := range s.languageChunks {
+		if writesClosedCompounds(language) {
+			share += chunks
+		}
+	}
+	d := &s.terms
+	if share == 0 || d.len() == 0 {
+		return 0
+	}
+	spellings := d.offsets[d.search(string(markSpelling+1))] - d.offsets[d.search(string(markSpelling))]
+	return 3 * int64(spellings) * int64(share) / int64(s.Chunks())
+}
+
+// withoutEnding returns a word without its inflection, if enough of it remains.
+func withoutEnding(word string) string {
+	for _, ending := range partEndings {
+		if base, ok := strings.CutSuffix(word, ending); ok && len(base) >= minPartLetters {
+			return base
+		}
+	}
+	return word
+}
+
+// compoundsWith returns the words of visible documents that have a query word as a part.
+func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
+	frequent := t.df > frequentWordChunks && float64(t.df) > frequentWordShare*float64(r.view.chunks)
+	if !t.stem || t.derived != 0 || frequent || utf8.RuneCountInString(t.word) < minPartLetters {
+		return nil
+	}
+	word, base := "", ""
+	for i := range r.view.segs {
+		s := r.view.segs[i].seg
+		c, limit := s.compounds(), len(found)+maxCompounds
+		if len(c.terms) == 0 {
+			continue
+		}
+		if word == "" {
+			word = stripAccents(t.word)
+			base = withoutEnding(word)
+		}
+		terms := c.candidates(base)
+		for j, term := range terms {
+			if j > 0 && term == terms[j-1] || len(found) == limit {
+				continue
+			}
+			compound := string(s.terms.term(int(term))[1:])
+			if hasPart(stripAccents(compound), word, base) && c.occursIn(s.terms.list(int(term)), r.allowed[i]) {
+				found = append(found, compound)
+			}
+		}
+	}
+	return found
+}
+
+// hasPart reports whether a word, or an inflection of its base, is a plausible part of compound.
+func hasPart(compound, word, base string) bool {
+	for from := 0; ; from++ {
+		at := strings.Index(compound[from:], base)
+		if at < 0 {
+			return false
+		}
+		from += at
+		before, after := compound[:from], compound[from+len(base):]
+		switch {
+		case before != "" && !canBePart(before):
+		case slices.Contains(partEndings, after):
+			return before != ""
+		case strings.HasPrefix(compound[from:], word):
+			if rest := compound[from+len(word):]; canBePart(rest) && len(word)+len(rest) >= 2*minPartLetters {
+				return true
+			}
+		case len(base) >= minLonePartLetters && len(after) >= minPartLetters: // Schule in Schulferien
+			return true
+		}
+	}
+}
+
+// canBePart reports whether the rest of a compound could be a word.
+func canBePart(rest string) bool {
+	return len(rest) >= minOtherLetters && strings.ContainsAny(rest, "aeiouy") && !slices.Contains(derivationPrefixes, rest)
+}
+
+// splitCompound returns the first and last part of a query word, if they are words of visible
+// documents. A word that the index contains is split only if these two make up all of it.
+func (r *searchRun) splitCompound(t *wordTerm) (parts []queryTerm) {
+	word := t.word
+	if !t.stem || t.whole || len(word) < 2*minPartLetters ||
+		!slices.ContainsFunc(r.view.segs, func(s segView) bool { return s.seg.compounds().chunks != nil }) {
+		return nil
+	}
+	var first, last string
+	for at := minOtherLetters; at <= len(word)-minPartLetters && last == ""; at++ {
+		if runeStart(word[at]) && canBePart(word[:at]) && r.isPartWord(withoutEnding(word[at:])) {
+			last = word[at:]
+		}
+	}
+	for end := len(word) - max(len(last), minPartLetters); end >= minPartLetters && first == ""; end-- {
+		if runeStart(word[end]) && r.isPartWord(word[:end]) {
+			first = word[:end]
+		}
+	}
+	complete := first != "" && last != "" && len(word)-len(first)-len(last) <= maxLinkLetters
+	for _, part := range []string{first, last} {
+		if complete || len(part) >= minLonePartLetters && !r.isKnown(t) {
+			parts = append(parts, r.plainTerm(queryTerm{word: part, part: true}))
+		}
+	}
+	return parts
+}
+
+// isPartWord reports whether a visible document in a language with compounds has an inflection of base.
+func (r *searchRun) isPartWord(base string) bool {
+	prefix := string(markSpelling) + base
+	for i := range r.view.segs {
+		s := r.view.segs[i].seg
+		if s.compounds().chunks == nil {
+			continue
+		}
+		for at, rest := range s.terms.withPrefix(prefix) {
+			if slices.Contains(partEndings, string(rest)) && s.compounds().occursIn(s.terms.list(at), r.allowed[i]) {
+				return true
+			}
+		}
+	}
+	return false
+}

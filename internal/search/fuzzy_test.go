@@ -1,0 +1,50 @@
+package search
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+func TestEditDistanceCountsASwapAsOneAndIgnoresAccents_K3(t *testing.T) {
+	for pair, want := range map[string]int{"form from": 1, "kitten sitting": 3, "école ecole": 0, "abcd badc": 2, "abc ": 3, "привет пирвет": 1} {
+		a, b, _ := strings.Cut(pair, " ")
+		if editDistance(a, b) != want || editDistance(b, a) != want {
+			t.Errorf("%s: %d and %d, want %d", pair, editDistance(a, b), editDistance(b, a), want)
+		}
+	}
+}
+
+func TestTheDictionaryWalkFindsEveryNearWord_K3(t *testing.T) {
+	rng, letters := rand.New(rand.NewPCG(1, 2)), []rune("abcäя")
+	word := func() string {
+		w := make([]rune, 3+rng.IntN(5))
+		for i := range w {
+			w[i] = letters[rng.IntN(len(letters))]
+		}
+		return string(w)
+	}
+	var text strings.Builder
+	for range 600 {
+		text.WriteString(word() + " ")
+	}
+	s, err := BuildSegment([]SegmentDoc{{ID: "d", Chunks: []pipeline.Chunk{{Text: text.String()}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range 100 {
+		typed, edits, anyInitial := word(), 1+i%2, i%4 < 2
+		var want []int
+		for at, term := range s.terms.withPrefix(string(markSpelling)) {
+			if editDistance(typed, string(term)) <= edits && (anyInitial || []rune(string(term))[0] == []rune(typed)[0]) {
+				want = append(want, at)
+			}
+		}
+		if got := slices.Collect(s.terms.near(string(markSpelling), typed, edits, anyInitial)); !slices.Equal(got, want) {
+			t.Fatalf("%s within %d: terms %v, want %v", typed, edits, got, want)
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package search
+
+import (
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// Synonyms are the compiled rules of the setting retrieval.synonyms. They are immutable, and apply
+// to the query only, so changing them needs no reindex.
+type Synonyms struct {
+	byInitial map[string][]synonymSource // by the first letters of the first word
+}
+
+// synonymSource is a term that triggers a rule.
+type synonymSource struct {
+	text    string
+	words   []string
+	targets []string
+}
+
+// maxSynonymsPerQuery bounds the alternatives that one query is expanded with.
+const maxSynonymsPerQuery = 128
+
+// NewSynonyms compiles rules. It returns nil if there are none.
+func NewSynonyms(rules []kb.SynonymRule) *Synonyms {
+	if len(rules) == 0 {
+		return nil
+	}
+	s := &Synonyms{byInitial: make(map[string][]synonymSource)}
+	for _, rule := range rules {
+		for _, text := range rule.From {
+			if words := wordSequence(text); len(words) > 0 {
+				key := initialOf(words[0])
+				s.byInitial[key] = append(s.byInitial[key], synonymSource{text, words, rule.To})
+			}
+		}
+	}
+	return s
+}
+
+// initialOf returns the first bytes of a word, which its inflections share.
+func initialOf(word string) string { return word[:min(2, len(word))] }
+
+// wordSequence returns the words of a text in order, in lower case and without accents.
+func wordSequence(text string) []string {
+	p := newPhraseText(text)
+	words := make([]string, len(p.words))
+	for i, w := range p.words {
+		words[i] = p.text[w.at:w.end]
+	}
+	return words
+}
+
+// synonymsOfQuery returns the synonyms of each query word. Every word of a term that occurs in the
+// query, outside quotation marks, gets the term's synonyms.
+func (r *searchRun) synonymsOfQuery() map[string][]alternative {
+	if r.query.Synonyms == nil {
+		return nil
+	}
+	_, text := cutQuotes(cutText(r.query.Text, MaxQueryBytes))
+	typed, words := newPhraseText(text), wordSequence(text)
+	out, seen, count := make(map[string][]alternative), make(map[[2]string]bool), 0
+	for i, word := range words {
+		for _, source := range r.query.Synonyms.byInitial[initialOf(word)] {
+			end := i + len(source.words)
+			if end > len(words) || !slices.EqualFunc(words[i:end], source.words, r.isSameWord) {
+				continue
+			}
+			span := text[typed.words[i].in.Start:typed.words[end-1].in.End]
+			for _, target := range source.targets {
+				if pair := [2]string{span, target}; target != source.text && !seen[pair] && count < maxSynonymsPerQuery {
+					seen[pair], count = true, count+1
+					r.addSynonym(out, span, target)
+				}
+			}
+		}
+	}
+	return out
+}
+
+// addSynonym makes target an alternative of each word in a span of the query.
+func (r *searchRun) addSynonym(to map[string][]alternative, span, target string) {
+	languages := r.view.languagesFor(r.query.Language)
+	words := analyzeQuery(target, languages)
+	if all := analyzeAll(target, languages); len(all) > 1 && !slices.ContainsFunc(all, func(w queryTerm) bool { return w.prefix }) {
+		words = all // stop words count, as in "sign in"; dense scripts need their bigrams instead
+	}
+	a := alternative{share: synonymShare}
+	for _, w := range words {
+		if w.derived == 0 && !w.joint && (!w.part || w.stem) {
+			a.words = append(a.words, termsOfForms(w.forms))
+		}
+	}
+	for _, w := range analyzeQuery(span, nil) {
+		to[w.word] = append(to[w.word], a)
+	}
+}
+
+// isSameWord reports whether two words are equal or have the same stem, or the first is the plural
+// of the second.
+func (r *searchRun) isSameWord(typed, word string) bool {
+	if typed == word || len(word) > 2 && strings.TrimSuffix(typed, "s") == word {
+		return true
+	}
+	if len(typed) < 3 || len(word) < 3 || typed[:3] != word[:3] {
+		return false
+	}
+	return slices.ContainsFunc(r.stemmers(), func(s stemmer) bool { return s.stem(typed) == s.stem(word) })
+}

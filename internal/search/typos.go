@@ -1,0 +1,309 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Correction is a misspelled word of a query, and the word that replaced it.
+type Correction struct{ Original, Corrected string }
+
+// Corrected is the result of [View.Correct].
+type Corrected struct {
+	Text        string // the corrected query; empty if there are no corrections
+	Corrections []Correction
+	Selection   *Selection `json:"-"` // for [Query.Selection]; may be nil
+}
+
+const (
+	oneTypoLetters      = 5  // the shortest word that is corrected
+	twoTypoLetters      = 9  // the shortest word that may have two typos
+	wrongInitialLetters = 7  // the shortest word that may start with a wrong key: short ones have too many rhymes
+	stemTypoLetters     = 6  // the shortest stem that is compared with other stems
+	maxTypoBytes        = 80 // longer words are left alone
+	maxUnknownWords     = 8  // per query: more suggest another language, and each costs a dictionary search
+)
+
+// Correct replaces each misspelled word of q.Text with the closest word of the documents that q may
+// return. A word is misspelled if it is not a common word, and none of those documents matches it.
+// Numbers, codes, acronyms, quoted phrases and scripts without spaces are never changed.
+//
+// The only error is ctx's.
+func (v *View) Correct(ctx context.Context, q Query) (out Corrected, err error) {
+	text := cutText(q.Text, MaxQueryBytes)
+	suspects := slices.DeleteFunc(plainWords(text), func(w Range) bool { return q.isCommonWord(strings.ToLower(text[w.Start:w.End])) })
+	if len(suspects) == 0 {
+		return out, nil
+	}
+	r := searchRun{view: v, query: q}
+	if err := r.selectChunks(ctx); err != nil {
+		return out, err
+	}
+	out.Selection = &Selection{view: v, allowed: r.allowed, chunks: r.result.Plan.Chunks, count: r.result.Plan.Allowed}
+	replacements := r.findReplacements(text, suspects)
+	var corrected strings.Builder
+	done := 0
+	for _, w := range suspects {
+		c := Correction{Original: text[w.Start:w.End], Corrected: replacements[text[w.Start:w.End]]}
+		if c.Corrected == "" {
+			continue
+		}
+		corrected.WriteString(text[done:w.Start] + c.Corrected)
+		if done = w.End; !slices.Contains(out.Corrections, c) {
+			out.Corrections = append(out.Corrections, c)
+		}
+	}
+	if len(out.Corrections) > 0 {
+		out.Text = corrected.String() + q.Text[done:]
+	}
+	return out, nil
+}
+
+// Selection is the evaluated filter of a query in one view.
+type Selection struct {
+	view          *View
+	allowed       []bitmap
+	chunks, count int // live, and allowed
+}
+
+// selectChunks computes the allowed chunks, unless [View.Correct] has done so.
+func (r *searchRun) selectChunks(ctx context.Context) error {
+	s := r.query.Selection
+	if s == nil || s.view != r.view {
+		return r.applyFilter(ctx)
+	}
+	r.allowed, r.result.Plan.Chunks, r.result.Plan.Allowed = slices.Clone(s.allowed), s.chunks, s.count
+	return nil
+}
+
+func (q *Query) isCommonWord(word string) bool {
+	return isStopWord(word) || isQuestionWord(word) || q.IsCommonWord != nil && q.IsCommonWord(word)
+}
+
+// findReplacements maps the suspects to their corrections, or to "" if they have none.
+func (r *searchRun) findReplacements(text string, suspects []Range) map[string]string {
+	replacements, unknown := make(map[string]string), 0
+	var synonyms map[string][]alternative
+	for _, w := range suspects {
+		typed := text[w.Start:w.End]
+		if _, seen := replacements[typed]; seen || unknown == maxUnknownWords {
+			continue
+		}
+		replacements[typed] = ""
+		word := string(normalize(nil, typed))
+		if r.hasSpelling(string(markSpelling) + word) {
+			continue
+		}
+		if synonyms == nil {
+			synonyms = r.synonymsOfQuery()
+		}
+		t := &r.view.lookUp([]queryTerm{r.plainTerm(queryTerm{word: word})})[0]
+		if r.isKnown(t) || len(synonyms[word]) > 0 {
+			continue
+		}
+		if r.addAlternatives(t, r.alternativesOf(t, nil)); !r.isKnown(t) {
+			replacements[typed] = withCaseOf(typed, r.closestWord(t))
+			unknown++
+		}
+	}
+	return replacements
+}
+
+// isKnown reports whether a visible document matches a word in its text or name.
+func (r *searchRun) isKnown(t *wordTerm) bool {
+	return slices.ContainsFunc(t.lists, func(l wordList) bool { return r.isVisible(l.seg, l.list) }) ||
+		slices.ContainsFunc(t.named, func(n namedDoc) bool {
+			_, ok := r.firstAllowedOf(n)
+			return ok
+		})
+}
+
+// firstAllowedOf returns the first allowed chunk of a document, numbered within its segment.
+func (r *searchRun) firstAllowedOf(n namedDoc) (uint32, bool) {
+	starts := r.view.segs[n.seg].seg.docStart
+	if starts[n.doc] == starts[n.doc+1] {
+		return 0, false
+	}
+	return r.firstAllowedFrom(n.seg, starts[n.doc])
+}
+
+// closestWord returns the word of a visible document that was most likely meant, or "". It tries
+// the likelier kinds of typos first.
+func (r *searchRun) closestWord(t *wordTerm) string {
+	word := t.word
+	found := r.spellingsNear(word, 1, false)
+	if len(found) == 0 {
+		short := countLetters(word) < wrongInitialLetters
+		found = slices.DeleteFunc(r.spellingsNear(word, 1, true), func(w string) bool { return short && hasWrongKey(word, w) })
+	}
+	if len(found) == 0 && len(r.splitCompound(t)) == 2 {
+		return "" // a compound of known words
+	}
+	if len(found) == 0 && countLetters(word) >= twoTypoLetters {
+		found = r.spellingsNear(word, 2, false)
+	}
+	if len(found) == 0 {
+		found = r.inflectionsNear(word)
+	}
+	slices.Sort(found)
+	if found = slices.Compact(found); len(found) < 2 {
+		return strings.Join(found, "")
+	}
+	best, bestCost, bestCount := "", 0, 0
+	for _, candidate := range found {
+		cost, count := typoCost(word, candidate), 0
+		if !isStopWord(candidate) { // frequent, but of no use to a search
+			count = r.countVisible(candidate)
+		}
+		if best == "" || cmp.Or(cmp.Compare(cost, bestCost), cmp.Compare(bestCount, count)) < 0 {
+			best, bestCost, bestCount = candidate, cost, count
+		}
+	}
+	return best
+}
+
+// spellingsNear returns the words of visible documents within some edits of word. Their first letter
+// is that of word unless anyInitial is set.
+func (r *searchRun) spellingsNear(word string, edits int, anyInitial bool) (found []string) {
+	for i := range r.view.segs {
+		d := &r.view.segs[i].seg.terms
+		for at := range d.near(string(markSpelling), word, edits, anyInitial) {
+			if term := d.term(at)[1:]; utf8.RuneCount(term) >= oneTypoLetters-1 && r.isSpellingVisible(i, d.list(at)) {
+				found = append(found, string(term))
+			}
+		}
+	}
+	return found
+}
+
+// inflectionsNear returns the words of visible documents whose stem is one edit from that of word:
+// "libary" for "libraries".
+func (r *searchRun) inflectionsNear(word string) (found []string) {
+	for j := range r.stemmers() {
+		s := &r.cachedStemmers[j]
+		stem := s.stem(word)
+		if utf8.RuneCountInString(stem) < stemTypoLetters {
+			continue
+		}
+		for i := range r.view.segs {
+			d := &r.view.segs[i].seg.terms
+			for at := range d.near("", stem, 1, false) {
+				found = r.appendInflections(found, i, string(d.term(at)), s, word)
+			}
+		}
+	}
+	if len(found) == 0 && strings.HasSuffix(word, "s") && len(word) > oneTypoLetters+1 {
+		return r.spellingsNear(word[:len(word)-1], 1, false)
+	}
+	if len(found) == 0 && len(word) > oneTypoLetters { // the documents' language may have no stemmer, or be unknown
+		return r.spellingsNear(word+"s", 1, false)
+	}
+	return found
+}
+
+// appendInflections appends the visible words of a segment that have a stem and resemble typed.
+func (r *searchRun) appendInflections(found []string, seg int, stem string, s *stemmer, typed string) []string {
+	const maxEdits = 4 // the typo and an ending
+	d := &r.view.segs[seg].seg.terms
+	prefix := cutText(stem, len(stem)-englishEnding)
+	for at, rest := range d.withPrefix(string(markSpelling) + prefix) {
+		word := prefix + string(rest)
+		if s.stem(word) == stem && editDistance(typed, word) <= maxEdits && r.isSpellingVisible(seg, d.list(at)) {
+			found = append(found, word)
+		}
+	}
+	return found
+}
+
+// countVisible counts the visible chunks that match a word, up to a limit.
+func (r *searchRun) countVisible(word string) (n int) {
+	const enough = 10_000
+	for _, l := range r.view.lookUp([]queryTerm{r.plainTerm(queryTerm{word: word})})[0].lists {
+		for p := readPostings(l.list); l.share > 1-foldedShare && n < enough && p.next(); {
+			if r.isAllowed(l.seg, uint32(p.chunk)) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// countLetters does not count marks, such as the vowel signs of Indic scripts.
+func countLetters(word string) (n int) {
+	for _, r := range word {
+		if r < utf8.RuneSelf || !unicode.IsMark(r) {
+			n++
+		}
+	}
+	return n
+}
+
+// withCaseOf capitalises a lower-case word as typed is.
+func withCaseOf(typed, word string) string {
+	if word == "" {
+		return ""
+	}
+	if first, _ := utf8.DecodeRuneInString(typed); !unicode.IsUpper(first) {
+		return word
+	}
+	first, size := utf8.DecodeRuneInString(word)
+	return string(unicode.ToTitle(first)) + word[size:]
+}
+
+// plainWords returns the words of a query that may be corrected.
+func plainWords(text string) (words []Range) {
+	quoted := quotedRanges(text)
+	inBackticks := false
+	for at := 0; at < len(text); {
+		end := len(text)
+		if n := strings.IndexFunc(text[at:], endsField); n >= 0 {
+			end = at + n
+		}
+		field := strings.TrimRight(text[at:end], ".:")
+		isQuoted := slices.ContainsFunc(quoted, func(q Range) bool { return q.Start < end && at < q.End })
+		if len(field) >= oneTypoLetters && !inBackticks && !isQuoted && !strings.HasPrefix(text[end:], "(") && isProse(field) {
+			words = appendPlainWords(words, field, at)
+		}
+		inBackticks = inBackticks != (strings.Count(field, "`")%2 == 1)
+		_, size := utf8.DecodeRuneInString(text[end:])
+		at = end + size
+	}
+	return words
+}
+
+// endsField reports whether r separates words in prose, and is unusual inside codes and paths.
+func endsField(r rune) bool {
+	if r < utf8.RuneSelf {
+		return r <= '"' || r == ',' || r == ';' || r == '?' || r == '(' || r == ')' // from white space to ! and "
+	}
+	class := classOf(r)
+	return class == classDense || class == classSymbol || class == classBreak && !joinsWords(r)
+}
+
+func joinsWords(r rune) bool {
+	return r == '-' || r == '\'' || r == '’' || r == '\u2010' || r == '\u2011'
+}
+
+// isProse reports whether a field is a word or two hyphenated words, and not a code, path or flag.
+func isProse(field string) bool {
+	return !strings.HasPrefix(field, "-") && strings.Count(field, "-") < 2 &&
+		!strings.ContainsFunc(field, func(r rune) bool { return classOf(r) != classWord && !joinsWords(r) })
+}
+
+// appendPlainWords appends the long words of a field that have no capital after their first letter.
+func appendPlainWords(words []Range, field string, offset int) []Range {
+	for word := range strings.FieldsFuncSeq(field, joinsWords) {
+		at := strings.Index(field, word)
+		_, first := utf8.DecodeRuneInString(word)
+		n := countLetters(word)
+		if n >= oneTypoLetters && len(word) <= maxTypoBytes && !strings.ContainsFunc(word[first:], unicode.IsUpper) {
+			words = append(words, Range{offset + at, offset + at + len(word)})
+		}
+		field, offset = field[at+len(word):], offset+at+len(word)
+	}
+	return words
+}

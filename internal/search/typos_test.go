@@ -1,0 +1,120 @@
+package search_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+)
+
+func correct(t testing.TB, v *search.View, q search.Query) search.Corrected {
+	t.Helper()
+	c, err := v.Correct(t.Context(), q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func spellingIndex(t testing.TB) *search.View {
+	return indexOf(t,
+		in("en", "a", "Passwords of the Kubernetes cluster are rotated. Ask Henriette Vandersloot about error ERR4012 and part 123456."),
+		in("en", "b", "Our libraries lend books. The configuration is self-hosted, see /etc/granary and max_connections."),
+		in("en", "c", "The contract ends. Sign the contract."), in("en", "d", "The contract and the contrast."),
+		in("de", "e", "Die Kündigung und die Kaffeemaschinenwartung. Eine Warnung."), in("ru", "f", "Отпуск сотрудника"))
+}
+
+func TestTyposAreCorrected_K3(t *testing.T) {
+	v := spellingIndex(t)
+	for typed, want := range map[string]string{
+		"kuberntes": "kubernetes", "clsuter": "cluster", "clusteer": "cluster", "clustar": "cluster", "lcuster": "cluster", "jubernetes": "kubernetes",
+		"konfiguratoin":                     "", // two typos, one of them in the first letter
+		"confgiuratoin":                     "configuration",
+		"Where is Vanderslot?":              "Where is Vandersloot?",
+		"pasword":                           "passwords",
+		"libary":                            "libraries",
+		"contrakt":                          "contract", // more frequent than contrast
+		"self-hotsed clsuter, (clsuter).":   "self-hosted cluster, (cluster).",
+		"Kundigugn":                         "Kündigung",
+		"сотрудинка":                        "сотрудника",
+		"Kuberntesの設定":                      "Kubernetesの設定",
+		`"clsuter" and clsuter, or «boosk»`: `"clsuter" and cluster, or «boosk»`,
+	} {
+		if got := correct(t, v, words(typed)); got.Text != want || (want == "") != (len(got.Corrections) == 0) {
+			t.Errorf("%s: corrected to %q with %v, want %q", typed, got.Text, got.Corrections, want)
+		}
+	}
+	if got := correct(t, v, words("Clsuter boosk Clsuter")).Corrections; fmt.Sprint(got) != "[{Clsuter Cluster} {boosk books}]" {
+		t.Errorf("reported %v", got)
+	}
+}
+
+func TestCodesNumbersPhrasesAndKnownWordsAreNeverCorrected_K3(t *testing.T) {
+	v := spellingIndex(t)
+	for _, typed := range []string{"123457", "ERR4013", "err4013", "cluster7", "CLUSTAR", "myClustar", "max_connectoins", "/etc/granery", "granery.yaml",
+		"--clustar", "clustar()", "`the clustar here`", "eu-clustar-west", "clustar@example.com", `"kuberntes clustar"`, "„clustar“", "'clustar'",
+		"bokk", "clusters", "rotating", "Wartung", "xylophone", "clsutar"} {
+		if got := correct(t, v, words(typed)); len(got.Corrections) > 0 {
+			t.Errorf("%s: corrected %v", typed, got.Corrections)
+		}
+	}
+	q := words("clustar")
+	q.Synonyms = search.NewSynonyms([]kb.SynonymRule{{From: []string{"clustar"}, To: []string{"nothing"}}})
+	if got := correct(t, v, q); len(got.Corrections) > 0 {
+		t.Errorf("a word with synonyms: corrected %v", got.Corrections)
+	}
+}
+
+// Neither a suggestion nor the lack of one may depend on a document that the search cannot return.
+func TestCorrectionsIgnoreFilteredAndDeletedDocuments_K3(t *testing.T) {
+	public := in("de", "public", "Projekt Falkon, eine Warnung und der Bericht.")
+	secret := in("de", "secret", "Projekt Falken, Zeppelin, Maschinenwartung, Gericht, Gericht, SLAs.")
+	secret.Name = "berichx.txt"
+	alone, filtered := indexOf(t, public), indexOf(t, public, secret)
+	x := search.New(search.Options{})
+	t.Cleanup(x.Close)
+	apply(t, x, search.Batch{Add: []*search.Segment{segment(t, public, secret)}})
+	apply(t, x, search.Batch{Remove: []string{"secret"}})
+	filter, err := search.ParseFilter(`document = "public"`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for typed, want := range map[string]string{"Zepelin": "", "Falken": "Falkon", "Falkin": "Falkon", "Wartung": "Warnung", "Xericht": "Bericht", "berichx": "bericht"} {
+		q := words(typed)
+		got := []string{correct(t, alone, q).Text, correct(t, x.View(), q).Text}
+		q.Filter = filter
+		c := correct(t, filtered, q)
+		if got = append(got, c.Text); !slices.Equal(got, []string{want, want, want}) {
+			t.Errorf("%s: corrected to %q without the document, after its deletion and with a filter, want %q", typed, got, want)
+		}
+		q.Text, q.Selection = "Projekt", c.Selection
+		if r := find(t, filtered, q); len(r.Hits) != 1 || r.Plan.Allowed != 1 || r.Plan.Chunks != 2 {
+			t.Errorf("%s: the reused filter finds %v", typed, ids(r.Hits))
+		}
+	}
+}
+
+func FuzzCorrect(f *testing.F) {
+	for _, seed := range []string{"clsuter 16 GB FY2022", "`a` \"boosk", "Kündigungsfirst\xff-'x", "SLAs किताबें 1,5\u00a0kg", "e\u0301\u0301\u0301\u0301\u0301aaaaa"} {
+		f.Add(seed, "pto, paid time off; 粮仓 => C++")
+	}
+	v := spellingIndex(f)
+	f.Fuzz(func(t *testing.T, text, synonyms string) {
+		q := words(text)
+		rules, _ := kb.ParseSynonyms(synonyms)
+		q.Synonyms = search.NewSynonyms(rules)
+		c := correct(t, v, q)
+		for _, w := range c.Corrections {
+			if !strings.Contains(text, w.Original) || !strings.Contains(c.Text, w.Corrected) || utf8.ValidString(text) && !utf8.ValidString(c.Text) {
+				t.Errorf("%q became %q with %v", text, c.Text, c.Corrections)
+			}
+		}
+		r := find(t, v, q)
+		r.Highlighter(text).Show(text, "en")
+		segment(t, in("", "d", text))
+	})
+}
