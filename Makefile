@@ -84,6 +84,10 @@ sim: ## Play a million schedules of the ownership protocol (SCHEDULES)
 chaos: ## Kill, freeze and cut off nodes a thousand times under load, check everything (CHAOS_FAULTS)
 	@deploy/chaos.sh
 
+.PHONY: test-failover
+test-failover: ## Fail PostgreSQL over to a lagging standby under load (FAILOVERS, default 100)
+	$(GO) test ./deploy/e2e -count=1 -vet=off -v -timeout 2h -run '^TestFailoverToALaggingStandby' -rewind.failovers=$(or $(FAILOVERS),100)
+
 .PHONY: test-upgrade
 test-upgrade: ## Upgrade a cluster of the last release (FROM) under load, and go back
 	@deploy/upgrade.sh

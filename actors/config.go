@@ -88,6 +88,8 @@ type Config struct {
 	Full func() bool
 	// Paused reports whether webhooks and scheduled syncs are on hold, see [journal.Pause]. It may be nil.
 	Paused func() bool
+	// Diverged is when the database first failed over or was restored. Zero means never.
+	Diverged time.Time
 	// Format returns the stored format that may be written, see [kb.Fit]. Nodes of the previous release
 	// may share the store. Nil means the newest format.
 	Format func() int

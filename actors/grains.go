@@ -57,7 +57,7 @@ func New(d Config) *Grains {
 	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, TTLStore: d.TTLStore, Files: d.Files,
 		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Models: offered,
 		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Gone: d.Gone,
-		Webhooks: &webhook.Config{Sender: d.WebhookSender, Paused: d.Paused, Store: d.Store, Asker: d.Asker, TTLStore: d.TTLStore, Now: d.Now, Jitter: d.Jitter}}
+		Webhooks: &webhook.Config{Sender: d.WebhookSender, Paused: d.Paused, Diverged: d.Diverged, Store: d.Store, Asker: d.Asker, TTLStore: d.TTLStore, Now: d.Now, Jitter: d.Jitter}}
 	return g
 }
 
@@ -84,6 +84,9 @@ func (g *Grains) New(kind, tenant, id string) actor.Actor {
 	}
 	return nil
 }
+
+// Failures returns the tracker of grains that cannot be loaded or written.
+func (g *Grains) Failures() *grain.Failures { return &g.core.Failures }
 
 // Waker returns the node's waker. Run it once.
 func (g *Grains) Waker() *grain.Waker { return g.waker }

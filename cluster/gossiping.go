@@ -59,8 +59,10 @@ func (s *sharing) stopGossip(g *gossiping) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), gossipLeave)
 	defer cancel()
-	if err := g.g.Leave(ctx); err != nil {
-		s.log.Debug("failed to announce the leave by gossip", slog.Any("error", err))
+	if !s.abandoned.Load() {
+		if err := g.g.Leave(ctx); err != nil {
+			s.log.Debug("failed to announce the leave by gossip", slog.Any("error", err))
+		}
 	}
 	if err := g.g.Stop(); err != nil {
 		s.log.Warn("gossip did not stop cleanly", slog.Any("error", err))

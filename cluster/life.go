@@ -91,6 +91,9 @@ func (s *sharing) newID() protocol.NodeID {
 // born makes a life that owns nothing yet.
 func (s *sharing) born() (*life, error) {
 	id := s.newID()
+	if s.cfg.Boot != "" && s.evictions.Load() == 0 {
+		id.Boot = s.cfg.Boot
+	}
 	m, err := protocol.NewNode(protocol.NodeConfig{Self: id, Addr: s.addr, Zone: s.cfg.Zone, Fingerprint: s.fingerprint,
 		Timing: s.cfg.Timing}, s.cfg.Clock())
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/cluster/transport"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -30,6 +31,11 @@ type ErrorCodec interface {
 type Shared struct {
 	Store  ViewStore
 	Errors ErrorCodec
+	// Database keeps nodes on a copy of the store away; nil: any node is trusted.
+	Database transport.Database
+	// Boot is the boot id of the node's first life; "": a new one. A node may reuse that of a
+	// predecessor which has stopped and can no longer reach the store. It then keeps its partitions.
+	Boot string
 
 	Listen    string      // host:port for calls from other nodes
 	Advertise string      // host:port where they reach it; "" = the address listened on

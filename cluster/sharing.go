@@ -42,6 +42,8 @@ type sharing struct {
 	lapses, evictions atomic.Int64
 	relayed           atomic.Int64 // calls passed on between others
 
+	abandoned atomic.Bool // a successor will take this node's place, see Abandon
+
 	ctx      context.Context // ends with Stop
 	stop     context.CancelFunc
 	drain    chan struct{} // closed when the node is to leave
@@ -73,10 +75,10 @@ func newSharing(n *Node) (*sharing, error) {
 // start opens the port for other nodes and returns when this node is a member
 // (or, on one that takes no share, knows the view).
 func (s *sharing) start(ctx context.Context) error {
-	s.client = transport.NewClient(transport.Config{TLS: s.cfg.ClientTLS, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout})
+	s.client = transport.NewClient(transport.Config{TLS: s.cfg.ClientTLS, Database: s.cfg.Database, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout})
 	s.client.OnView(func(_ string, version int64) { s.heard(version) })
 	var err error
-	s.server, err = transport.Listen(ctx, s.cfg.Listen, transport.ServerConfig{TLS: s.cfg.ServerTLS, Logger: s.log, Handler: (*server)(s)})
+	s.server, err = transport.Listen(ctx, s.cfg.Listen, transport.ServerConfig{TLS: s.cfg.ServerTLS, Database: s.cfg.Database, Logger: s.log, Handler: (*server)(s)})
 	if err != nil {
 		s.client.Close()
 		return fmt.Errorf("cluster: listen for other nodes: %w", err)

@@ -13,7 +13,7 @@ import (
 func (g *Gateway) SetIdleTimes(read, write time.Duration) { g.idle = idleTimes{read, write} }
 
 // EndGrace ends the time that a shutdown leaves to calls.
-func (g *Gateway) EndGrace() { g.endCalls() }
+func (g *Gateway) EndGrace() { g.EndCalls() }
 
 // StopTime is the time after which a shutdown cuts off what is left.
 func (g *Gateway) StopTime() time.Duration { return g.cfg.Grace + closeTime }

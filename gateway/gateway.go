@@ -114,6 +114,8 @@ type Config struct {
 
 	// Ready tells whether this node should get requests; nil: it always should.
 	Ready func(context.Context) error
+	// Writable returns why grains cannot be loaded or written, in words for anybody; nil: they always can.
+	Writable func() error
 	// Full tells that the disk is so full that nothing can be added; nil: it never is.
 	Full func() bool
 	// Logger receives the access log and errors; nil discards.

@@ -132,6 +132,7 @@ func (g *Gateway) serveAlive(w http.ResponseWriter, _ *http.Request) {
 // serveReady answers whether this node should get requests. Only reasons made for
 // users are shown: the probe is open to anybody. A full disk still reads, searches and
 // deletes: the answer says that nothing can be added, and is 503 to who asks ?for=writing.
+// With ?for=reading the answer ignores the database, without which stale searches still work.
 func (g *Gateway) serveReady(w http.ResponseWriter, r *http.Request) {
 	answer := map[string]string{"status": "ready", "version": g.cfg.Version}
 	if status, _ := g.health.status(); status != health.HealthCheckResponse_SERVING {
@@ -149,6 +150,13 @@ func (g *Gateway) serveReady(w http.ResponseWriter, r *http.Request) {
 		}
 		writeStatus(w, http.StatusServiceUnavailable, answer)
 		return
+	}
+	if g.cfg.Writable != nil && r.URL.Query().Get("for") != "reading" {
+		if err := g.cfg.Writable(); err != nil {
+			answer["status"], answer["reason"] = "not ready", err.Error()
+			writeStatus(w, http.StatusServiceUnavailable, answer)
+			return
+		}
 	}
 	if g.cfg.Full() {
 		answer["writing"] = kb.ReasonStoreFull + ": " + kb.StoreFullError().Message

@@ -99,12 +99,12 @@ func (g *Gateway) stop(ctx context.Context) error {
 	g.health.stop()
 	// The order matters: calls in flight may still use everything behind the
 	// gateway, so it goes first and its contexts end before its connections do.
-	grace := time.AfterFunc(g.cfg.Grace, g.endCalls)
+	grace := time.AfterFunc(g.cfg.Grace, g.EndCalls)
 	defer grace.Stop()
 	ctx, cancel := context.WithTimeout(ctx, g.cfg.Grace+closeTime)
 	defer cancel()
 	err := g.server.Shutdown(ctx)
-	g.endCalls()
+	g.EndCalls()
 	g.background.Wait()
 	if err == nil {
 		return nil
@@ -118,8 +118,8 @@ func (g *Gateway) stop(ctx context.Context) error {
 	return errors.Join(fmt.Errorf("gateway: %d in-flight requests were cut off: %w", calls, err), closing)
 }
 
-// endCalls ends the contexts of all calls, with the answer they should give.
-func (g *Gateway) endCalls() {
+// EndCalls ends the contexts of all calls, with the answer they should give.
+func (g *Gateway) EndCalls() {
 	g.cancel(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "This node is shutting down. Retry to reach another node.").
 		After(time.Second))
 }

@@ -263,6 +263,7 @@ func (c *Core) settle(m *committedMsg) []*Write {
 	if m.owned {
 		c.fence, c.owned = m.fence, true
 	}
+	c.cfg.Failures.note(c.id, stepCommit, m.err, time.Now)
 	done := c.inflight
 	if m.err == nil {
 		c.inflight = nil

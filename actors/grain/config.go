@@ -58,6 +58,7 @@ type Config struct {
 
 	SingleNode bool // caches Owner.Lone()
 
+	Failures     Failures // of this node's grains
 	brokenChains atomic.Int64
 }
 

@@ -153,6 +153,7 @@ func (c *Core) serveOrPark(cl Call) {
 
 // onLoaded starts the activation, or stops the actor if the load failed.
 func (c *Core) onLoaded(ctx actor.Context, m *loadedMsg) {
+	c.cfg.Failures.note(c.id, stepLoad, m.err, time.Now)
 	if m.err != nil {
 		c.failLoad(m.err)
 		c.failWaiting(c.broken)

@@ -24,6 +24,7 @@ type Config struct {
 	Asker    grain.Asker      // reads the journals of knowledge bases
 	TTLStore journal.TTLStore // holds the delivery logs
 	Paused   func() bool      // reports whether deliveries are on hold; may be nil
+	Diverged time.Time        // when the database first failed over or was restored; zero: never
 	Now      func() time.Time
 	Jitter   func() float64 // in [0, 1)
 

@@ -154,3 +154,13 @@ func metadataJSON(d *granaryv1.Document) map[string]any {
 	}
 	return out
 }
+
+// distinguish makes the id of an event from after diverged unique. A database that went back in time
+// uses revisions again, and receivers would drop such an event as a duplicate. Earlier events keep the
+// ids under which they may have been sent.
+func (p *payload) distinguish(diverged time.Time) *payload {
+	if !diverged.IsZero() && p.Timestamp.After(diverged) {
+		p.id += "_" + strconv.FormatInt(p.Timestamp.UnixMicro(), 36)
+	}
+	return p
+}

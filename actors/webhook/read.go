@@ -58,7 +58,7 @@ func (b *batch) read(ctx context.Context, f *feedProgress, limit int) (*payloadP
 		}
 		page.to = e.GetRevision()
 		if p := newPayload(b.tenant, f.name, got.GetUid(), e, got.GetDocuments()[e.GetDocument()]); p != nil {
-			page.payloads = append(page.payloads, p)
+			page.payloads = append(page.payloads, p.distinguish(b.cfg.Diverged))
 		}
 	}
 	page.end = page.to >= got.GetRevision()

@@ -23,6 +23,8 @@ type Config struct {
 	TLS    *tls.Config  // of [TLSConfig]; nil: plain text, for loopback only
 	Logger *slog.Logger // nil: silent
 
+	Database Database // nil: any node is trusted
+
 	MaxInFlight int   // calls to one node that wait for a reply: 1024
 	MaxMessage  int   // bytes of a request or reply: 64 MiB
 	MaxHeld     int64 // bytes of requests, and of replies in parts, in memory per node: 256 MiB, at least MaxMessage

@@ -24,9 +24,12 @@ func (c *Client) open(ctx context.Context, p *peer) (*link, error) {
 		return nil, err
 	}
 	ctx = metadata.AppendToOutgoingContext(ctx, callerKey, *c.self.Load())
+	if db := c.cfg.Database; db != nil {
+		ctx = metadata.AppendToOutgoingContext(ctx, databaseKey, db.Token())
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	timer := time.AfterFunc(c.cfg.DialTimeout, cancel)
-	stream, err := c.greet(ctx, conn)
+	stream, err := c.greet(ctx, conn, p.addr)
 	if !timer.Stop() {
 		err = errNoGreeting
 	}
@@ -53,7 +56,7 @@ func (c *Client) open(ctx context.Context, p *peer) (*link, error) {
 }
 
 // greet opens the stream of calls and waits for the server's header.
-func (c *Client) greet(ctx context.Context, conn *grpc.ClientConn) (grpc.ClientStream, error) {
+func (c *Client) greet(ctx context.Context, conn *grpc.ClientConn, addr string) (grpc.ClientStream, error) {
 	desc := callsStream()
 	stream, err := conn.NewStream(ctx, &desc, callsMethod, grpc.ForceCodecV2(c.codec), grpc.MaxCallRecvMsgSize(wireBytes))
 	if err != nil {
@@ -63,6 +66,9 @@ func (c *Client) greet(ctx context.Context, conn *grpc.ClientConn) (grpc.ClientS
 	if err == nil && header == nil {
 		// The stream ended instead; RecvMsg tells why.
 		err = stream.RecvMsg(new(incoming))
+	}
+	if err == nil {
+		err = checkGreeting(ctx, c.cfg.Database, addr, header)
 	}
 	return stream, err
 }

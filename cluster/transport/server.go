@@ -40,6 +40,8 @@ type ServerConfig struct {
 	TLS     *tls.Config  // of [TLSConfig]; nil: plain text, for loopback only
 	Logger  *slog.Logger // nil: silent
 
+	Database Database // nil: any node is trusted
+
 	MaxInFlight int   // calls of one peer that have no reply yet: 2048
 	MaxMessage  int   // bytes of a request or reply: 64 MiB
 	MaxHeld     int64 // bytes in memory per peer, of requests and of replies each: 256 MiB, at least MaxMessage

@@ -58,17 +58,22 @@ func newSession(ctx context.Context, s *Server) *session {
 
 // calls serves one stream.
 func (s *Server) calls(stream grpc.ServerStream) error {
+	greeting, err := checkCaller(stream.Context(), s.cfg.Database)
+	if err != nil {
+		s.logger.Debug("rejected a node that uses another database", "caller", caller(stream.Context()))
+		return err
+	}
 	one := newSession(stream.Context(), s)
 	if !s.addSession(one) {
 		return status.Error(codes.Unavailable, "the node is shutting down")
 	}
 	defer s.removeSession(one)
-	if err := stream.SendHeader(nil); err != nil {
+	if err := stream.SendHeader(greeting); err != nil {
 		return err
 	}
 	s.logger.Debug("node connected", "caller", caller(stream.Context()))
 	s.tasks.Go(func() { one.read(stream) })
-	err := one.write(stream)
+	err = one.write(stream)
 	one.end()
 	s.logger.Debug("node disconnected", "caller", caller(stream.Context()), "error", err)
 	return err

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,13 +26,14 @@ import (
 
 // clusterOptions say what kind of cluster a test needs.
 type clusterOptions struct {
-	nodes  int
-	seed   uint64
-	spaces bool   // each node and PostgreSQL in a network namespace of its own
-	fsync  bool   // of PostgreSQL
-	config string // a configuration file's content, beside the flags
-	crash  bool   // nodes have crash points
-	from   string // path of the program that nodes begin with; "": today's
+	nodes   int
+	seed    uint64
+	spaces  bool   // each node and PostgreSQL in a network namespace of its own
+	fsync   bool   // of PostgreSQL
+	config  string // a configuration file's content, beside the flags
+	crash   bool   // nodes have crash points
+	standby bool   // PostgreSQL has an asynchronous standby, and the URL names both
+	from    string // path of the program that nodes begin with; "": today's
 }
 
 // cluster is a private PostgreSQL and some processes of the real binary.
@@ -40,7 +42,8 @@ type cluster struct {
 	dir     string
 	config  string // the configuration file; "": none
 	pg      *pgtest.Server
-	network *network // nil on loopback addresses
+	standby *pgtest.Server // nil unless asked for
+	network *network       // nil on loopback addresses
 	members []*member
 
 	pgMu sync.Mutex // a Server's methods are not for concurrent use
@@ -132,6 +135,20 @@ func (c *cluster) startPostgres(t *testing.T, o clusterOptions) {
 		c.url = strings.Replace(c.url, "127.0.0.1", c.network.address(postgresHost), 1)
 		c.allowNetwork(t)
 	}
+	if o.standby {
+		c.startStandby(t)
+	}
+}
+
+func (c *cluster) startStandby(t *testing.T) {
+	t.Helper()
+	var err error
+	c.standby, err = c.pg.Standby(t.Context())
+	must(t, err)
+	t.Cleanup(func() { must(t, c.standby.Stop()) })
+	second, err := url.Parse(c.standby.URL("postgres"))
+	must(t, err)
+	c.url = strings.Replace(c.url, "/postgres?", ","+second.Host+"/postgres?target_session_attrs=read-write&", 1)
 }
 
 // newMember lays out a node: fixed ports, so that it comes back where it was.

@@ -30,6 +30,23 @@ groups:
           summary: "The disk on {{ $labels.instance }} is full; writes are rejected."
           runbook_url: docs/runbooks/disk-full.md
 
+      - alert: GranaryDatabaseRewound
+        expr: max by (job) (granary_cluster_rewind_reports) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The database went back in time; acknowledged writes may be lost."
+          runbook_url: docs/runbooks/database-rewound.md
+
+      - alert: GranaryClusterPaused
+        expr: max by (job) (granary_cluster_paused) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster runs on restored or copied data, and sends no webhooks."
+          runbook_url: docs/runbooks/cluster-paused.md
+
       - alert: GranaryEmbeddingAway
         expr: granary_embedding_away == 1
         for: 5m

@@ -14,6 +14,8 @@ tests:
       - {series: 'granary_audit_backlog_limit_bytes{job="granary", instance="n1"}', values: '1000000x60'}
       - {series: 'granary_audit_lag_seconds{job="granary", instance="n1"}', values: '0 0 20 700 0x60'}
       - {series: 'granary_disk_full{job="granary", instance="n1"}', values: '0x60'}
+      - {series: 'granary_cluster_rewind_reports{job="granary", instance="n1"}', values: '0x60'}
+      - {series: 'granary_cluster_paused{job="granary", instance="n1"}', values: '0x60'}
       - {series: 'granary_breaker_open{job="granary", instance="n1", service="database", operation="commits"}', values: '0 0 1 0x60'}
       - {series: 'granary_breaker_failed_checks{job="granary", instance="n1", service="vector_store", operation="search"}', values: '0 3 9 0x10 3x50'}
       - {series: 'granary_audit_damages_total{job="granary", instance="n1"}', values: '0x60'}
@@ -42,6 +44,8 @@ tests:
       - {eval_time: 30m, alertname: GranaryAuditWriteFailed, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryAuditBacklog, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryDiskFull, exp_alerts: []}
+      - {eval_time: 30m, alertname: GranaryDatabaseRewound, exp_alerts: []}
+      - {eval_time: 30m, alertname: GranaryClusterPaused, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryEmbeddingAway, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryServiceAway, exp_alerts: []}
       - {eval_time: 2m, alertname: GranaryVectorStoreAway, exp_alerts: []}
@@ -109,6 +113,8 @@ tests:
       - {series: 'granary_erasure_failures_total{job="granary", instance="n1", target="tenant"}', values: '0+12x60'}
       - {series: 'up{job="granary", instance="n1"}', values: '1x10 0x50'}
       - {series: 'granary_disk_full{job="granary", instance="n1"}', values: '0x10 1x50'}
+      - {series: 'granary_cluster_rewind_reports{job="granary", instance="n1"}', values: '0x10 1x50'}
+      - {series: 'granary_cluster_paused{job="granary", instance="n1"}', values: '0x10 1x50'}
       - {series: 'granary_embedding_away{job="granary", instance="n1"}', values: '0x10 1x50'}
       - {series: 'granary_breaker_open{job="granary", instance="n1", service="external_api", operation="embedding"}', values: '0x10 1x50'}
       - {series: 'granary_breaker_open{job="granary", instance="n1", service="database", operation="commits"}', values: '0x10 1x50'}
@@ -138,6 +144,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: critical}
             exp_annotations: {summary: 'The disk on n1 is full; writes are rejected.', runbook_url: docs/runbooks/disk-full.md}
+      - eval_time: 12m
+        alertname: GranaryDatabaseRewound
+        exp_alerts:
+          - exp_labels: {job: granary, severity: critical}
+            exp_annotations: {summary: 'The database went back in time; acknowledged writes may be lost.', runbook_url: docs/runbooks/database-rewound.md}
+      - {eval_time: 14m, alertname: GranaryClusterPaused, exp_alerts: []}
+      - eval_time: 32m
+        alertname: GranaryClusterPaused
+        exp_alerts:
+          - exp_labels: {job: granary, severity: warning}
+            exp_annotations: {summary: 'The cluster runs on restored or copied data, and sends no webhooks.', runbook_url: docs/runbooks/cluster-paused.md}
       - {eval_time: 10m, alertname: GranaryAuditBacklog, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryAuditBacklog

@@ -10,7 +10,7 @@ import (
 // tailBytes is how much of the server's log is kept for an error message.
 const tailBytes = 8 << 10
 
-var readyLine = []byte("database system is ready to accept connections")
+var readyLine = []byte("database system is ready to accept") // connections, or read-only ones
 
 // serverLog reads what the server says: when it is ready, and why it failed.
 type serverLog struct {

@@ -85,7 +85,11 @@ func (s *Store) Advise(ctx context.Context) (out []Advice, connections int, err 
 		out = append(out, found...)
 		return q.QueryRow(ctx, `SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int`).Scan(&connections)
 	})
-	return out, connections, err
+	if err != nil {
+		return nil, 0, err
+	}
+	replication, err := s.AdviseReplication(ctx)
+	return append(replication, out...), connections, err
 }
 
 // indexRow is an index of one of our tables, with what it served and what it cost.

@@ -60,6 +60,11 @@ type Config struct {
 	// CollectEvery is how often leftovers are collected, besides at start; 0
 	// is one hour. One node of those on a database does it at a time.
 	CollectEvery time.Duration
+	// After is set if the store succeeds one whose database was replaced.
+	After *Handover
+
+	first  hostPort // the host to try first; zero: as in the URL
+	anchor *anchor  // checks the connections of pools; nil: nothing does
 }
 
 // Session settings. They hold for every statement of ours, so the address
@@ -95,6 +100,7 @@ func (c Config) parse() (*pgxpool.Config, error) {
 	if pc.ConnConfig.ValidateConnect == nil { // after a failover the old primary may still answer
 		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
+	tryFirst(&pc.ConnConfig.Config, c.first)
 	p := pc.ConnConfig.RuntimeParams
 	p["application_name"] = cmp.Or(p["application_name"], "granary")
 	setSession(pc, "timezone", "UTC")

@@ -44,6 +44,12 @@
 // that jumps ahead by more than the tenth of a lease that nodes leave unused can
 // let a grain be taken over while its last owner still answers reads.
 //
+// # Failovers and copies
+//
+// A store is bound to one history of the database (anchor.go). When a connection leads to a promoted
+// standby or a restored database, the store cuts itself off for good, see [Store.Replaced].
+// [Store.Claim] tells the cluster's own database from a copy of it (lineage.go).
+//
 // # Tenants
 //
 // No session is the login. Tenants' statements run as a role that sees the rows of

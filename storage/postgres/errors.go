@@ -29,6 +29,7 @@ const (
 // SQLSTATEs that are told apart.
 const (
 	codeForeignKey = "23503"
+	codeNoTable    = "42P01"
 	codeReadOnly   = "25006" // the primary has become a standby
 	codeLockWait   = "55P03" // lock_timeout
 	codeTooLong    = "54000" // a key does not fit an index entry

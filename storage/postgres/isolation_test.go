@@ -25,7 +25,7 @@ import (
 var untenanted = map[string]string{
 	"node_lease": "SELECT", "cluster_view": "SELECT", // who takes a grain over reads who may
 	"cluster_secret": "", "schema_floor": "", "data_format": "", "usage_lives": "", "schema_version": "", "schema_sums": "",
-	"cluster_pause": "",
+	"cluster_pause": "", "cluster_home": "", "node_heartbeat": "", "rewind_reports": "",
 }
 
 // row is an INSERT for a row of a tenant, made from the catalogue: every column
@@ -307,6 +307,9 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 	want := map[string][]string{
 		"Ping": {"forHealth"}, "Advise": {"forHealth"}, "checkEncoding": {"forHealth"}, "Secret": {"forSecrets"}, "Format": {"forSecrets"}, "StepFormat": {"forSecrets"},
 		"Pause": {"forSecrets"}, "Paused": {"forSecrets"}, "Resume": {"forSecrets"},
+		"Claim": {"forSecrets"}, "readLeases": {"forSecrets"}, "isAbandoned": {"forSecrets"}, "AdviseReplication": {"forHealth"},
+		"SurvivingBeat": {"forSecrets"}, "Recovering": {"forSecrets"}, "Recovered": {"forSecrets"},
+		"PutRewindReport": {"forSecrets"}, "RewindReports": {"forSecrets"}, "DeleteRewindReports": {"forSecrets"},
 		"DueWakeups": {"forWakeups"}, "DeadLetters": {"forDeadLetters"}, "Receipts": {"forReceipts"}, "Owners": {"forOwners"},
 		"PutKeys": {"forKeys"}, "DestroyKeys": {"forKeys"}, "ListKeys": {"forKeys"}, "KeyChanges": {"forKeys"}, "HasContent": {"forKeys"},
 		"PutAccesses": {"forAccesses"}, "AuditTenants": {"forAccesses"}, "audited": {"forAccesses"},

@@ -64,7 +64,13 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	pc.PingTimeout = time.Second
 	pc.AfterConnect = func(ctx context.Context, c *pgx.Conn) error {
 		_, err := c.Exec(ctx, adjust, pgx.QueryExecModeExec, millis(2*statement))
+		if err == nil && cfg.anchor != nil {
+			err = cfg.anchor.admit(ctx, c)
+		}
 		return err
+	}
+	if cfg.anchor != nil {
+		pc.ConnConfig.DialFunc = cfg.anchor.dialer(pc.ConnConfig.DialFunc)
 	}
 	// The pool opens connections on this context's values, not on its end.
 	pp, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), pc)

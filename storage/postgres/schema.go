@@ -62,6 +62,11 @@ func migrate(ctx context.Context, cfg Config, log *slog.Logger) (as roles, err e
 	if err := checkSession(ctx, db); err != nil {
 		return as, err
 	}
+	if cfg.After != nil {
+		if err := checkRestored(ctx, db); err != nil {
+			return as, err
+		}
+	}
 	if as, err = ensureRoles(ctx, db); err != nil {
 		return as, err
 	}

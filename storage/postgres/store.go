@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
+
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
@@ -27,6 +29,13 @@ type Store struct {
 	view    atomic.Pointer[protocol.View] // the last one read, to decode each once
 	codec   *codec.Codec
 	append  appendTexts // statements by what a batch carries
+
+	anchor      *anchor
+	isSuccessor bool // of a store that was replaced
+	claimed     atomic.Pointer[claim]
+	beatTime    atomic.Pointer[time.Time]
+	firstLeases atomic.Pointer[leaseEnds] // at the first Claim
+	provenPeers sync.Map                  // addresses that passed IsUsedBy
 
 	outcomes  outcomes
 	collector context.CancelFunc
@@ -51,11 +60,13 @@ var (
 // for it. Close the store when done.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.first = cfg.findSuccessor(ctx)
 	roles, err := migrate(ctx, cfg, log)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{log: log, collected: make(chan struct{}),
+	cfg.anchor = newAnchor(roles.system, uuid.NewString())
+	s := &Store{log: log, anchor: cfg.anchor, isSuccessor: cfg.After != nil, collected: make(chan struct{}),
 		ttl: cmp.Or(cfg.LeaseTTL, protocol.DefaultTiming().TTL)}
 	s.view.Store(&protocol.View{})
 	if err := s.open(ctx, cfg, roles); err != nil {

@@ -112,6 +112,9 @@ func (c *checker) removed(attempt int) {
 // acked: INV4, INV5, INV6, INV7.
 func (c *checker) acked(k int, o *op, seq int64) {
 	w, r := c.w, &c.kbs[k]
+	if o.history != w.history {
+		return
+	}
 	w.stats.Writes++
 	if at, ok := r.ops[o]; !ok || at != seq {
 		w.fail("INV7: kb%d: operation %d acknowledged as event %d, it is %d", k, o.id, seq, at)
@@ -133,7 +136,7 @@ func (c *checker) acked(k int, o *op, seq int64) {
 // failed: INV7.
 func (c *checker) failed(t *try) {
 	t.failed = true
-	if t.committed {
+	if t.committed && t.op.history == c.w.history {
 		c.w.fail("INV7: kb%d: operation %d is answered as failed and is event %d", t.op.k, t.op.id, c.kbs[t.op.k].ops[t.op])
 	}
 }
@@ -142,6 +145,9 @@ func (c *checker) failed(t *try) {
 func (c *checker) read(g *grain, o *op, floor int64, leased bool) {
 	w, r := c.w, &c.kbs[g.k]
 	switch {
+	case g.n.isStale():
+		c.staleRead(g)
+		return
 	case g.head >= int64(len(r.states)):
 		w.fail("INV7: kb%d: a read sees event %d of %d", g.k, g.head, len(r.states)-1)
 		return
@@ -157,7 +163,7 @@ func (c *checker) read(g *grain, o *op, floor int64, leased bool) {
 // shown: INV8.
 func (c *checker) shown(g *grain, attempt int) {
 	r, p := &c.kbs[g.k], &c.w.vectors.attempts[attempt-1]
-	if g.head < int64(len(r.states)) && r.states[g.head].docs[p.doc].live != attempt {
+	if !g.n.isStale() && g.head < int64(len(r.states)) && r.states[g.head].docs[p.doc].live != attempt {
 		c.w.fail("INV8: kb%d: a search shows points of attempt %d, live is %d", g.k, attempt, r.states[g.head].docs[p.doc].live)
 	}
 }

@@ -24,7 +24,7 @@ type client struct {
 func (c *client) next() {
 	w := c.w
 	w.check.ops++
-	o := &op{id: w.check.ops, k: w.rng.IntN(w.cfg.keys), doc: int8(w.rng.IntN(docs)), late: w.healed}
+	o := &op{id: w.check.ops, k: w.rng.IntN(w.cfg.keys), doc: int8(w.rng.IntN(docs)), late: w.healed, history: w.history}
 	o.floor = w.check.floor(o.k)
 	switch x := w.rng.Float64(); {
 	case x < w.cfg.readShare*0.8:
@@ -41,6 +41,10 @@ func (c *client) next() {
 // call sends the operation through some node that is up.
 func (c *client) call() {
 	w := c.w
+	if c.op.history != w.history { // the failover may have lost it
+		c.next()
+		return
+	}
 	c.round++
 	round := c.round
 	c.tries++

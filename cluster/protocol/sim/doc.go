@@ -14,7 +14,7 @@
 // for one node or all, whose statements may happen long after their caller gave
 // up, clocks of different speed; and the ordinary life: join, drain, relocate,
 // passivate. After the last fault everything heals and each knowledge base must
-// serve again.
+// serve again. [Bench.RunRewind] adds a failover to a standby that lags.
 //
 // Authority and invariants: the checker (check.go) keeps its own record of what
 // was acquired, committed and answered, and never asks the protocol. It checks

@@ -69,6 +69,8 @@ type op struct {
 	floor int64 // position that was seen by somebody before it began
 	late  bool  // it began after everything had healed
 
+	history int // of the store when it began
+
 	acked bool
 	seq   int64
 }

@@ -74,7 +74,7 @@ func (l *links) storeWay(n *node) time.Duration {
 // send carries fn from one node to another; it may be lost or come twice.
 func (l *links) send(a, b *node, fn func()) {
 	w := l.w
-	if a != b && (!l.open(a, b) || w.chance(w.cfg.drop)) || !b.up {
+	if a != b && (!l.open(a, b) || w.chance(w.cfg.drop)) || !b.up || a.history != b.history {
 		return
 	}
 	if a == b {

@@ -28,6 +28,7 @@ type node struct {
 	draining bool
 	boot     int
 	bootID   string
+	history  int // of the store when this life began
 	m        protocol.Node
 	place    *protocol.Placement
 	grains   [maxKeys]grain
@@ -70,11 +71,13 @@ func (n *node) clock() time.Duration {
 }
 
 // boot0 starts a new life without letting it act yet.
-func (n *node) boot0() {
+func (n *node) boot0() { n.bootAs(n.w.newBoot()) }
+
+func (n *node) bootAs(id string) {
 	w := n.w
 	n.up, n.left, n.draining = true, false, false
 	n.boot++
-	n.bootID = w.newBoot()
+	n.bootID, n.history = id, w.history
 	n.stoppedUntil = 0
 	n.place = w.store.places[0]
 	n.tenures = (*protocol.Tenures)(nil).Follow(protocol.View{}, n.place)

@@ -24,5 +24,6 @@ type Rules struct {
 	TenureOverGaps     bool // views a node has missed do not end a tenure
 	SeenBeforeActing   bool // a view is reported as acted on before its grains are handed over
 	LoadUnfenced       bool // idempotency records are read without checking the fence
+	IgnoreRewind       bool // nodes keep their memory when the store goes back in time
 	CollectBeforeIndex bool // the points of the live attempt are collected before the next is committed
 }

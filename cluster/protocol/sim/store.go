@@ -66,8 +66,15 @@ func (s *store) form(nodes []*node) {
 // request executes exec at the store and done at the node, unless something
 // comes between. check, if set, is a part of the statement that happens a little
 // before exec; the true protocol has none.
-func (n *node) request(timeout time.Duration, check, exec func(), done func(outcome)) {
-	w, sent := n.w, n.w.now
+func (n *node) request(timeout time.Duration, check, exec func(), answer func(outcome)) {
+	w, sent, history := n.w, n.w.now, n.history
+	done := func(res outcome) {
+		if history == w.history {
+			answer(res)
+		} else if w.rules.IgnoreRewind {
+			answer(silent)
+		}
+	}
 	giveUp := func() { w.at(sent+timeout, n, func() { done(silent) }) }
 	if w.links.toStore[n.slot] > w.now || w.links.awayUntil > w.now {
 		if w.chance(0.3) { // the connection is refused at once
@@ -80,6 +87,11 @@ func (n *node) request(timeout time.Duration, check, exec func(), done func(outc
 	arrive := func() {
 		if w.links.awayUntil > w.now {
 			giveUp()
+			return
+		}
+		if history != w.history { // the connection is checked before any statement
+			giveUp()
+			w.after(0, n, n.rejoin)
 			return
 		}
 		exec()

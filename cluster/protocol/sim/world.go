@@ -41,6 +41,8 @@ type Result struct {
 	Violation string // "" if every invariant held
 	At        time.Duration
 	Stats     Stats
+
+	LostViews, LostEvents int // by a rewind
 }
 
 // Stats counts what schedules exercised.
@@ -102,6 +104,10 @@ type world struct {
 	clients []client
 	stats   Stats
 
+	history               int // failovers of the store so far
+	failedOverAt          time.Duration
+	lostViews, lostEvents int
+
 	boots, acts int
 	healed      bool
 	healAt      time.Duration
@@ -130,7 +136,7 @@ func (w *world) play(seed uint64) Result {
 	}
 	clear(w.queue)
 	w.bench.queue = w.queue[:0]
-	return Result{Seed: seed, Violation: w.violation, At: w.now, Stats: w.stats}
+	return Result{Seed: seed, Violation: w.violation, At: w.now, Stats: w.stats, LostViews: w.lostViews, LostEvents: w.lostEvents}
 }
 
 func (w *world) start() {

@@ -61,7 +61,7 @@ func TestF1_ReferenceTablesMatchTheHelpTexts(t *testing.T) {
 func gatherAll(t *testing.T) []*dto.MetricFamily {
 	t.Helper()
 	r := whole(t)
-	err := errors.Join(r.Disk(nil), r.Paused(func() bool { return false }), r.Files("api", func() bool { return false }), r.Certificate("api", time.Now),
+	err := errors.Join(r.Disk(nil), r.Recovery(func() bool { return false }, func() int64 { return 0 }), r.Files("api", func() bool { return false }), r.Certificate("api", time.Now),
 		r.Tracing(func() otlp.Stats { return otlp.Stats{} }), r.Usage(func() report.Recent { return report.Recent{} }))
 	if err != nil {
 		t.Fatal(err)

@@ -2,9 +2,13 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Paused shows whether the cluster is paused.
-func (r *Registry) Paused(paused func() bool) error {
-	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "granary_cluster_paused",
-		Help: "1 while a restored or copied cluster sends no webhooks, runs no scheduled syncs, and uses neither Qdrant nor Redis."},
-		func() float64 { return truth(paused()) }))
+// Recovery shows whether the cluster is paused, and whether its database went back in time.
+func (r *Registry) Recovery(paused func() bool, rewindReports func() int64) error {
+	return r.register(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "granary_cluster_paused",
+			Help: "1 while a restored or copied cluster sends no webhooks, runs no scheduled syncs, and uses neither Qdrant nor Redis."},
+			func() float64 { return truth(paused()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "granary_cluster_rewind_reports",
+			Help: "Unacknowledged reports that the database went back in time, one for each node and rewind."},
+			func() float64 { return float64(rewindReports()) }))
 }

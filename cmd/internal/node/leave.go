@@ -49,7 +49,7 @@ func (n *Node) leave(ctx context.Context) error {
 		n.gateway.Quiesce()
 	}
 	enough := time.After(n.linger)
-	if n.cfg.shared() {
+	if n.cfg.shared() && n.database.Replaced().Err() == nil {
 		ctx, cancel := context.WithTimeout(ctx, leaveStop)
 		defer cancel()
 		if err := n.cluster.Leave(ctx); err != nil {

@@ -35,7 +35,6 @@ import (
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/journal/trail"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -88,6 +87,12 @@ type Node struct {
 
 	metricsAddr net.Addr // nil: nobody is shown any
 
+	logs        io.Writer
+	port        *net.TCPListener // below listener
+	cancelStart context.CancelFunc
+	lineage     lineage
+	inherited   inheritance
+
 	stack   []closer // what to end, in order of start
 	stop    sync.Once
 	stopErr error
@@ -113,14 +118,18 @@ const (
 // Start builds and starts a node: what others lean on comes first. The clients' port comes
 // before anything is written, so that a node whose port is taken leaves nothing behind.
 func Start(ctx context.Context, cfg Completed, logs io.Writer) (*Node, error) {
-	level, _ := logLevel(cfg.LogLevel)
-	n := &Node{cfg: cfg, log: newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil), served: make(chan error, 1)}
-	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.startBreakers, n.startCache, n.openStore, n.openPause, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
+	return start(ctx, cfg, logs, inheritance{})
+}
+
+func (n *Node) startParts(ctx context.Context) error {
+	ctx, n.cancelStart = context.WithCancel(ctx)
+	n.push("start", func(context.Context) error { n.cancelStart(); return nil })
+	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.startBreakers, n.startCache, n.openStore, n.claimDatabase, n.openPause, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.startRecoveries, n.awaitTakeover, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
 		if err := step(ctx); err != nil {
-			return nil, errors.Join(n.cfg.explainPort(err), n.Stop(context.WithoutCancel(ctx)))
+			return err
 		}
 	}
-	return n, nil
+	return nil
 }
 
 func (n *Node) push(name string, end func(context.Context) error) {
@@ -191,11 +200,11 @@ func (n *Node) startGrains(ctx context.Context) error {
 		if err := n.openFormat(ctx); err != nil {
 			return err
 		}
-		deps.Owner, deps.Gone, deps.Format = own, own.Gone, n.writes
+		deps.Owner, deps.Gone, deps.Format, deps.Diverged = own, own.Gone, n.writes, n.database.Diverged()
 	}
 	n.grains = actors.New(deps)
 	waker := n.grains.Waker()
-	sharing, err := n.sharing(ctx, waker)
+	sharing, err := n.sharing(waker)
 	if err != nil {
 		return err
 	}
@@ -334,7 +343,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 		CheckScopeFilter: checkScopeFilter, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
 		Audit: n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
 		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: n.startConsole(),
-		Version: version(), PublicURL: n.cfg.PublicURL, Issuers: issuers, Scopes: scopes, AllowedOrigins: n.cfg.AllowedOrigins, AllowLocalOrigins: n.cfg.Dev, Ready: n.ready, Full: n.full})
+		Version: version(), PublicURL: n.cfg.PublicURL, Issuers: issuers, Scopes: scopes, AllowedOrigins: n.cfg.AllowedOrigins, AllowLocalOrigins: n.cfg.Dev, Ready: n.ready, Writable: n.writable, Full: n.full})
 	if err != nil {
 		return err
 	}
@@ -360,7 +369,7 @@ func (n *Node) listen(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", n.cfg.Listen)
+	l, err := n.openPort(ctx)
 	if err != nil {
 		return err
 	}
@@ -383,27 +392,4 @@ func (n *Node) URL() string {
 		return "https://" + n.Addr().String()
 	}
 	return "http://" + n.Addr().String()
-}
-
-// ready tells whether clients should come here. Alone, the store is asked
-// something cheap. In a cluster a store that is away is so for all nodes, and
-// what can be served without it should be: it is enough to know where to send calls.
-func (n *Node) ready(ctx context.Context) error {
-	if n.audit != nil {
-		switch err := n.audit.Ready(); {
-		case errors.Is(err, journal.ErrFull):
-			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "no disk space for the audit log: only deletes are accepted")
-		case err != nil:
-			n.log.Warn("not ready", "error", err)
-			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "the audit log cannot be written: all requests are rejected")
-		}
-	}
-	if n.cfg.shared() {
-		if n.cluster.View().Version == 0 {
-			return errors.New("waiting for the cluster view")
-		}
-		return nil
-	}
-	_, err := n.store.DueWakeups(ctx, time.Time{}, 1)
-	return err
 }

@@ -106,6 +106,7 @@ func (o *operators) describe(ctx context.Context, node *gateway.ClusterNode) {
 	node.Load, node.Problems, node.Activations, node.PendingHandover = d.GetLoad(), d.GetProblems(), d.GetActivations(), d.GetPending()
 	node.LeaseAge, node.Started = time.Duration(d.GetLeaseAgeMillis())*time.Millisecond, d.GetStarted().AsTime()
 	node.Breakers, node.Queue, node.Builds = clusterBreakers(node.Name, d.GetBreakers()), d.GetWork().GetQueue(), d.GetBuilds()
+	node.FailingGrains = d.GetFailingGrains()
 	if d.GetVersion() != "" {
 		node.Version = d.GetVersion()
 	}

@@ -17,6 +17,9 @@ const storeTime = 2 * time.Second
 // deadLettersCounted is how many dead letters are counted at most.
 const deadLettersCounted = 1000
 
+// failingNamed is how many failing grains of a node are named.
+const failingNamed = 5
+
 // Health implements gateway.Cluster.
 func (o *operators) Health(ctx context.Context) (gateway.ClusterHealth, error) {
 	nodes, err := o.Nodes(ctx)
@@ -35,6 +38,7 @@ func (o *operators) judge(ctx context.Context, nodes []gateway.ClusterNode) gate
 			Message: fmt.Sprintf(format, args...)})
 	}
 	o.storeHealth(ctx, add)
+	out.Problems = append(out.Problems, o.rewindProblems(ctx)...)
 	if message := o.n.pause.message(); message != "" {
 		add(gateway.HealthPaused, gateway.HealthDegraded, "", 0, "%s", message)
 	}
@@ -55,6 +59,10 @@ func (o *operators) judge(ctx context.Context, nodes []gateway.ClusterNode) gate
 		out.Breakers = append(out.Breakers, n.Breakers...)
 		for _, b := range n.Breakers {
 			add(gateway.HealthDependencyAway, gateway.HealthDegraded, n.Name, 0, "Node %s has an open circuit breaker for %s:%s: %s.", n.Name, b.Service, b.Operation, b.Failure)
+		}
+		if failing := n.FailingGrains; len(failing) > 0 {
+			add(gateway.HealthGrainsFailing, gateway.HealthUnavailable, n.Name, int64(len(failing)), "Node %s cannot load or write %s. Its log has the errors.",
+				n.Name, strings.Join(failing[:min(len(failing), failingNamed)], ", "))
 		}
 		if n.PendingHandover > 0 {
 			add(gateway.HealthHandovers, gateway.HealthDegraded, n.Name, n.PendingHandover, "Node %s is handing over %d grains.", n.Name, n.PendingHandover)
@@ -83,6 +91,8 @@ func (o *operators) storeHealth(ctx context.Context, add func(string, gateway.He
 	switch {
 	case err != nil && !errors.Is(err, context.Canceled):
 		add(gateway.HealthStoreUnavailable, gateway.HealthUnavailable, "", 0, "The store is not responding, so writes fail.")
+	case !o.n.isDatabaseWritable():
+		add(gateway.HealthStoreUnavailable, gateway.HealthUnavailable, "", 0, "The database answers reads but accepts no writes. Check its synchronous standbys and its disk.")
 	case len(letters) > 0:
 		add(gateway.HealthDeadLetters, gateway.HealthDegraded, "", int64(len(letters)), "%d documents failed permanently. Run granary cluster dead-letters.", len(letters))
 	}

@@ -59,6 +59,7 @@ func (o *operators) lone(ctx context.Context) gateway.ClusterNode {
 	self := gateway.ClusterNode{Name: n.cfg.Node, Boot: n.cluster.Self().Boot, State: gateway.NodeLive, Self: true,
 		Version: version(), Partitions: n.cluster.Partitions()}
 	o.describe(ctx, &self)
+	self.FailingGrains, _ = n.failingGrains()
 	busy := n.work.tell(n.grains.Stats())
 	self.Breakers, self.Queue, self.Builds = clusterBreakers(self.Name, n.openBreakers()), busy.GetQueue(), n.grains.Builds(buildsTold)
 	if used := busy.GetUsed(); len(used) > 0 {

@@ -57,7 +57,7 @@ func (n *Node) openPause(ctx context.Context) error {
 		n.log.Warn("the cluster is paused", "detail", n.pause.message())
 		n.beside("pause", n.awaitResume)
 	}
-	return n.metrics.Paused(n.pause.isPaused)
+	return n.metrics.Recovery(n.pause.isPaused, n.lineage.reports.Load)
 }
 
 func (n *Node) awaitResume(ctx context.Context) {
@@ -82,9 +82,6 @@ func (o *operators) Resume(ctx context.Context) (bool, error) {
 	}
 	return resumed, err
 }
-
-// AcknowledgeRewind implements gateway.Cluster.
-func (o *operators) AcknowledgeRewind(context.Context) (int64, error) { return 0, nil }
 
 // pausableCache is a shared cache that is empty while the cluster is paused.
 type pausableCache struct {

@@ -127,12 +127,8 @@ func serve(ctx context.Context, cfg Completed, stdout, stderr io.Writer) error {
 	}
 	if err = n.Welcome(stdout); err == nil {
 		n.tellSystemd(daemon.SdNotifyReady)
-		select {
-		case <-ctx.Done():
-			if !errors.Is(context.Cause(ctx), ErrInterrupted) {
-				n.linger = cfg.stopWait()
-			}
-		case err = <-n.Served():
+		if n, err = n.run(ctx); n == nil {
+			return nil // asked to stop while it rejoined: all that had begun is ended
 		}
 	}
 	n.log.Info("stopping")
@@ -141,6 +137,27 @@ func serve(ctx context.Context, cfg Completed, stdout, stderr io.Writer) error {
 		err = stopErr
 	}
 	return err
+}
+
+// run waits until ctx ends or the gateway fails, and rejoins whenever the database is replaced. It
+// returns the node that is running then, if any.
+func (n *Node) run(ctx context.Context) (*Node, error) {
+	for {
+		select {
+		case <-ctx.Done():
+			if !errors.Is(context.Cause(ctx), ErrInterrupted) {
+				n.linger = n.cfg.stopWait()
+			}
+			return n, nil
+		case err := <-n.Served():
+			return n, err
+		case <-n.Replaced():
+			var err error
+			if n, err = n.Rejoin(ctx); err != nil {
+				return nil, err
+			}
+		}
+	}
 }
 
 // tellSystemd tells a service manager that started this process, if there is one, how far it is.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/grain"
@@ -68,8 +68,12 @@ func (n *Node) openInner(ctx context.Context) (sealed.Inner, error) {
 	}
 	var err error
 	n.database, err = n.openDatabase(ctx)
+	if err != nil {
+		return nil, err
+	}
 	n.pause.store = n.database
-	return n.database, err
+	context.AfterFunc(n.database.Replaced(), n.cancelStart)
+	return n.database, nil
 }
 
 // storeRetry is the time between two tries to reach a database that is away.
@@ -79,7 +83,8 @@ const storeRetry = time.Second
 // while it is away serves when it is back, without anybody's help.
 func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error) {
 	err = n.whenReached(ctx, func() error {
-		db, err = postgres.Open(ctx, postgres.Config{URL: n.cfg.Store, Logger: n.log, LeaseTTL: n.cfg.Cluster.Lease, MaxConns: n.cfg.StoreConnections, Breakers: n.breakers})
+		db, err = postgres.Open(ctx, postgres.Config{URL: n.cfg.Store, Logger: n.log, LeaseTTL: n.cfg.Cluster.Lease, MaxConns: n.cfg.StoreConnections, Breakers: n.breakers,
+			After: n.inherited.handover})
 		return err
 	})
 	return db, err
@@ -141,19 +146,17 @@ func (n *Node) kinds() []cluster.Kind {
 }
 
 // sharing is how the node takes part in a cluster; nil when it is alone.
-func (n *Node) sharing(ctx context.Context, waker *grain.Waker) (*cluster.Shared, error) {
+func (n *Node) sharing(waker *grain.Waker) (*cluster.Shared, error) {
 	if !n.cfg.shared() {
 		return nil, nil
 	}
 	k := &n.cfg.Cluster
 	out := &cluster.Shared{Store: n.database, Errors: grain.ErrorCodec{}, Listen: k.Actors, Zone: k.Zone, Version: version(), Format: kb.FormatNewest,
 		Routes: !n.cfg.is(roleHost), Timing: n.cfg.timing(), Changed: waker.Kick, Describe: n.describe, TenantKind: grain.KindTenant,
-		Gossip: cluster.GossipConfig{Bind: k.Gossip, Join: k.Join}, Clock: n.cfg.Doubles.Clock, PeerTimeout: n.cfg.Doubles.PeerTimeout}
-	id, err := n.secret(ctx, "cluster-id", func() ([]byte, error) { return []byte(uuid.NewString()), nil })
-	if err != nil {
-		return nil, err
-	}
-	out.Gossip.Cluster = string(id)
+		Gossip: cluster.GossipConfig{Bind: k.Gossip}, Clock: n.cfg.Doubles.Clock, PeerTimeout: n.cfg.Doubles.PeerTimeout}
+	before := n.inherited.member
+	out.Database, out.Boot, out.Routes = peerDatabase{n.database, n}, before.Boot, out.Routes || before.Drained
+	out.Gossip.Cluster, out.Gossip.Join = n.lineage.clusterID, slices.Concat(k.Join, before.Seeds)
 	if err := n.secureNodes(out); err != nil {
 		return nil, err
 	}

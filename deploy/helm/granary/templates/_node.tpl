@@ -94,7 +94,7 @@ spec:
         periodSeconds: 10
         timeoutSeconds: 5
       readinessProbe:
-        httpGet: {path: /ready, port: {{ ternary "api" "metrics" (eq $role "gateway") }}, scheme: {{ include "granary.scheme" $ }}}
+        httpGet: {path: {{ ternary "/ready?for=reading" "/ready" (eq $role "gateway") | quote }}, port: {{ ternary "api" "metrics" (eq $role "gateway") }}, scheme: {{ include "granary.scheme" $ }}}
         initialDelaySeconds: 5
         periodSeconds: 5
         timeoutSeconds: 3

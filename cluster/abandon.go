@@ -1,0 +1,33 @@
+package cluster
+
+// Successor is what a node passes to the one that replaces it in the same process.
+type Successor struct {
+	// Boot is for [Shared].Boot. It is empty if the node was not a member.
+	Boot string
+	// Drained reports that the node was asked to give up its share, so the next must not take one.
+	Drained bool
+	// Seeds are the gossip addresses of the other nodes.
+	Seeds []string
+}
+
+// Abandon prepares a Stop after which another node takes this one's place in the view, because the
+// store was replaced. The others are not told that the node leaves.
+func (n *Node) Abandon() Successor {
+	s := n.shared
+	s.abandoned.Store(true)
+	var next Successor
+	select {
+	case <-s.drain:
+		next.Drained = true
+	default:
+		if l := s.life.Load(); l != nil {
+			next.Boot = l.id.Boot
+		}
+	}
+	for _, m := range s.gossip.Load().members() {
+		if !m.State.Gone() {
+			next.Seeds = append(next.Seeds, m.Addr)
+		}
+	}
+	return next
+}

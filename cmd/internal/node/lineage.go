@@ -1,0 +1,150 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"granary.dev/granary/cmd/internal/rewind"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/storage/postgres"
+)
+
+// lineage is the node's knowledge of which database it runs on. See docs/design/recovery.md.
+type lineage struct {
+	clusterID string
+	ledger    *rewind.Ledger
+	reports   atomic.Int64 // unacknowledged rewind reports, as of the last heartbeat
+
+	failingSince atomic.Pointer[time.Time] // nil: the last heartbeat succeeded
+	recoveredAt  atomic.Pointer[time.Time] // end of the last failure; nil: there was none
+}
+
+// membershipFile records in which cluster, and under which name, the node last ran.
+func (c *Completed) membershipFile() string { return filepath.Join(c.Data, "membership") }
+
+// witness returns what the node knows about its past.
+func (n *Node) witness() (postgres.Witness, error) {
+	if n.inherited.clusterID != "" {
+		return postgres.Witness{ClusterID: n.inherited.clusterID, Running: true}, nil
+	}
+	text, err := os.ReadFile(n.cfg.membershipFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		_, err := os.Stat(filepath.Join(n.cfg.Data, "parse")) // every release creates it
+		return postgres.Witness{Upgraded: err == nil}, nil
+	}
+	if id, name, _ := strings.Cut(strings.TrimSpace(string(text)), " "); name == n.cfg.Node {
+		return postgres.Witness{ClusterID: id}, nil
+	}
+	return postgres.Witness{}, err
+}
+
+// claimDatabase finds out whether the database is a copy, and starts to watch for rewinds.
+func (n *Node) claimDatabase(ctx context.Context) error {
+	if !n.cfg.shared() {
+		return nil
+	}
+	w, err := n.witness()
+	if err != nil {
+		return err
+	}
+	err = n.whenReached(ctx, func() (err error) {
+		if n.lineage.clusterID, err = n.database.Claim(ctx, w); err == nil {
+			err = n.beat(ctx)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if n.lineage.clusterID != w.ClusterID || w.Running {
+		err := errors.Join(os.MkdirAll(n.cfg.Data, 0o700), writeDurable(n.cfg.membershipFile(), []byte(n.lineage.clusterID+" "+n.cfg.Node+"\n")))
+		if err != nil {
+			n.log.Warn("failed to record the cluster id; a restart after a failover may pause the cluster", "error", err)
+		}
+	}
+	n.lineage.ledger = rewind.NewLedger(n.database.Beats)
+	n.store = recordedStore{n.store, n.lineage.ledger}
+	n.beside("heartbeat", n.runHeartbeat)
+	n.warnOfAsynchronousStandbys(ctx)
+	return nil
+}
+
+func (n *Node) warnOfAsynchronousStandbys(ctx context.Context) {
+	advice, err := n.database.AdviseReplication(ctx)
+	if err != nil {
+		n.log.Debug("failed to read the replication settings", "error", err)
+	}
+	for _, a := range advice {
+		n.log.Warn("PostgreSQL replication is asynchronous", "standbys", a.Figure, "advice", a.Message)
+	}
+}
+
+func (n *Node) runHeartbeat(ctx context.Context) {
+	t := time.NewTicker(n.cfg.timing().RenewEvery)
+	defer t.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.C:
+			_ = n.beat(ctx) // the lease renewal logs an unreachable database
+		}
+	}
+}
+
+func (n *Node) beat(ctx context.Context) error {
+	l, began := &n.lineage, time.Now()
+	reports, err := n.database.Heartbeat(ctx)
+	if err != nil {
+		l.failingSince.CompareAndSwap(nil, &began)
+		return err
+	}
+	l.reports.Store(reports)
+	if l.failingSince.Swap(nil) != nil {
+		l.recoveredAt.Store(new(time.Now()))
+	}
+	return nil
+}
+
+// recordedStore enters successful writes into a ledger.
+type recordedStore struct {
+	store
+	ledger *rewind.Ledger
+}
+
+// Append implements journal.Store.
+func (s recordedStore) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
+	err := s.store.Append(ctx, f, b)
+	if err == nil {
+		s.ledger.Appended(f.Identity, b.Events)
+	}
+	return err
+}
+
+// PutAccesses implements journal.AuditStore.
+func (s recordedStore) PutAccesses(ctx context.Context, list []journal.Access) error {
+	err := s.store.PutAccesses(ctx, list)
+	if err == nil {
+		s.ledger.Shipped(list)
+	}
+	return err
+}
+
+// peerDatabase implements transport.Database.
+type peerDatabase struct {
+	*postgres.Store
+	node *Node
+}
+
+// Token implements transport.Database.
+func (d peerDatabase) Token() string { return d.ServerToken() }
+
+// AcceptsOlderNodes implements transport.Database. Tokens came with the third format.
+func (d peerDatabase) AcceptsOlderNodes() bool { return !d.node.mayWrite(kb.FormatThird) }

@@ -1,0 +1,118 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"time"
+
+	"granary.dev/granary/cluster"
+	"granary.dev/granary/storage/postgres"
+)
+
+// A node whose database was replaced stops all its parts and builds new ones, in the same process.
+// Nothing that it had read survives, whichever part held it, except for an inheritance.
+
+// inheritance is what a node passes to the one that replaces it.
+type inheritance struct {
+	clusterID  string
+	handover   *postgres.Handover // nil: the process has just started
+	member     cluster.Successor
+	port       *os.File // keeps the API's port open, so that clients wait instead of being refused
+	recoveries []*recovery
+}
+
+// abandonStop is how long each part may take to stop when its database is gone.
+const abandonStop = 250 * time.Millisecond
+
+// Replaced is closed when the database has failed over or was restored. The node serves no writes
+// from then on; call [Node.Rejoin].
+func (n *Node) Replaced() <-chan struct{} {
+	if n.database == nil {
+		return nil
+	}
+	return n.database.Replaced().Done()
+}
+
+// Rejoin stops a node whose database was replaced, and returns its successor. It retries until ctx ends.
+func (n *Node) Rejoin(ctx context.Context) (*Node, error) {
+	return start(ctx, n.cfg, n.logs, n.abandon(ctx))
+}
+
+// start starts a node. It tries again if the database is replaced meanwhile, and a node that rejoins does
+// so after any error: exiting would lose the revocations that it remembers.
+func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance) (*Node, error) {
+	defer func() { _ = from.port.Close() }() // nil, or a duplicate
+	for {
+		level, _ := logLevel(cfg.LogLevel)
+		n := &Node{cfg: cfg, logs: logs, log: newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil), served: make(chan error, 1), inherited: from}
+		err := n.startParts(ctx)
+		switch {
+		case err == nil:
+			return n, nil
+		case ctx.Err() == nil && n.database != nil && n.database.Replaced().Err() != nil:
+			next := n.abandon(ctx)
+			_ = from.port.Close()
+			from = next
+			continue
+		}
+		err = errors.Join(cfg.explainPort(err), n.Stop(context.WithoutCancel(ctx)))
+		if from.handover == nil || ctx.Err() != nil {
+			return nil, err
+		}
+		n.log.Error("failed to rejoin the cluster; retrying", "error", err)
+		select {
+		case <-time.After(storeRetry):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// abandon stops the node without waiting for its database, and returns its inheritance.
+func (n *Node) abandon(ctx context.Context) inheritance {
+	n.log.Warn("the database was replaced; dropping all state and rejoining", "cause", context.Cause(n.database.Replaced()))
+	next := n.inherited
+	next.handover, next.port = new(n.database.Handover()), nil
+	if n.lineage.clusterID != "" {
+		next.clusterID = n.lineage.clusterID
+	}
+	if n.port != nil {
+		next.port, _ = n.port.File() // without it, the port is opened again
+	}
+	if n.probes.cluster.Load() != nil {
+		next.member = n.cluster.Abandon()
+		next.member.Drained = next.member.Drained || n.inherited.member.Drained
+	}
+	if n.gateway != nil {
+		n.gateway.EndCalls()
+	}
+	n.stop.Do(func() {
+		for _, part := range slices.Backward(n.stack) {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonStop)
+			if err := part.end(ctx); err != nil {
+				n.log.Debug("a part did not stop cleanly", "part", part.name, "error", err)
+			}
+			cancel()
+		}
+	})
+	next.recoveries = slices.DeleteFunc(slices.Clone(next.recoveries), func(r *recovery) bool { return r.done })
+	if n.lineage.ledger != nil {
+		next.recoveries = append(next.recoveries, &recovery{handover: *next.handover, ledger: n.lineage.ledger})
+	}
+	return next
+}
+
+// openPort opens the API's port, or takes it over from the previous node.
+func (n *Node) openPort(ctx context.Context) (l net.Listener, err error) {
+	if n.inherited.port != nil {
+		l, err = net.FileListener(n.inherited.port)
+	} else {
+		l, err = (&net.ListenConfig{}).Listen(ctx, "tcp", n.cfg.Listen)
+	}
+	n.port, _ = l.(*net.TCPListener)
+	return l, err
+}

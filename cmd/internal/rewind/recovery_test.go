@@ -1,0 +1,115 @@
+package rewind
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// standby is the journals after a failover, and tenants that record what they are asked to change.
+type standby struct {
+	journals map[journal.Identity][]journal.Event
+	accesses int
+	changes  []string
+	down     string // a tenant that cannot be reached
+}
+
+func (s *standby) Owner(_ context.Context, id journal.Identity) (journal.Owner, error) {
+	if s.journals[id] == nil {
+		return journal.Owner{}, journal.ErrNotFound
+	}
+	return journal.Owner{Head: int64(len(s.journals[id]))}, nil
+}
+
+func (s *standby) Events(_ context.Context, id journal.Identity, after int64, _ int) ([]journal.Event, error) {
+	return s.journals[id][after:], nil
+}
+
+func (s *standby) PutAccesses(_ context.Context, list []journal.Access) error {
+	s.accesses += len(list)
+	return nil
+}
+
+func (s *standby) Ask(_ context.Context, _, tenant, _ string, m proto.Message) (proto.Message, error) {
+	call := m.(*nodev1.TenantCall)
+	switch {
+	case tenant == s.down:
+		return nil, journal.ErrUnavailable
+	case call.GetListRoles() != nil: // everybody is an editor
+		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Roles{Roles: &granaryv1.ListRoleBindingsResponse{
+			Bindings: []*granaryv1.RoleBinding{{Grant: &granaryv1.AccessGrant{Role: "editor"}}}}}}, nil
+	}
+	message := call.ProtoReflect()
+	s.changes = append(s.changes, fmt.Sprint(tenant, " ", message.WhichOneof(message.Descriptor().Oneofs().Get(0)).Name(), " ",
+		call.GetRevokeKey().GetName(), call.GetBindRole().GetSubject(), call.GetUnbindRole().GetSubject()))
+	return &nodev1.TenantReply{}, nil
+}
+
+func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
+	var beat int64
+	now, ledger := time.Unix(1000, 0), NewLedger(func() int64 { return beat })
+	primary, db := make(map[journal.Identity][]journal.Event), &standby{journals: make(map[journal.Identity][]journal.Event)}
+	commit := func(id journal.Identity, events ...kb.Event) {
+		for _, event := range events {
+			kind, data, err := kb.EncodeEvent(event)
+			if err != nil {
+				t.Fatal(err)
+			}
+			now = now.Add(time.Second)
+			e := journal.Event{Seq: int64(len(primary[id]) + 1), Time: now, Type: kind, Data: data}
+			primary[id] = append(primary[id], e)
+			ledger.Appended(id, []journal.Event{e})
+		}
+	}
+	tenant := func(name string) journal.Identity {
+		return journal.Identity{Kind: grain.KindTenant, Tenant: name, ID: name}
+	}
+	role := func(subject string, r kb.Role) kb.Binding {
+		return kb.Binding{Subject: subject, Grant: kb.Grant{Role: r}}
+	}
+	acme, handbook := tenant("acme"), journal.Identity{Kind: grain.KindKB, Tenant: "acme", ID: "handbook"}
+
+	commit(acme, &kb.KeyRevoked{ID: "early"})
+	ledger.Shipped(make([]journal.Access, 5))
+	beat = 1 // the last one that survives
+	commit(acme, &kb.KeyRevoked{ID: "replicated"})
+	commit(handbook, &kb.DocumentDeleted{ID: "a"})
+	db.journals[acme], db.journals[handbook] = slices.Clone(primary[acme]), slices.Clone(primary[handbook])
+	commit(tenant("birch"), &kb.TenantDeleteRequested{})
+	commit(acme, &kb.KeyRevoked{ID: "lost"}, &kb.TenantSuspended{}, &kb.TenantResumed{}, &kb.RoleUnbound{Binding: role("removed", kb.RoleEditor)},
+		&kb.RoleBound{Binding: role("promoted", kb.RoleAdmin)}, &kb.RoleBound{Binding: role("demoted", kb.RoleViewer)})
+	commit(handbook, &kb.DocumentDeleted{ID: "b"}, &kb.DocumentDeleted{ID: "c"})
+	ledger.Shipped(make([]journal.Access, 3))
+	for range 3 { // another node has written since the failover
+		db.journals[handbook] = append(db.journals[handbook], journal.Event{Time: now.Add(time.Second)})
+	}
+
+	r, env := NewRecovery(ledger, 1), Env{Store: db, Tenants: db, Logger: slog.New(slog.DiscardHandler)}
+	db.down = "birch"
+	if err := r.Revoke(t.Context(), env); err == nil {
+		t.Error("an unreachable tenant was skipped")
+	}
+	db.down = ""
+	if err := r.Revoke(t.Context(), env); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"acme revoke_key lost", "acme unbind_role removed", "acme bind_role demoted", "birch suspend_tenant "}; !slices.Equal(db.changes, want) {
+		t.Errorf("re-applied %q, want %q", db.changes, want)
+	}
+	report, err := r.Assess(t.Context(), env)
+	want := []Loss{{"acme", "", 3, 8}, {"acme", "handbook", 2, 3}, {"birch", "", 1, 1}}
+	if err != nil || !slices.Equal(report.Losses, want) || report.Reapplied != 4 || db.accesses != 3 {
+		t.Errorf("%+v, %d audit records, %v; want the losses %v", report, db.accesses, err, want)
+	}
+}

@@ -1,0 +1,105 @@
+package rewind
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// subjectOf names what an event grants or revokes. A later event with the same subject overrides
+// an earlier one. The result is empty for other events.
+func subjectOf(event kb.Event) string {
+	switch e := event.(type) {
+	case *kb.KeyRevoked:
+		return "API key " + e.ID
+	case *kb.RoleBound:
+		return bindingSubject(e.Binding)
+	case *kb.RoleUnbound:
+		return bindingSubject(e.Binding)
+	case *kb.TenantSuspended, *kb.TenantResumed:
+		return "suspension"
+	case *kb.TenantDeleteRequested, *kb.TenantUndeleted:
+		return "deletion"
+	}
+	return ""
+}
+
+func bindingSubject(b kb.Binding) string {
+	return fmt.Sprintf("role of %q in workspace %q, knowledge base %q", b.Subject, b.Grant.Workspace, b.Grant.KnowledgeBase)
+}
+
+// lostDeletion is the reason of the suspension that stands in for a lost deletion.
+const lostDeletion = "The deletion of this tenant was lost when the database went back in time. Delete it again."
+
+// errRefused wraps a tenant's rejection of a call, which no retry changes.
+var errRefused = errors.New("refused")
+
+// reapply repeats a lost change if it took access away, and reports whether it did.
+func (r *Recovery) reapply(ctx context.Context, c change) (bool, error) {
+	call := &nodev1.TenantCall{}
+	switch e := c.event.(type) {
+	case *kb.KeyRevoked:
+		call.Operation = &nodev1.TenantCall_RevokeKey{RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: e.ID}}
+	case *kb.RoleUnbound:
+		call.Operation = &nodev1.TenantCall_UnbindRole{UnbindRole: &granaryv1.RemoveRoleBindingRequest{Subject: e.Binding.Subject,
+			Workspace: e.Binding.Grant.Workspace, KnowledgeBase: e.Binding.Grant.KnowledgeBase}}
+	case *kb.RoleBound:
+		if lowers, err := r.lowersRole(ctx, c.tenant, e.Binding); !lowers {
+			return false, err
+		}
+		g := e.Binding.Grant
+		call.Operation = &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{Subject: e.Binding.Subject,
+			Grant: &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase}}}
+	case *kb.TenantSuspended:
+		return true, r.suspend(ctx, c.tenant, e.Reason)
+	case *kb.TenantDeleteRequested:
+		return true, r.suspend(ctx, c.tenant, lostDeletion)
+	default:
+		return false, nil
+	}
+	_, err := r.ask(ctx, c.tenant, call)
+	return true, err
+}
+
+// lowersRole reports whether b replaces a higher role.
+func (r *Recovery) lowersRole(ctx context.Context, tenant string, b kb.Binding) (bool, error) {
+	reply, err := r.ask(ctx, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListRoles{
+		ListRoles: &granaryv1.ListRoleBindingsRequest{Subject: b.Subject, PageSize: 1000}}})
+	return slices.ContainsFunc(reply.GetRoles().GetBindings(), func(now *granaryv1.RoleBinding) bool {
+		g := now.GetGrant()
+		return g.GetWorkspace() == b.Grant.Workspace && g.GetKnowledgeBase() == b.Grant.KnowledgeBase && !b.Grant.Role.Covers(kb.Role(g.GetRole()))
+	}), err
+}
+
+// suspend suspends a tenant. If the tenant was lost too, it is created first, because its tokens
+// would otherwise create it as an active one.
+func (r *Recovery) suspend(ctx context.Context, tenant, reason string) error {
+	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_SuspendTenant{SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: reason}}}
+	reply, err := r.ask(ctx, tenant, call)
+	if reply.GetError().GetReason() != kb.ReasonTenantNotFound {
+		return err
+	}
+	_, err = r.ask(ctx, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{}}})
+	if err == nil || errors.Is(err, errRefused) {
+		_, err = r.ask(ctx, tenant, call)
+	}
+	return err
+}
+
+func (r *Recovery) ask(ctx context.Context, tenant string, call *nodev1.TenantCall) (*nodev1.TenantReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, grain.AskTimeout)
+	defer cancel()
+	call.Header = grain.InternalHeader(tenant)
+	answer, err := r.env.Tenants.Ask(ctx, grain.KindTenant, tenant, tenant, call)
+	reply, _ := answer.(*nodev1.TenantReply)
+	if e := reply.GetError(); e != nil {
+		err = fmt.Errorf("%w: %s", errRefused, e.GetMessage())
+	}
+	return reply, err
+}
