@@ -180,6 +180,7 @@ func (l *life) renew(o protocol.RenewLease) {
 	l.s.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, l.s.cfg.Timing.CallTimeout)
 		defer cancel()
+		heard := l.s.newer.Load()
 		v, survey, err := l.s.cfg.Store.Renew(ctx, o.RenewRequest)
 		if err != nil {
 			if l.ctx.Err() == nil {
@@ -187,6 +188,9 @@ func (l *life) renew(o protocol.RenewLease) {
 			}
 			l.post(protocol.RenewFailed{Call: o.Call, Final: errors.Is(err, protocol.ErrFinal)})
 			return
+		}
+		if v.Version < heard { // a view that the store has lost must not mask later hints
+			l.s.newer.CompareAndSwap(heard, v.Version)
 		}
 		l.post(protocol.Renewed{Call: o.Call, View: v, Survey: survey})
 	})

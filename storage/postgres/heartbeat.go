@@ -65,7 +65,7 @@ func (s *Store) Recovering(ctx context.Context) ([]string, error) {
 		[]any{s.ServerToken(), s.ttl}, pgx.RowTo[string])
 }
 
-// Recovered records that the node of a replaced store has re-applied its revocations.
+// Recovered records that a store's node has no revocations to re-apply: it has done so, or has stopped.
 func (s *Store) Recovered(ctx context.Context, h Handover) error {
 	return s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
 		_, err := q.Exec(ctx, `UPDATE node_heartbeat SET server = '' WHERE id = $1`, h.Heartbeat)

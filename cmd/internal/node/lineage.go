@@ -92,6 +92,10 @@ func (n *Node) runHeartbeat(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
+			// After a failover, no node should wait for one that has stopped. Failing here costs them a lease.
+			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonStop)
+			defer cancel()
+			_ = n.database.Recovered(last, n.database.Handover())
 			return
 		case <-t.C:
 			_ = n.beat(ctx) // the lease renewal logs an unreachable database
