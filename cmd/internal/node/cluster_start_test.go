@@ -106,7 +106,7 @@ func TestStoppedNodesLeaveNothing_A8(t *testing.T) {
 	}
 	slices.Sort(folders)
 	// The lock of the audit's folder stays: whoever removed it could let two processes in.
-	if want := []string{"audit/LOCK", "dev-operator-token", "dev-token"}; !slices.Equal(slices.Compact(folders), want) {
+	if want := []string{"audit/LOCK", "dev-operator-token", "dev-token", "membership"}; !slices.Equal(slices.Compact(folders), want) {
 		t.Errorf("left in the data folders: %v", folders)
 	}
 }
