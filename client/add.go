@@ -128,5 +128,8 @@ func (k *KB) send(ctx context.Context, spec *granaryv1.DocumentSpec, content io.
 
 func (k *KB) create(ctx context.Context, request *granaryv1.CreateDocumentRequest) (*granaryv1.Document, error) {
 	answer, err := Call(ctx, k.client.docs.CreateDocument, request)
+	if err == nil && request.GetSpec().GetAccess() != nil && answer.GetDocument().GetAccess() == nil {
+		err = ErrRuleIgnored
+	}
 	return answer.GetDocument(), err
 }

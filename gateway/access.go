@@ -23,9 +23,10 @@ func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResp
 	p := callOf(ctx).principal
 	out := &v1.WhoAmIResponse{Tenant: tenantsPrefix + p.Tenant, Subject: p.Subject}
 	for _, g := range p.Grants {
-		out.Grants = append(out.Grants, &v1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase})
+		out.Grants = append(out.Grants, &v1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments})
 	}
 	out.Scope = p.claims.GetScope()
+	out.Principals, out.GroupsIncomplete = p.reader.GetPrincipals(), p.reader.GetGroupsIncomplete()
 	if p.KeyID != "" {
 		out.ApiKey = apiKeysPrefix + p.KeyID
 	}

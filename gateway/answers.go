@@ -85,7 +85,7 @@ func (s asking) retrieve(ctx context.Context, req *v1.AskRequest) (*v1.SearchRes
 	defer cancel()
 	search := func(query string) (*v1.SearchResponse, error) {
 		return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), Query: query,
-			Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision()})
+			Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
 	}
 	found, err := search(req.GetQuestion())
 	if err != nil || len(req.GetHistory()) == 0 {

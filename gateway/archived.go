@@ -37,6 +37,9 @@ func archived(d *nodev1.ExportDocument) (archive.Document, error) {
 			return out, err
 		}
 	}
+	if out.Access, err = message(spec.GetAccess()); err != nil {
+		return out, err
+	}
 	out.Chunking, err = message(spec.GetChunking())
 	return out, err
 }
@@ -52,6 +55,12 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 		spec.Chunking = &v1.ChunkingConfig{}
 		if protojson.Unmarshal(d.Chunking, spec.Chunking) != nil {
 			return nil, invalid(kb.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid chunking settings.", d.ID)
+		}
+	}
+	if d.Access != nil {
+		spec.Access = &v1.AccessRule{}
+		if protojson.Unmarshal(d.Access, spec.Access) != nil || len(spec.Access.GetAllow()) == 0 {
+			return nil, invalid(kb.ReasonArchiveInvalid, "data", "Document %q in the archive has an invalid access rule.", d.ID)
 		}
 	}
 	if len(d.TypedMetadata) > 0 {

@@ -21,8 +21,8 @@ const feedbackPage = 200
 // the oldest on: the pages are looked through first, and then read again from the end.
 func (e *exporter) feedback(w *archive.Writer) error {
 	newest, err := e.said("")
-	if kb.Is(err, kb.ReasonUnknownOperation) {
-		return nil // its node is of a release that has none
+	if kb.Is(err, kb.ReasonUnknownOperation) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
+		return nil // its node is of a release that has none, or it may be about hidden documents
 	}
 	if err != nil || len(newest.GetFeedback()) == 0 {
 		return err

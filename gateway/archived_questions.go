@@ -19,8 +19,8 @@ func (e *exporter) testQuestions(w *archive.Writer) error {
 	defer cancel()
 	reply, err := e.askKnowledgeBase(ctx, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestQuestions{
 		ListTestQuestions: &v1.ListTestQuestionsRequest{}}}, "")
-	if kb.Is(err, kb.ReasonUnknownOperation) {
-		return nil // its node is of a release that has none
+	if kb.Is(err, kb.ReasonUnknownOperation) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
+		return nil // its node is of a release that has none, or they may be about hidden documents
 	}
 	questions := reply.GetTestQuestions().GetQuestions()
 	if err != nil || len(questions) == 0 {

@@ -125,7 +125,7 @@ func (s *auditedStream) changes() bool {
 func (s *auditedStream) record(phase string, err error) error {
 	c := callOf(s.ctx)
 	a := journal.Access{Time: s.start, Phase: phase, Tenant: journal.AuditScope(c.principal.Tenant, c.principal.since), Principal: c.principal.Subject,
-		Method: "unknown", Resource: s.resource, Remote: c.remote, RequestID: c.requestID, Code: "ok",
+		Method: "unknown", Resource: s.resource, Remote: c.remote, RequestID: c.requestID, Code: "ok", Reason: c.bypass,
 		Duration: s.g.now().Sub(s.start), Count: 1}
 	switch {
 	case c.operator.Subject != "":

@@ -151,6 +151,9 @@ func (g *Gateway) verifyPrincipal(ctx context.Context, spec connect.Spec, token 
 	if err == nil && !p.Valid() {
 		err = errors.New("the token has an invalid tenant or subject")
 	}
+	if err == nil {
+		err = g.resolveGroups(ctx, &p)
+	}
 	if err == nil || isLockedOut(err) { // who it is, is proven; the record of the call says so
 		c.principal = p
 	}

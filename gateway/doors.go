@@ -1,6 +1,11 @@
 package gateway
 
 import (
+	"maps"
+	"slices"
+
+	"connectrpc.com/connect/v2"
+
 	"granary.dev/granary/gateway/dify"
 	"granary.dev/granary/gateway/inside"
 	"granary.dev/granary/gateway/mcp"
@@ -18,4 +23,13 @@ func (g *Gateway) doors() []inside.Door {
 		mcp.Door(mcp.Config{Version: g.cfg.Version, PublicURL: g.cfg.PublicURL, OriginAllowed: g.originAllowed,
 			Issuers: g.cfg.Issuers, Scopes: g.cfg.Scopes, Logger: g.log}),
 	}
+}
+
+// AdapterRoutes lists the patterns that other protocols serve, so that tests of access control miss none.
+func AdapterRoutes() (patterns []string) {
+	for _, door := range new(Gateway).doors() {
+		patterns = slices.AppendSeq(patterns, maps.Keys(door.Routes(connect.NewClient(nil))))
+	}
+	slices.Sort(patterns)
+	return patterns
 }

@@ -33,7 +33,7 @@ func (s erasures) GetErasureReceipt(ctx context.Context, req *v1.GetErasureRecei
 		return nil, noReceipt()
 	}
 	r, err := s.cfg.Receipts.Receipt(ctx, callOf(ctx).principal.Tenant, strings.TrimPrefix(req.GetName(), kb.ReceiptPrefix))
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, journal.ErrNotFound) || err == nil && hidesReceipt(ctx, r) {
 		return nil, noReceipt()
 	}
 	if err != nil {
@@ -84,7 +84,7 @@ func (s erasures) list(ctx context.Context, q journal.ReceiptQuery, size int32, 
 		size = defaultPage
 	}
 	q.Limit = int(size) + 1
-	rows, err := s.cfg.Receipts.Receipts(ctx, q)
+	rows, err := s.visibleReceipts(ctx, q)
 	if err != nil {
 		return nil, "", err
 	}
@@ -108,6 +108,33 @@ func (s erasures) list(ctx context.Context, q journal.ReceiptQuery, size int32, 
 		out = append(out, r)
 	}
 	return out, next, nil
+}
+
+// hidesReceipt reports whether a receipt is about something that access rules guarded, and the caller is subject to them.
+func hidesReceipt(ctx context.Context, row journal.Receipt) bool {
+	if c := callOf(ctx); c.operator.Subject != "" || c.principal.seesAllDocuments() {
+		return false
+	}
+	r, err := kb.ReadReceipt(row.Body)
+	return err == nil && r.Restricted // receiptProto refuses an unreadable one
+}
+
+// visibleReceipts reads until it has q.Limit receipts that the caller may see, or there are no more.
+func (s erasures) visibleReceipts(ctx context.Context, q journal.ReceiptQuery) (out []journal.ReceiptRow, err error) {
+	for wanted := q.Limit; ; q.Limit = max(q.Limit, defaultPage) {
+		rows, err := s.cfg.Receipts.Receipts(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			if q.After = row; !hidesReceipt(ctx, row.Receipt) {
+				out = append(out, row)
+			}
+		}
+		if len(out) >= wanted || len(rows) < q.Limit {
+			return out, nil
+		}
+	}
 }
 
 // GetReceiptKey implements the service.

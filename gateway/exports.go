@@ -79,6 +79,9 @@ func (s archives) ExportTenant(ctx context.Context, req *v1.ExportTenantRequest,
 	if err != nil {
 		return err
 	}
+	if who.Groups, err = s.exportGroups(ctx); err != nil {
+		return err
+	}
 	w, err := archive.NewTenantWriter(out, s.now().UTC(), tenant, who)
 	if err != nil {
 		return err
@@ -204,6 +207,9 @@ func (e *exporter) header(first *nodev1.ExportPage) (archive.Header, error) {
 	k := first.GetKnowledgeBase()
 	h := archive.Header{Created: e.now().UTC(), Revision: first.GetRevision(), KnowledgeBase: archive.KnowledgeBase{ID: e.id,
 		DisplayName: k.GetDisplayName(), Description: k.GetDescription(), Workspace: k.GetWorkspace(), Labels: k.GetLabels()}}
+	if first.GetHasAccessRules() {
+		h.Version = archive.RestrictedVersion
+	}
 	var err error
 	if h.KnowledgeBase.ExpireAfterIdle, err = message(k.GetExpireAfterIdle()); err != nil {
 		return h, err

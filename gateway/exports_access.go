@@ -77,7 +77,7 @@ func (s archives) pages(ctx context.Context, ask func() *nodev1.TenantCall, take
 const workspacesPrefix = "workspaces/"
 
 func archiveGrant(g *v1.AccessGrant) archive.Grant {
-	return archive.Grant{Role: g.GetRole(), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()}
+	return archive.Grant{Role: g.GetRole(), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
 }
 
 // archiveKey says that there is a key. Its MAC is no use to anybody.

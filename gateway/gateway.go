@@ -75,7 +75,7 @@ type Config struct {
 	// it or KeyPepper, which signs them, no scoped token can be created.
 	CheckScopeFilter func(filter string) error
 	// Upgraded reports whether format 3 is in force, so that no node ignores the restrictions of a
-	// scoped token or an API key, or rounds a large integer; nil: it is.
+	// scoped token, an API key or an access rule, or rounds a large integer; nil: it is.
 	Upgraded func() bool
 	// RefuseUnknownTenants refuses tenants that no operator created, as bad
 	// credentials; else one comes to be by its first use.
@@ -253,6 +253,8 @@ func (g *Gateway) apiServer() *connect.Server {
 	granaryv1connect.RegisterAccessServiceHandler(s, access{g})
 	granaryv1connect.RegisterKnowledgeBaseServiceHandler(s, knowledgeBases{g})
 	granaryv1connect.RegisterDocumentServiceHandler(s, documents{g})
+	granaryv1connect.RegisterAccessRuleServiceHandler(s, accessRules{g})
+	granaryv1connect.RegisterGroupServiceHandler(s, groups{g})
 	granaryv1connect.RegisterFileServiceHandler(s, files{documents{g}})
 	granaryv1connect.RegisterSiteServiceHandler(s, sites{g})
 	granaryv1connect.RegisterDraftServiceHandler(s, drafts{documents{g}})

@@ -70,6 +70,9 @@ func (g *Gateway) askKeyed(ctx context.Context, id string, msg *nodev1.Knowledge
 }
 
 func (g *Gateway) askWith(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, h *nodev1.Header) (*nodev1.KnowledgeBaseReply, error) {
+	if err := g.prepareAccess(ctx, msg, h); err != nil {
+		return nil, err
+	}
 	msg.Header = h
 	answer, err := g.cfg.Grains.Ask(ctx, kindKnowledgeBase, h.GetTenant(), id, msg)
 	if err != nil {
@@ -83,6 +86,7 @@ func (g *Gateway) askWith(ctx context.Context, id string, msg *nodev1.KnowledgeB
 		return nil, refusal{domainError(e)}
 	}
 	callOf(ctx).revision = reply.GetRevision()
+	callOf(ctx).noteBypass(msg, reply)
 	return reply, nil
 }
 
@@ -122,6 +126,7 @@ func header(ctx context.Context, key string) (*nodev1.Header, error) {
 		Tenant: c.principal.Tenant, Principal: c.principal.Subject, Roles: c.principal.Roles, RequestId: c.requestID,
 		Remote: c.remote, Unproven: c.principal.unproven,
 		Grants: grantProtos(c.principal.Grants), ScopedCaller: c.principal.scopedCaller(),
+		Reader: c.principal.reader,
 	}
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
 		h.RequiredRole = permissions[info.Spec.Procedure].role

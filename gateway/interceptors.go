@@ -25,6 +25,7 @@ type call struct {
 	operator  Operator  // of the operators' API
 	remote    string    // address of the client
 	revision  int64     // of the knowledge base, from the last reply of its grain
+	bypass    string    // how the call bypassed access rules, for the audit log; see noteBypass
 
 	authFailure string // why the credential was rejected; for the log, never for the caller
 }

@@ -71,7 +71,7 @@ func (p Principal) may(need permission) bool {
 func grantProtos(grants []kb.Grant) []*nodev1.Grant {
 	out := make([]*nodev1.Grant, len(grants))
 	for i, g := range grants {
-		out[i] = &nodev1.Grant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase}
+		out[i] = &nodev1.Grant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}
 	}
 	return out
 }

@@ -4,6 +4,11 @@ package gateway
 
 // permissions says what each RPC needs.
 var permissions = map[string]permission{
+	"/granary.v1.AccessRuleService/DeleteAccessRule":         {RoleAdmin, scopeKnowledgeBase},
+	"/granary.v1.AccessRuleService/ExplainAccess":            {RoleAdmin, scopeKnowledgeBase},
+	"/granary.v1.AccessRuleService/GetAccessRule":            {RoleAdmin, scopeKnowledgeBase},
+	"/granary.v1.AccessRuleService/ListAccessRules":          {RoleAdmin, scopeKnowledgeBase},
+	"/granary.v1.AccessRuleService/SetAccessRule":            {RoleAdmin, scopeKnowledgeBase},
 	"/granary.v1.AccessService/CreateApiKey":                 {RoleAdmin, scopeTenant},
 	"/granary.v1.AccessService/CreateScopedToken":            {RoleViewer, scopeAnywhere},
 	"/granary.v1.AccessService/CreateWorkspace":              {RoleAdmin, scopeTenant},
@@ -91,6 +96,11 @@ var permissions = map[string]permission{
 	"/granary.v1.FileService/ListFiles":                      {RoleViewer, scopeAnywhere},
 	"/granary.v1.FileService/UploadFile":                     {RoleEditor, scopeAnywhere},
 	"/granary.v1.FileService/UploadPart":                     {RoleEditor, scopeAnywhere},
+	"/granary.v1.GroupService/DeleteGroup":                   {RoleAdmin, scopeTenant},
+	"/granary.v1.GroupService/ListGroupMembers":              {RoleAdmin, scopeTenant},
+	"/granary.v1.GroupService/ListGroups":                    {RoleAdmin, scopeTenant},
+	"/granary.v1.GroupService/SetGroup":                      {RoleAdmin, scopeTenant},
+	"/granary.v1.GroupService/UpdateGroupMembers":            {RoleAdmin, scopeTenant},
 	"/granary.v1.KnowledgeBaseService/CheckKnowledgeBase":    {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.KnowledgeBaseService/ControlRebuild":        {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.KnowledgeBaseService/CreateKnowledgeBase":   {RoleEditor, scopeAnywhere},

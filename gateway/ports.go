@@ -113,6 +113,11 @@ type Principal struct {
 	User   string   // the end user that the credential acts for; empty if none
 	Groups []string // the user's groups, as the credential states them
 	Scoped bool     // the credential is a scoped token, which never sees all documents
+	// GroupsIncomplete means that the token has groups that it does not list. See [kb.Reader].
+	GroupsIncomplete bool
+
+	reader    *nodev1.Reader // the user or key with all its groups; see [Gateway.resolveGroups]
+	hasGroups bool           // the tenant has a group directory, or roles that are bound to groups
 
 	calls    Account // counts the tenant's calls; nil when it is not at hand
 	unproven bool    // a token whose tenant could not be asked

@@ -39,7 +39,10 @@ func (g *Gateway) readmit(ctx context.Context) error {
 	default:
 		p.Grants = append(tokenGrants(p), boundGrants(p, a)...)
 	}
-	p.asked = t.asked
+	p.asked, p.hasGroups = t.asked, a.GetHasGroups()
+	if err := g.resolveGroups(ctx, &p); err != nil {
+		return err
+	}
 	c.principal = p
 	return nil
 }

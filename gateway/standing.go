@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,7 +32,10 @@ const (
 // callerID names a credential inside its tenant: the subject of a token that was
 // verified, or a key whose id a server made. What anybody can make up is not asked
 // about, so no flood of it wakes a grain or drives out who is remembered.
-type callerID struct{ tenant, key, subject string }
+type callerID struct {
+	tenant, key, subject string
+	principals           string // instead of a credential: whose groups are wanted, see [Gateway.expand]
+}
 
 // caller names the credential of a principal; for a scoped token, its parent.
 func (p Principal) caller() callerID {
@@ -191,9 +195,13 @@ func (g *Gateway) askStanding(id callerID, e *standing) {
 }
 
 func (g *Gateway) readStanding(ctx context.Context, id callerID) (*nodev1.Access, error) {
+	var principals []string
+	if id.principals != "" {
+		principals = strings.Split(id.principals, principalSeparator)
+	}
 	answer, err := g.cfg.Grains.Ask(ctx, kindTenant, id.tenant, id.tenant, &nodev1.TenantCall{
 		Header:    &nodev1.Header{Tenant: id.tenant, Principal: systemSubject, Internal: true},
-		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{KeyId: id.key, Subject: id.subject}}})
+		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{KeyId: id.key, Subject: id.subject, Principals: principals}}})
 	if err != nil {
 		return nil, err
 	}
@@ -244,7 +252,7 @@ func (g *Gateway) admitToken(ctx context.Context, spec connect.Spec, p Principal
 
 // meet notes what a tenant tells of itself, and when it was asked.
 func (p *Principal) meet(a *nodev1.Access, asked time.Time) {
-	p.asked = asked
+	p.asked, p.hasGroups = asked, a.GetHasGroups()
 	if s := a.GetSince(); s != nil {
 		p.since = s.AsTime()
 	}
@@ -269,7 +277,7 @@ func boundGrants(p Principal, a *nodev1.Access) []kb.Grant {
 func accessGrants(a *nodev1.Access) []kb.Grant {
 	grants := make([]kb.Grant, len(a.GetGrants()))
 	for i, g := range a.GetGrants() {
-		grants[i] = kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()}
+		grants[i] = kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
 	}
 	return grants
 }

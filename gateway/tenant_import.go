@@ -140,7 +140,7 @@ func (im *tenantImporter) Binding(b archive.Binding) error {
 		return invalid(kb.ReasonArchiveInvalid, "data", "The subject %q is invalid or reserved.", b.Subject)
 	}
 	im.out.RoleBindings++
-	out := &v1.RoleBinding{Subject: b.Subject, Grant: &v1.AccessGrant{Role: b.Role, Workspace: b.Workspace, KnowledgeBase: b.KnowledgeBase}}
+	out := &v1.RoleBinding{Subject: b.Subject, Grant: &v1.AccessGrant{Role: b.Role, Workspace: b.Workspace, KnowledgeBase: b.KnowledgeBase, AllDocuments: b.AllDocuments}}
 	im.bindings = append(im.bindings, out)
 	return im.valid(out)
 }

@@ -90,7 +90,7 @@ func (w *watcher) run(ctx context.Context) error {
 			if err := w.deliver(ctx, result); err != nil {
 				return err
 			}
-			if time.Since(asked) < watchBackoffMin && len(result.GetEvents())+len(result.GetProgress()) == 0 {
+			if time.Since(asked) < watchBackoffMin && len(result.GetEvents())+len(result.GetProgress()) == 0 && result.GetScannedRevision() == 0 {
 				// A grain that cannot wait must not make this a busy loop.
 				if err := pause(ctx, watchBackoffMin); err != nil {
 					return err
@@ -142,11 +142,11 @@ func (w *watcher) read(ctx context.Context) (*nodev1.ReadEventsResult, error) {
 		}
 		// The read may have waited, and this process may have stood still: what came is
 		// shown to who may still see it. The knowledge base knows what other roles may.
-		may := callOf(ctx).principal.Grants
+		before := callOf(ctx).principal
 		if err := w.readmit(ctx); err != nil {
 			return nil, err
 		}
-		if slices.Equal(may, callOf(ctx).principal.Grants) {
+		if now := callOf(ctx).principal; slices.Equal(before.Grants, now.Grants) && slices.Equal(before.reader.GetDigest(), now.reader.GetDigest()) {
 			return reply.GetEvents(), nil
 		}
 		wait = 0
@@ -171,6 +171,7 @@ func (w *watcher) deliver(ctx context.Context, r *nodev1.ReadEventsResult) error
 			return err
 		}
 	}
+	w.at.Revision = max(w.at.Revision, r.GetScannedRevision())
 	for i, p := range r.GetProgress() {
 		if i == len(r.GetProgress())-1 {
 			w.at.Progress = r.GetProgressCursor()

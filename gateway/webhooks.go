@@ -138,7 +138,8 @@ func (s webhooks) ListWebhookDeliveries(ctx context.Context, req *v1.ListWebhook
 	if reply.GetWebhookDeliveries() == nil {
 		return nil, errReply
 	}
-	return reply.GetWebhookDeliveries(), nil
+	list, err := s.visibleDeliveries(ctx, reply.GetWebhookDeliveries().GetDeliveries())
+	return &v1.ListWebhookDeliveriesResponse{Deliveries: list}, err
 }
 
 // ResendWebhookDeliveries implements the service.

@@ -88,10 +88,15 @@ func (l *searchLog) close() {
 }
 
 // getAnalytics reports the content and the use of the knowledge base. It does not load the index.
-func (g *kbGrain) getAnalytics(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
-	out, searches := g.countContent(), g.ensureWork().searchLog.recorder()
-	out.Ratings = g.kb.Ratings()
-	g.work.index.ReportHealth(out.GetIndex())
+func (g *kbGrain) getAnalytics(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	var out *granaryv1.GetAnalyticsResponse
+	searches := g.ensureWork().searchLog.recorder()
+	g.asCaller(m, func() {
+		out = g.countContent()
+		if out.Ratings = g.kb.Ratings(); !g.kb.IsRestricted() {
+			g.work.index.ReportHealth(out.GetIndex())
+		}
+	})
 	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		l, err := searches.Read(ctx)
 		now := g.cfg.Now()
@@ -103,7 +108,7 @@ func (g *kbGrain) getAnalytics(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 func (g *kbGrain) countContent() *granaryv1.GetAnalyticsResponse {
 	var states [kb.StateDeleting + 1]granaryv1.StateCount
 	health := &granaryv1.IndexHealth{Model: g.servingModel()}
-	for d := range g.kb.All {
+	for d := range g.kb.Visible {
 		s := &states[d.State]
 		s.Documents++
 		s.SourceBytes += d.Source.Size

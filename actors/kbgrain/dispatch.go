@@ -42,7 +42,7 @@ func (g *kbGrain) execute(op *operation, c grain.Call, m *nodev1.KnowledgeBaseCa
 		g.recordUse(m)
 	}
 	g.expire()
-	op.handle(g, c, m)
+	op.handle(g, g.markBypass(c, m.GetHeader()), m)
 }
 
 // admit reports whether the activation is alive and the caller is authorized. Otherwise it replies.
@@ -99,15 +99,22 @@ func (g *kbGrain) authorize(m *nodev1.KnowledgeBaseCall) error {
 			}
 		}
 	}
+	if err := g.checkRestricted(m); err != nil {
+		return err
+	}
 	return g.authorizeScoped(m)
 }
 
 // Refusal implements [grain.Behavior].
 func (g *kbGrain) Refusal(err error) proto.Message { return wire.ErrorReply(err) }
 
-// fromState makes a handler of a function that computes its reply from the state.
+// fromState makes a handler of a function that computes its reply from the state, as the caller sees it.
 func fromState(read func(*kbGrain, *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply) handler {
-	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) { g.reply(c, read(g, m)) }
+	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+		var r *nodev1.KnowledgeBaseReply
+		g.asCaller(m, func() { r = read(g, m) })
+		g.reply(c, r)
+	}
 }
 
 // withSettings runs next once the tenant's settings are loaded.

@@ -122,10 +122,14 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 	if err != nil {
 		return kb.AddRequest{}, err
 	}
+	access, err := wire.AccessRuleOf("spec.access", spec.GetAccess())
+	if err != nil {
+		return kb.AddRequest{}, err
+	}
 	metadata, types := wire.MetadataOf(spec.GetMetadata(), spec.GetTypedMetadata())
 	return g.completeRequest(kb.AddRequest{ID: spec.GetDocumentId(), Origin: spec.GetOrigin(), Name: spec.GetDisplayName(),
 		MediaType: spec.GetMediaType(), Metadata: metadata, Types: types, OnDuplicate: onDuplicate(spec.GetOnDuplicate()),
-		Chunking: override, ExpireAt: wire.TimeOf(spec.GetExpireTime()), TTL: spec.GetTtl().AsDuration(), Batch: spec.GetBatch(),
+		Chunking: override, ExpireAt: wire.TimeOf(spec.GetExpireTime()), TTL: spec.GetTtl().AsDuration(), Batch: spec.GetBatch(), Access: access,
 		Source: kb.Source{Blob: src.GetBlob(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), URL: src.GetUrl(),
 			MediaType: src.GetMediaType(), ETag: src.GetEtag(), LastModified: src.GetLastModified(), File: src.GetFile()}}), nil
 }
@@ -143,7 +147,7 @@ func onDuplicate(v granaryv1.OnDuplicate) kb.OnDuplicate {
 	return kb.OnDuplicate(v)
 }
 
-// decideUpdateDocument changes a document's name, origin, metadata or expiry.
+// decideUpdateDocument changes a document's name, origin, metadata, expiry or access rule.
 func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetUpdateDocument()
 	d, paths := r.GetDocument(), r.GetUpdateMask().GetPaths()
@@ -164,6 +168,12 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 	}
 	q.Metadata, q.Types = wire.MetadataOf(untyped, typed)
 	wire.KeepExactNumbers(q.Metadata, typed, stored)
+	var err error
+	if slices.Contains(paths, "access") {
+		if q.Access, err = wire.AccessRuleOf("document.access", d.GetAccess()); err != nil {
+			return decision{}, err
+		}
+	}
 	events, err := g.kb.UpdateDocument(q)
 	return decision{events: events, reply: g.documentReply(id)}, err
 }

@@ -233,6 +233,7 @@ func (e *eraser) erasePoints(ctx context.Context, scope journal.Scope, activated
 func (e *eraser) signReceipt(target, document string, erasure *kb.Erasure) (journal.Receipt, error) {
 	r := kb.Receipt{Target: target, UID: e.kb.UID(), Tenant: e.ID().Tenant, RequestedBy: erasure.By, RequestTime: erasure.At.UTC(),
 		CompleteTime: e.cfg.Now(), Reason: kb.ErasedByRequest, Node: e.cfg.Node}
+	r.Restricted = e.kb.Document(document).Access() != nil || document == "" && e.kb.UsesAccessRules()
 	if erasure.Expired {
 		r.Reason, r.RequestedBy = kb.ErasedExpired, grain.System.Principal
 	}

@@ -32,6 +32,7 @@ type exports struct {
 // ends. Sources of deleted documents are not, because erasure never waits for an export.
 type export struct {
 	docs   []*kb.Document
+	policy kb.Policy
 	pinned map[string]string // document id by blob
 	held   []string          // pinned blobs that have become garbage
 	timer  *time.Timer
@@ -45,8 +46,8 @@ func (e *exports) has(id string) bool { return e.open[id] != nil }
 // begin starts an export and returns its id.
 func (e *exports) begin() string {
 	id, now := uuid.NewString(), e.cfg.Now()
-	x := &export{pinned: make(map[string]string)}
-	for d := range e.kb.All {
+	x := &export{pinned: make(map[string]string), policy: e.kb.Policy()}
+	for d := range e.kb.Visible {
 		if d.State != kb.StateDeleting && !e.kb.Expired(d, now) {
 			x.docs = append(x.docs, d)
 			x.pinned[d.Source.Blob] = d.ID
@@ -65,8 +66,21 @@ func (e *exports) page(id string, after int64, size int) (docs []*kb.Document, l
 	x := e.open[id]
 	x.timer.Reset(exportTimeout)
 	from, _ := slices.BinarySearchFunc(x.docs, after+1, func(d *kb.Document, seq int64) int { return cmp.Compare(d.CreatedSeq, seq) })
-	to := min(from+size, len(x.docs))
-	return x.docs[from:to], to == len(x.docs)
+	for bytes := 0; from < len(x.docs) && len(docs) < size && bytes <= maxRulePageBytes; from++ {
+		if d := x.docs[from]; !e.kb.Hides(d) && !e.kb.Hides(e.kb.Document(d.ID)) { // its rule may have changed since
+			docs, bytes = append(docs, d), bytes+e.ruleOf(id, d).Size()
+		}
+	}
+	return docs, from == len(x.docs)
+}
+
+// ruleOf returns the lists that a document's rule had when an open export began.
+func (e *exports) ruleOf(id string, d *kb.Document) *kb.AccessRule {
+	return e.open[id].policy.Resolve(d.Access())
+}
+
+func (e *exports) hasAccessRules(id string) bool {
+	return slices.ContainsFunc(e.open[id].docs, func(d *kb.Document) bool { return d.Rule != "" })
 }
 
 // end closes an export and collects the garbage that it held.
@@ -138,7 +152,7 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 			return wire.ErrorReply(grain.BusyError())
 		}
 		out.Export = exports.begin()
-		out.KnowledgeBase = g.knowledgeBaseProto()
+		out.KnowledgeBase, out.HasAccessRules = g.knowledgeBaseProto(), exports.hasAccessRules(out.GetExport())
 	}
 	switch id := out.GetExport(); {
 	case !exports.has(id):
@@ -149,7 +163,9 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 		var docs []*kb.Document
 		docs, out.Last = exports.page(id, r.GetAfter(), wire.PageSize(r.GetLimit(), 500))
 		for _, d := range docs {
-			out.Documents = append(out.Documents, exportDocument(d, g.documentProto(d)))
+			exported := exportDocument(d, g.documentProto(d))
+			exported.Spec.Access = wire.AccessRuleProto(exports.ruleOf(id, d))
+			out.Documents = append(out.Documents, exported)
 		}
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_ExportPage{ExportPage: out}}

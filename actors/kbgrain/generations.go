@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -265,8 +266,11 @@ func (r *rebuilder) keywordOnlyCount() int {
 }
 
 // searchNotice returns the notice for a semantic or hybrid search while some documents lack usable vectors.
-func (r *rebuilder) searchNotice() string {
+func (r *rebuilder) searchNotice(access *retrieval.Access) string {
 	n := r.keywordOnlyCount()
+	if n > 0 && access.Restricted {
+		n = r.countVisibleStale(access)
+	}
 	if n == 0 {
 		return ""
 	}

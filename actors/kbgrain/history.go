@@ -106,6 +106,9 @@ func decodeAs[E kb.Event](e journal.Event) (E, error) {
 }
 
 func historyProto(k *kb.KB) *granaryv1.History {
+	if k.IsRestricted() {
+		return visibleHistory(k)
+	}
 	return &granaryv1.History{OldestRevision: k.OldestRevision(), FormerVersions: k.FormerVersions(), FormerBytes: k.FormerBytes()}
 }
 
@@ -129,12 +132,30 @@ func (g *kbGrain) listRevisions(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 		l.next = min(l.next, at)
 	}
+	if l.size = wire.PageSize(r.GetPageSize(), 1000); g.kb.UsesAccessRules() {
+		l.reader = g.readerOf(m.GetHeader())
+	}
+	g.readRevisions(c, l)
+}
+
+// readRevisions reads until the page is full of revisions that the caller may see, and replies.
+func (g *kbGrain) readRevisions(c grain.Call, l *revisionList) {
 	g.ensureWork().tasks.run(l.read, func(err error) {
 		if err != nil {
 			c.Reply(nil, grain.ReadError())
 			return
 		}
-		g.reply(c, g.revisionsReply(l))
+		var reply *nodev1.KnowledgeBaseReply
+		g.kb.As(l.reader, func() {
+			if l.keepVisible(g.kb.HistoryFilter()); len(l.found) == l.size || !l.canRead() {
+				reply = g.revisionsReply(l)
+			}
+		})
+		if reply == nil {
+			g.readRevisions(c, l)
+			return
+		}
+		g.reply(c, reply)
 	})
 }
 
@@ -158,16 +179,18 @@ type revisionList struct {
 	request     *granaryv1.ListRevisionsRequest
 	first, next int64 // the events from next down to first are still unread
 	found       []*granaryv1.Revision
+	size, reads int        // of the page; journal pages read so far
+	reader      *kb.Reader // nil: no revision is hidden
 }
 
 func (l *revisionList) read(ctx context.Context) (err error) {
-	if until := l.request.GetUntilTime(); until != nil {
+	if until := l.request.GetUntilTime(); until != nil && l.reads == 0 {
 		if l.next, err = storeio.RevisionBefore(ctx, l.store, l.id, until.AsTime().Add(time.Nanosecond), l.next); err != nil {
 			return err
 		}
 	}
-	size := wire.PageSize(l.request.GetPageSize(), 1000)
-	for n := 0; n < maxRevisionReads && l.next >= l.first; n++ {
+	for l.canRead() && len(l.found) < l.size {
+		l.reads++
 		span := min(maxEventPage, l.next-l.first+1)
 		page, err := l.store.Events(ctx, l.id, l.next-span, int(span))
 		if err != nil {
@@ -177,12 +200,24 @@ func (l *revisionList) read(ctx context.Context) (err error) {
 			return grain.ErrChanged // the knowledge base is being erased
 		}
 		for _, e := range slices.Backward(page) {
-			if err := l.visit(e); err != nil || len(l.found) == size {
+			if err := l.visit(e); err != nil || len(l.found) == l.size && l.reader == nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+func (l *revisionList) canRead() bool { return l.reads < maxRevisionReads && l.next >= l.first }
+
+// keepVisible drops the revisions of hidden documents, and those beyond the page.
+func (l *revisionList) keepVisible(visible func(id string, revision int64) bool) {
+	l.found = slices.DeleteFunc(l.found, func(r *granaryv1.Revision) bool {
+		return r.GetDocument() != "" && !visible(wire.ResourceID(r.GetDocument()), r.GetRevision())
+	})
+	if len(l.found) >= l.size {
+		l.found, l.next = l.found[:l.size], l.found[l.size-1].GetRevision()-1
+	}
 }
 
 func (l *revisionList) visit(e journal.Event) error {

@@ -47,6 +47,9 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 			out.DocumentCounts[st.String()] = int64(n)
 		}
 	}
+	if g.kb.IsRestricted() {
+		g.restrictTotals(out)
+	}
 	return out
 }
 

@@ -72,7 +72,7 @@ func (g *kbGrain) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb
 func (g *kbGrain) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
 	hashes, hasPart, now := setOf(r.GetSha256()), substringMatcher(r.GetNameContains()), g.cfg.Now()
 	return func(d *kb.Document) bool {
-		if d.State == kb.StateDeleting || g.kb.Expired(d, now) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
+		if d.State == kb.StateDeleting || g.kb.Hides(d) || g.kb.Expired(d, now) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
 			return false
 		}
 		if r.GetNameContains() != "" && !hasPart(cmp.Or(d.Name, d.ID)) {

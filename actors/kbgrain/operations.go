@@ -70,6 +70,14 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_BatchDelete]():       {kindWrite, countsAsUse, decided((*kbGrain).decideBatchDelete)},
 	key[nodev1.KnowledgeBaseCall_DropFile]():          {kindWrite, noUse, decided((*kbGrain).decideDropFile)},
 
+	// Access rules
+	key[nodev1.KnowledgeBaseCall_SetAccessRule]():    {kindWrite, noUse, decided((*kbGrain).decideSetAccessRule)},
+	key[nodev1.KnowledgeBaseCall_DeleteAccessRule](): {kindWrite, noUse, decided((*kbGrain).decideDeleteAccessRule)},
+	key[nodev1.KnowledgeBaseCall_GetAccessRule]():    {kindRead, noUse, ifExists(fromState((*kbGrain).getAccessRule))},
+	key[nodev1.KnowledgeBaseCall_ListAccessRules]():  {kindRead, noUse, ifExists(fromState((*kbGrain).listAccessRules))},
+	key[nodev1.KnowledgeBaseCall_ExplainAccess]():    {kindRead, noUse, (*kbGrain).explainAccess},
+	key[nodev1.KnowledgeBaseCall_CheckVisible]():     {kindRead, noUse, ifExists(fromState((*kbGrain).checkVisible))},
+
 	// History
 	key[nodev1.KnowledgeBaseCall_ReadEvents]():         {kindRead, noUse, (*kbGrain).readEvents},
 	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): {kindRead, noUse, (*kbGrain).listDocumentEvents},

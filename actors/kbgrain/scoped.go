@@ -36,7 +36,9 @@ func (g *kbGrain) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 	default:
 		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "A scoped token cannot use this operation.")
 	}
-	return g.checkSearchable(wire.ResourceID(document), caller.GetFilter())
+	var err error
+	g.asCaller(m, func() { err = g.checkSearchable(wire.ResourceID(document), caller.GetFilter()) })
+	return err
 }
 
 // checkScopedSearch denies the options that reveal more than the documents that match today: earlier

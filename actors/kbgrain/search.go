@@ -219,9 +219,10 @@ func (s *searchCall) awaitIndex() bool {
 func (s *searchCall) selectIndex() bool {
 	g, t := s.g, &s.target
 	g.work.index.Select(t)
-	t.Pending, t.StateHash, t.Revision = g.pendingDocuments(), g.StateHash(), g.Committed()
+	t.Access, s.call = g.searchAccess(s.msg.GetHeader()), g.markBypass(s.call, s.msg.GetHeader())
+	t.Pending, t.StateHash, t.Revision = g.pendingDocuments(&t.Access), g.StateHash(), g.Committed()
 	if t.Config.Mode != kb.ModeKeyword {
-		t.Notice = g.work.rebuilder.searchNotice()
+		t.Notice = g.work.rebuilder.searchNotice(&t.Access)
 	}
 	return true
 }
@@ -267,16 +268,20 @@ func needsOverlay(r *granaryv1.SearchRequest) bool {
 	return r.GetAsOfRevision() != 0 || r.GetGeneration() != 0
 }
 
-// pendingDocuments counts the committed documents that are not fully indexed yet. It returns nil if there are none.
-func (b *base) pendingDocuments() *granaryv1.DocumentsOnTheWay {
-	var n [kb.PendingVectors + 1]int
+// pendingDocuments counts the visible, committed documents that are not fully indexed yet. It returns nil if there are none.
+func (b *base) pendingDocuments(access *retrieval.Access) *granaryv1.DocumentsOnTheWay {
+	n := b.kb.CountHiddenPending(access.Policy, access.Reader)
 	for need := range n {
-		n[need] = b.kb.CountInStage(kb.PendingStage(need))
+		n[need] = b.kb.CountInStage(kb.PendingStage(need)) - n[need]
 	}
 	for _, wr := range b.Uncommitted() {
 		for _, e := range wr.Effects {
-			n[e.After.PendingStage()]--
-			n[e.Before.PendingStage()]++
+			if access.Allows(e.After) {
+				n[e.After.PendingStage()]--
+			}
+			if access.Allows(e.Before) {
+				n[e.Before.PendingStage()]++
+			}
 		}
 	}
 	out := &granaryv1.DocumentsOnTheWay{NotFound: int32(n[kb.PendingKeywordIndex] + n[kb.PendingReplacement]), FoundByWords: int32(n[kb.PendingVectors])}

@@ -254,6 +254,9 @@ func (g *kbGrain) siteRunProto(site string, r *kb.SiteRun) *granaryv1.SiteRun {
 	if r == nil {
 		return nil
 	}
+	if g.kb.IsRestricted() { // the counts and failures cover all pages
+		return &granaryv1.SiteRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended), Principal: r.By}
+	}
 	out := &granaryv1.SiteRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended),
 		NewCount: int32(r.New), ChangedCount: int32(r.Changed), UnchangedCount: int32(r.Unchanged), MovedCount: int32(r.Moved), GoneCount: int32(r.Gone),
 		FailedCount: int32(r.Failed), ForbiddenCount: int32(r.Forbidden), Error: wire.DocumentErrorProto(r.Error, time.Time{}),

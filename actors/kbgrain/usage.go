@@ -42,12 +42,13 @@ func addUsage(w *grain.Write, before, after kb.InitialLoad) {
 }
 
 // quotaUse returns what the knowledge base uses of its tenant's quotas.
-func (g *kbGrain) quotaUse() *nodev1.Use {
+func (g *kbGrain) quotaUse(m *nodev1.KnowledgeBaseCall) *nodev1.Use {
 	u := &nodev1.Use{Uid: g.kb.UID(), Documents: int64(g.kb.Len()), SourceBytes: g.kb.StoredBytes(), Granted: g.grant.limit(g.kb),
 		Deleting: g.kb.Phase() == kb.PhaseDeleting || g.kb.Phase() == kb.PhaseDeleted}
 	if g.work != nil {
 		u.Running = int64(g.work.runner.running())
 	}
+	g.countHidden(m.GetGetUse().GetCaller(), u)
 	return u
 }
 
@@ -59,14 +60,14 @@ func useReply(u *nodev1.Use) *nodev1.KnowledgeBaseReply {
 // of every source.
 func (g *kbGrain) getUse(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	if !m.GetGetUse().GetRecount() {
-		g.reply(c, useReply(g.quotaUse()))
+		g.reply(c, useReply(g.quotaUse(m)))
 		return
 	}
 	if !g.AllCommitted() {
 		g.AfterCommitted(grain.OrReply(c, func() { g.getUse(c, m) }))
 		return
 	}
-	u, head := g.quotaUse(), g.Committed()
+	u, head := g.quotaUse(m), g.Committed()
 	if !g.Owned() {
 		c.Reply(useReply(u), nil)
 		return

@@ -36,9 +36,10 @@ type watchers struct {
 
 // watcher is one long poll.
 type watcher struct {
-	call  grain.Call
-	req   *nodev1.ReadEvents
-	timer *time.Timer
+	call   grain.Call
+	req    *nodev1.ReadEvents
+	timer  *time.Timer
+	reader *kb.Reader // nil: the caller sees all documents
 }
 
 // watchTimeoutMsg reports that a long poll's wait is over.
@@ -46,19 +47,19 @@ type watchTimeoutMsg struct{ watcher *watcher }
 
 // readEvents returns the events after a cursor, and waits for one if there are none yet.
 func (g *kbGrain) readEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	g.watchEvents(c, m.GetReadEvents())
+	g.watchEvents(c, m.GetReadEvents(), g.readerOf(m.GetHeader()))
 }
 
-func (g *kbGrain) watchEvents(c grain.Call, r *nodev1.ReadEvents) {
+func (g *kbGrain) watchEvents(c grain.Call, r *nodev1.ReadEvents, reader *kb.Reader) {
 	g.whenCreated(c, func() {
 		switch {
 		case r.GetSince() != nil:
-			g.ensureWork().watchers.resolveSince(c, r, func(r *nodev1.ReadEvents) { g.watchEvents(c, r) })
+			g.ensureWork().watchers.resolveSince(c, r, func(r *nodev1.ReadEvents) { g.watchEvents(c, r, reader) })
 		case r.GetAfterRevision() > g.Head():
 			g.reply(c, wire.ErrorReply(kb.Errorf(kb.CodeInvalidArgument, kb.ReasonResumeTokenInvalid,
 				"revision %d is ahead of the knowledge base, which is at %d", r.GetAfterRevision(), g.Head())))
 		default:
-			g.ensureWork().watchers.add(&watcher{call: c, req: r})
+			g.ensureWork().watchers.add(&watcher{call: c, req: r, reader: reader})
 		}
 	})
 }
@@ -112,7 +113,7 @@ func (w *watchers) tryReply(wt *watcher) bool {
 		w.replyEmpty(wt)
 		return true
 	}
-	if wt.req.GetIncludeProgress() && len(w.progress.since(w.base, wt.req.GetProgressCursor())) > 0 {
+	if wt.req.GetIncludeProgress() && len(w.visibleProgress(wt)) > 0 {
 		w.replyEmpty(wt)
 		return true
 	}
@@ -125,8 +126,8 @@ func (w *watchers) replyFromJournal(wt *watcher, after int64) {
 	if limit <= 0 || limit > maxEventPage {
 		limit = maxEventPage
 	}
-	result := w.emptyResult(wt.req)
-	upTo := w.Committed()
+	result := w.emptyResult(wt)
+	upTo, restricted := w.Committed(), wt.reader != nil && w.kb.UsesAccessRules()
 	go func() {
 		page, err := w.cfg.Store.Events(wt.call.Context(), w.ID(), after, limit)
 		if err != nil {
@@ -152,15 +153,28 @@ func (w *watchers) replyFromJournal(wt *watcher, after int64) {
 			wt.call.Reply(&nodev1.KnowledgeBaseReply{Revision: result.GetRevision(),
 				Result: &nodev1.KnowledgeBaseReply_Events{Events: result}}, nil)
 		}
-		if !wt.req.GetIncludeDocuments() {
+		if !wt.req.GetIncludeDocuments() && !restricted {
 			send()
 			return
 		}
 		w.tasks.post(func() {
-			result.Documents = w.documentsOf(result.GetEvents())
+			w.completeResult(wt, result, restricted)
 			send()
 		})
 	}()
+}
+
+// completeResult removes the events that the watcher may not see, and adds the documents if it wants them.
+func (w *watchers) completeResult(wt *watcher, result *nodev1.ReadEventsResult, restricted bool) {
+	if n := len(result.GetEvents()); restricted && n > 0 {
+		result.ScannedRevision = result.GetEvents()[n-1].GetRevision()
+		if result.Events = w.visibleEvents(wt.reader, result.GetEvents()); w.kb.Exists() != nil {
+			result.Events = nil // the rules may be erased by now
+		}
+	}
+	if wt.req.GetIncludeDocuments() {
+		result.Documents = w.documentsOf(result.GetEvents())
+	}
 }
 
 // documentsOf returns the current state of the documents that the events refer to.
@@ -176,13 +190,14 @@ func (w *watchers) documentsOf(events []*granaryv1.Event) map[string]*granaryv1.
 
 // replyEmpty replies with the current position and no events.
 func (w *watchers) replyEmpty(wt *watcher) {
-	wt.call.Reply(&nodev1.KnowledgeBaseReply{Revision: w.Committed(), Result: &nodev1.KnowledgeBaseReply_Events{Events: w.emptyResult(wt.req)}}, nil)
+	wt.call.Reply(&nodev1.KnowledgeBaseReply{Revision: w.Committed(), Result: &nodev1.KnowledgeBaseReply_Events{Events: w.emptyResult(wt)}}, nil)
 }
 
-func (w *watchers) emptyResult(r *nodev1.ReadEvents) *nodev1.ReadEventsResult {
+func (w *watchers) emptyResult(wt *watcher) *nodev1.ReadEventsResult {
+	r := wt.req
 	out := &nodev1.ReadEventsResult{Revision: w.Committed(), Uid: w.kb.UID(), ProgressCursor: r.GetProgressCursor()}
 	if r.GetIncludeProgress() {
-		out.Progress = w.progress.since(w.base, r.GetProgressCursor())
+		out.Progress = w.visibleProgress(wt)
 		out.ProgressCursor = w.progress.cursor(w.base)
 	}
 	return out

@@ -33,6 +33,7 @@ type kbWork struct {
 	sites     siteSyncs
 	drafts    draftSessions
 	lookups   lookups
+	policies  policyHistory
 
 	// The grain's own working state.
 	captured       []grain.Effect              // of the decision being enqueued

@@ -61,7 +61,7 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 	var d decision
 	err := g.work.settings.checkState(m)
 	if err == nil {
-		d, err = decide(g, m)
+		d, err = g.decideAsCaller(m, decide)
 	}
 	short, isShort := errors.AsType[*kb.AllotmentShortfall](err)
 	switch {
@@ -142,11 +142,13 @@ func (g *kbGrain) deferReply(send func(), after func(func())) {
 func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Write, error) {
 	w, before := g.ensureWork(), g.kb.InitialLoad()
 	w.captured = nil
+	policy := g.kb.Policy()
 	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, events)
 	if err != nil {
 		return nil, err
 	}
 	wr.Effects, w.captured = w.captured, nil
+	w.policies.track(policy, g.kb.Policy(), g.Committed())
 	addUsage(wr, before, g.kb.InitialLoad())
 	w.notifier.track(wr)
 	w.collector.expect(wr)

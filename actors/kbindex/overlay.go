@@ -116,7 +116,7 @@ func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
 	}
 	for _, d := range l.wanted {
 		if v.Docs[d.ID] = d; d.Live.Embedded && !HasVectors(d, o.ix.Model) {
-			v.KeywordOnly++
+			v.KeywordOnly = append(v.KeywordOnly, d)
 		}
 	}
 	go v.load(l, o.last)

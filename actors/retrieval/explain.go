@@ -58,6 +58,9 @@ func (q *Query) explain(res search.Result) *granaryv1.Explain {
 	for _, t := range p.Terms {
 		out.Terms = append(out.Terms, t.Word)
 	}
+	if q.access.Restricted {
+		redactExplain(out, cmp.Or(q.message, p.Reason))
+	}
 	return out
 }
 

@@ -75,7 +75,7 @@ func (q *Query) liveDocument(h search.Hit) (d *kb.Document, replaced bool) {
 	}
 	d = v.(*kb.Document)
 	switch {
-	case !IsSearchable(d), q.retention.ExpiredAt(d, q.searcher.Now()):
+	case !IsSearchable(d), !q.isVisible(d), q.retention.ExpiredAt(d, q.searcher.Now()):
 		return nil, false
 	case !d.UsesAttempt(h.Attempt): // attempts of other generations count too: they index the same version
 		return nil, true

@@ -25,6 +25,7 @@ type Index struct {
 	Dropped atomic.Bool // the index was dropped, so its hits may be deleted by now
 
 	successor atomic.Pointer[successor]
+	masks     atomic.Pointer[accessMasks]
 	applied   atomic.Pointer[appliedConfig] // effective configuration of the last search
 	synonyms  atomic.Pointer[compiledSynonyms]
 }
@@ -48,7 +49,7 @@ type Overlay struct {
 	Searches    *atomic.Int32           // searches in progress on Index
 	Hidden      []string                // documents of the serving index that are masked
 	Docs        map[string]*kb.Document // documents that replace them
-	KeywordOnly int                     // how many of Docs were embedded by another model
+	KeywordOnly []*kb.Document          // those of Docs that were embedded by another model
 
 	Done        chan struct{} // closed when the fields below are set
 	Own, Merged *search.View  // views of Docs alone, and of Docs merged with the serving index

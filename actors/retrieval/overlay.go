@@ -15,7 +15,7 @@ func (q *Query) useOverlay(v *Overlay) {
 	ix, outdated := v.Index, false
 	v.Searches.Add(1)
 	q.overlay, q.index, q.vectorStore, q.model, q.config.Model = v, ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
-	q.view = func() *search.View { return v.Merged }
+	q.wholeView = func() *search.View { return v.Merged }
 	q.isDropped = func() bool { return outdated || ix.Dropped.Load() }
 	q.docs = func(id any) (any, bool) {
 		if was := v.Docs[id.(string)]; was != nil {
@@ -33,8 +33,8 @@ func (q *Query) useOverlay(v *Overlay) {
 	if v.Revision != 0 {
 		q.pending = nil
 	}
-	if v.KeywordOnly > 0 && q.config.Mode != kb.ModeKeyword {
-		q.message = fmt.Sprintf("%d documents were embedded by another model; only keyword search finds them", v.KeywordOnly)
+	if n := q.keywordOnlyInOverlay(); n > 0 && q.config.Mode != kb.ModeKeyword {
+		q.message = fmt.Sprintf("%d documents were embedded by another model; only keyword search finds them", n)
 	}
 }
 
@@ -66,7 +66,7 @@ func (q *Query) withPreviousVersions(external search.ExternalVectorSearch) searc
 			return out, err
 		}
 		// Request the maximum, so that keyword hits get a cosine too.
-		own, err := v.Own.Search(ctx, search.Query{Mode: search.ModeVector, Vectors: ask.Vectors, Filter: q.filter, TopN: search.MaxTopN})
+		own, err := q.restrict(v.Own, new(search.AccessCache)).Search(ctx, search.Query{Mode: search.ModeVector, Vectors: ask.Vectors, Filter: q.filter, TopN: search.MaxTopN})
 		out.Near = slices.DeleteFunc(out.Near, func(n search.ExternalMatch) bool { return v.Docs[n.DocumentID] != nil })
 		for _, h := range own.Hits {
 			out.Near = append(out.Near, search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: h.DocumentID, Attempt: h.Attempt, Ordinal: h.Ordinal},

@@ -28,6 +28,9 @@ type Query struct {
 	scopeFilter string // see [Request.Restrict]
 	endUser     bool
 
+	access                     Access
+	restricted, restrictedFrom *search.View // the last result of [Query.view], and the view that it masks
+
 	// The state of the knowledge base when the search began. See [Target].
 	kbID                         string
 	scope                        journal.Scope
@@ -47,7 +50,7 @@ type Query struct {
 	overlay     *Overlay // nil: the serving index is searched
 	model       *models.Model
 	vectorStore string                    // external vector store; empty: the vectors are in the index
-	view        func() *search.View       // returns the newest view
+	wholeView   func() *search.View       // returns the newest view; use [Query.view]
 	docs        func(key any) (any, bool) // looks up a committed document by ID
 	isDropped   func() bool               // reports whether the index was unloaded
 
@@ -203,7 +206,7 @@ var errSuperseded = errors.New("retrieval: another generation was promoted")
 // useIndex points the query at an index, and at the embedding model of that index.
 func (q *Query) useIndex(ix *Index, idx *search.Index) {
 	q.index, q.vectorStore, q.model, q.config.Model = ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
-	q.view, q.docs, q.isDropped = idx.View, ix.Docs.Load, ix.Dropped.Load
+	q.wholeView, q.docs, q.isDropped = idx.View, ix.Docs.Load, ix.Dropped.Load
 }
 
 // mode returns the requested search mode, or keyword search after a fallback.

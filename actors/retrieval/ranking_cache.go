@@ -48,7 +48,7 @@ var rankingCodec = cache.Codec[*ranking]{
 // sharedRankingEntry returns the shared cache's entry for this search, or nil if the ranking is not
 // shared. key is the key of the result cache.
 func (q *Query) sharedRankingEntry(key []string) *cache.Lookup[*ranking] {
-	view := q.view()
+	view := q.wholeView()
 	if key == nil || q.stateHash == "" || !q.searcher.Cache.Shares() || view.HasLegacyTerms() || !q.usesReranker() && view.Chunks() < minSharedChunks {
 		return nil
 	}

@@ -59,6 +59,7 @@ type Target struct {
 	ConfigVersion int64 // of the knowledge base's settings
 	TenantVersion int64 // of the tenant's defaults
 	Retention     kb.Retention
+	Access        Access
 
 	Index   *Index
 	Engine  *search.Index // the segments of Index
@@ -82,6 +83,7 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, stale: t.Stale, retention: t.Retention,
 		config: t.Config, configVersion: t.ConfigVersion, tenantVersion: t.TenantVersion, began: t.Began, log: t.Log,
 		pending: t.Pending, results: t.Results, stateHash: t.StateHash, revision: t.Revision}
+	q.access = t.Access
 	q.useIndex(t.Index, t.Engine)
 	if q.scopeFilter, q.endUser = r.scopeFilter, r.endUser; q.scopeFilter != "" {
 		q.pending = nil // it counts documents that the filter hides

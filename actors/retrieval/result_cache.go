@@ -14,7 +14,7 @@ import (
 // The result cache answers repeated searches from memory. Its entries belong to a cache group that is
 // dropped at the knowledge base's next commit, so no entry is older than the state being searched. The key
 // covers everything else that a result depends on, except time: each lookup checks that no document has
-// expired. Authorization happens before the lookup.
+// expired. Authorization happens before the lookup, and the key includes a restricted caller's principals.
 
 // cachedResult is an entry of the result cache. It is shared between searches and must not be modified.
 //
@@ -47,7 +47,7 @@ func (q *Query) cacheKey() []string {
 	if err != nil {
 		return nil
 	}
-	return []string{string(request), string(pending), strconv.FormatInt(q.configVersion, 10), strconv.FormatInt(q.tenantVersion, 10)}
+	return []string{q.access.cacheKey() + string(request), string(pending), strconv.FormatInt(q.configVersion, 10), strconv.FormatInt(q.tenantVersion, 10)}
 }
 
 // fromResultCache returns the cached response, or nil if there is no valid one.

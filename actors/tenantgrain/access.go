@@ -29,6 +29,10 @@ func callerGrants(h *nodev1.Header) []kb.Grant {
 func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAccess) *nodev1.TenantReply {
 	q := op.GetAccess
 	out := &nodev1.Access{State: granaryv1.TenantState(g.tenant.State()), UnknownTenant: !g.tenant.Known(), Since: wire.Timestamp(g.tenant.Since())}
+	if out.HasGroups = g.tenant.HasGroups(); len(q.GetPrincipals()) > 0 {
+		reader, grants := g.tenant.Expand(q.GetPrincipals())
+		out.Reader, out.Grants = &nodev1.Reader{Principals: reader.Principals, Digest: reader.Digest}, grantProtos(grants)
+	}
 	if q.GetSubject() != "" {
 		out.Grants = grantProtos(g.tenant.GrantsOf(q.GetSubject()))
 	}
@@ -43,7 +47,7 @@ func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAcces
 func grantProtos(grants []kb.Grant) []*nodev1.Grant {
 	out := make([]*nodev1.Grant, len(grants))
 	for i, g := range grants {
-		out[i] = &nodev1.Grant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase}
+		out[i] = &nodev1.Grant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}
 	}
 	return out
 }
@@ -51,13 +55,13 @@ func grantProtos(grants []kb.Grant) []*nodev1.Grant {
 func accessGrants(grants []kb.Grant) []*granaryv1.AccessGrant {
 	out := make([]*granaryv1.AccessGrant, len(grants))
 	for i, g := range grants {
-		out[i] = &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase}
+		out[i] = &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}
 	}
 	return out
 }
 
 func grantOf(g *granaryv1.AccessGrant) kb.Grant {
-	return kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()}
+	return kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
 }
 
 // lastUsedCounter names the counter that holds a key's last use, in Unix seconds. Uses are not events,

@@ -69,6 +69,12 @@ var operations = []operation{
 	define(kindWrite, (*tenantGrain).updateWorkspace),
 	define(kindWrite, (*tenantGrain).deleteWorkspace),
 
+	// The group directory.
+	define(kindRead, query((*tenantGrain).listGroups)),
+	define(kindRead, query((*tenantGrain).listGroupMembers)),
+	define(kindWrite, (*tenantGrain).changeGroup),
+	define(kindWrite, (*tenantGrain).deleteGroup),
+
 	// Knowledge bases, drafts and files.
 	define(kindRead, query((*tenantGrain).listKnowledgeBases)),
 	define(kindLeasedWrite, (*tenantGrain).holdDraft),

@@ -42,7 +42,7 @@ func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantC
 	all, _ := g.tenant.List("", maxUsageEntries)
 	files := known[fileHolder].Value
 	go func() {
-		uses := g.fetchUsage(all, false, usageTimeout)
+		uses := g.fetchUsage(h, all, false, usageTimeout)
 		storage := &granaryv1.Quota{Metric: metricStorage, Limit: limits.StorageBytes, Base: limits.StorageBytes, Used: files}
 		for id, u := range uses {
 			if u != nil {
@@ -57,7 +57,8 @@ func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantC
 		for _, e := range entries {
 			q := &granaryv1.Quota{Metric: metricDocuments, Limit: limits.DocumentsPerKB, Base: limits.DocumentsPerKB, KnowledgeBase: wire.KBName(e.ID)}
 			if u := uses[e.ID]; u != nil {
-				q.Used, q.Remaining = u.GetDocuments(), max(0, limits.DocumentsPerKB-u.GetDocuments())
+				q.Used = u.GetDocuments() - u.GetHiddenDocuments()
+				q.Remaining = max(0, limits.DocumentsPerKB-q.GetUsed())
 				quotas = append(quotas, q)
 			}
 		}
@@ -75,7 +76,7 @@ func (g *tenantGrain) viewable(h *nodev1.Header) []kb.KBEntry {
 
 // fetchUsage queries the usage of knowledge bases; the entry of an unreachable one is nil. It blocks, so
 // it must not run on the mailbox.
-func (g *tenantGrain) fetchUsage(entries []kb.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
+func (g *tenantGrain) fetchUsage(caller *nodev1.Header, entries []kb.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	ids, out := make([]string, len(entries)), make(map[string]*nodev1.Use, len(entries))
@@ -84,7 +85,7 @@ func (g *tenantGrain) fetchUsage(entries []kb.KBEntry, recount bool, timeout tim
 	}
 	var mu sync.Mutex
 	g.askAll(ctx, ids, func() *nodev1.KnowledgeBaseCall {
-		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{Recount: recount}}}
+		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{Recount: recount, Caller: caller}}}
 	}, func(id string, r *nodev1.KnowledgeBaseReply, err error) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -110,8 +111,9 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 	granted, running := s.grants.Sum(), g.ensurePermits().inUse()
 	listed, _ := g.tenant.List("", 1<<20)
 	leaving := g.tenant.DeletingFiles()
+	caller, _ := c.Request().(*nodev1.TenantCall)
 	go func() {
-		uses := g.fetchUsage(listed, true, grain.RecountTimeout)
+		uses := g.fetchUsage(caller.GetHeader(), listed, true, grain.RecountTimeout)
 		total := &granaryv1.Recount{Metric: metricStorage, Counter: granted}
 		permits := &granaryv1.Recount{Metric: metricProcessing, Counter: running}
 		var lines []*granaryv1.Recount
@@ -126,6 +128,8 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 			case u.GetDeleting():
 				storage.Note, documents.Note = "is being deleted", "is being deleted"
 			}
+			storage.Counter, storage.Recount = storage.GetCounter()-u.GetHiddenBytes(), storage.GetRecount()-u.GetHiddenBytes()
+			documents.Counter, documents.Recount = documents.GetCounter()-u.GetHiddenDocuments(), documents.GetRecount()-u.GetHiddenDocuments()
 			total.Recount += u.GetSourceBytesCounted()
 			permits.Recount += u.GetRunning()
 			lines = append(lines, storage, documents)

@@ -32,6 +32,9 @@ const (
 	Format        = "granary-archive"
 	Version       = 1
 	TenantVersion = 2
+	// RestrictedVersion is in the header of a knowledge base whose documents have access rules. Releases that
+	// would drop the rules refuse it.
+	RestrictedVersion = 3
 )
 
 // PageSize is the most documents of one entry.
@@ -83,6 +86,7 @@ type Document struct {
 	URL           string                     `json:"url,omitempty"`
 	ExpireTime    time.Time                  `json:"expire_time,omitzero"` // end in force when it was exported
 	File          string                     `json:"file,omitempty"`       // id of the tenant's file that it is made of
+	Access        json.RawMessage            `json:"access,omitempty"`     // its access rule with id and lists, in protobuf JSON
 
 	// For people: not read back.
 	Version    int64     `json:"version,omitempty"`

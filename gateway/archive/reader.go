@@ -235,8 +235,8 @@ func (r *reader) header(h *tar.Header) error {
 	if err := json.Unmarshal(data, &out); err != nil {
 		return invalidf("%s is not a valid JSON header", headerName)
 	}
-	if out.Format != Format || out.Version != Version {
-		return invalidf("unsupported format %.40q version %d; this release reads %q version %d", out.Format, out.Version, Format, Version)
+	if out.Format != Format || out.Version != Version && out.Version != RestrictedVersion {
+		return invalidf("unsupported format %.40q version %d; this release reads %q versions %d and %d", out.Format, out.Version, Format, Version, RestrictedVersion)
 	}
 	if r.id != "" && out.KnowledgeBase.ID != r.id {
 		return invalidf("directory %.80q contains a different knowledge base, %.80q", r.id, out.KnowledgeBase.ID)

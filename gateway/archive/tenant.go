@@ -20,7 +20,8 @@ const (
 	workspacesName = "workspaces.jsonl"
 	bindingsName   = "role_bindings.jsonl"
 	keysName       = "api_keys.jsonl"
-	filesDir       = "files/" // of the tenant, only if there are any: as documents are in a knowledge base
+	groupsDir      = "groups/" // numbered pages, only if there are groups
+	filesDir       = "files/"  // of the tenant, only if there are any: as documents are in a knowledge base
 	partDir        = "knowledge_bases/"
 )
 
@@ -44,6 +45,7 @@ type Grant struct {
 	Role          string `json:"role"`
 	Workspace     string `json:"workspace,omitempty"`
 	KnowledgeBase string `json:"knowledge_base,omitempty"`
+	AllDocuments  bool   `json:"all_documents,omitempty"`
 }
 
 // Binding is one line of role_bindings.jsonl.
@@ -78,6 +80,7 @@ type TenantSink interface {
 	Workspace(Workspace) error
 	Binding(Binding) error
 	Key(Key) error
+	Group(Group) error
 	// Files gives what takes the tenant's files; Part comes with no id when they proved whole.
 	Files() (Sink, error)
 	// KnowledgeBase begins one and gives what takes it; Part comes when it proved whole.
@@ -109,6 +112,7 @@ type tenantReader struct {
 	files      map[string]int64 // sources of the tenant's files; nil: it has none
 	again      int64            // bytes of them that knowledge bases have too: they are stored once
 	sum        Manifest         // of what was read
+	groupPages int
 }
 
 func (r *tenantReader) next() (*tar.Header, error) {
@@ -137,7 +141,7 @@ func (r *tenantReader) read() (Summary, error) {
 		if h.Name == manifestName {
 			return r.end(h)
 		}
-		if err := r.part(h); err != nil {
+		if err := r.groupsOrPart(h); err != nil {
 			return Summary{}, err
 		}
 	}
@@ -240,7 +244,7 @@ func (r *tenantReader) binding(b Binding) error {
 		return err
 	}
 	place := b
-	place.Role = ""
+	place.Role, place.AllDocuments = "", false
 	if b.Subject == "" || len(b.Subject) > 256 || r.bindings[place] {
 		return invalidf("the role binding of %.80q is duplicated or has no subject", b.Subject)
 	}
@@ -358,6 +362,7 @@ type Access struct {
 	Workspaces []Workspace
 	Bindings   []Binding
 	Keys       []Key
+	Groups     []Group
 }
 
 // NewTenantWriter begins one; tenant is protobuf JSON.
@@ -374,7 +379,10 @@ func NewTenantWriter(w io.Writer, created time.Time, tenant json.RawMessage, a A
 	if err := writeLines(own, bindingsName, a.Bindings); err != nil {
 		return nil, err
 	}
-	return out, writeLines(own, keysName, a.Keys)
+	if err := writeLines(own, keysName, a.Keys); err != nil {
+		return nil, err
+	}
+	return out, writeGroups(own, a.Groups)
 }
 
 func writeLines[T any](w *Writer, name string, all []T) error {

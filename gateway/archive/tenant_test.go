@@ -268,3 +268,5 @@ func FuzzTenantArchive(f *testing.F) {
 		}
 	})
 }
+
+func (t *takenTenant) Group(archive.Group) error { return nil }

@@ -31,7 +31,7 @@ func NewWriter(w io.Writer, h Header) (*Writer, error) {
 
 func newWriter(t *tar.Writer, prefix string, h Header) (*Writer, error) {
 	out := &Writer{tar: t, prefix: prefix, at: h.Created, names: sha256.New(), seen: make(map[string]bool), manifest: Manifest{Version: Version}}
-	h.Format, h.Version = Format, Version
+	h.Format, h.Version = Format, max(h.Version, Version)
 	return out, out.json(headerName, h)
 }
 

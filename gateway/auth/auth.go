@@ -65,6 +65,7 @@ type Grant struct {
 	Subject   string
 	Roles     []string
 	Workspace string
+	Groups    []string
 	Life      time.Duration // 0 = DefaultLife
 }
 
@@ -74,6 +75,7 @@ type claims struct {
 	Tenant    string   `json:"tenant,omitempty"`
 	Roles     []string `json:"roles"`
 	Workspace string   `json:"workspace,omitempty"`
+	Groups    []string `json:"groups,omitempty"`
 }
 
 // Authority issues and verifies tokens with one key. It is safe for concurrent use.
@@ -158,7 +160,7 @@ func (a *Authority) Issue(g Grant) (Token, error) {
 			return "", fmt.Errorf("%w: unknown role %q", ErrGrant, r)
 		}
 	}
-	return a.sign(claims{Tenant: g.Tenant, Roles: g.Roles, Workspace: g.Workspace}, Audience, g.Subject, g.Life)
+	return a.sign(claims{Tenant: g.Tenant, Roles: g.Roles, Workspace: g.Workspace, Groups: g.Groups}, Audience, g.Subject, g.Life)
 }
 
 // sign fills what all claims have in common and signs them.
@@ -211,7 +213,7 @@ func (a *Authority) check(token string) (gateway.Principal, error) {
 		return gateway.Principal{}, refused(err)
 	}
 	p := gateway.Principal{
-		Tenant: c.Tenant, Subject: c.Subject, Roles: c.Roles, Workspace: c.Workspace,
+		Tenant: c.Tenant, Subject: c.Subject, Roles: c.Roles, Workspace: c.Workspace, Groups: c.Groups,
 		Expires: c.ExpiresAt.Add(Leeway),
 	}
 	// What speaks to another API too is no tenant's, whoever signed it.

@@ -66,6 +66,8 @@ type ClaimNames struct {
 	Roles     string `yaml:"roles"`
 	Workspace string `yaml:"workspace"`
 	Subject   string `yaml:"subject"`
+	// Groups lists the ids of the subject's groups. They get SubjectPrefix, like the subject.
+	Groups string `yaml:"groups"`
 	// Audience stands in for aud in tokens that have none. Default: nothing does.
 	Audience string `yaml:"audience"`
 }
@@ -73,7 +75,7 @@ type ClaimNames struct {
 // complete checks an issuer's configuration and fills its defaults.
 func (c IssuerConfig) complete() (IssuerConfig, error) {
 	for name, to := range map[string]*string{"tenant": &c.Claims.Tenant, "roles": &c.Claims.Roles,
-		"workspace": &c.Claims.Workspace, "sub": &c.Claims.Subject} {
+		"workspace": &c.Claims.Workspace, "sub": &c.Claims.Subject, "groups": &c.Claims.Groups} {
 		if *to == "" {
 			*to = name
 		}

@@ -241,6 +241,7 @@ func (i *issuer) principal(c checked) (gateway.Principal, error) {
 	if subject != "" {
 		p.Subject = i.SubjectPrefix + subject
 	}
+	p.Groups, p.GroupsIncomplete = i.groups(c.claims)
 	if !p.Valid() {
 		return gateway.Principal{}, errShape("tenant or subject")
 	}

@@ -82,8 +82,8 @@ func (v *View) lookUp(words []queryTerm) []wordTerm {
 				t.addSegment(i, &v.segs[i], f)
 			}
 		}
-		t.df = min(t.df, v.chunks)
-		t.idf = idf(t.df, v.chunks)
+		t.df = min(t.df, v.population())
+		t.idf = idf(t.df, v.population())
 		terms = append(terms, t)
 	}
 	return terms
@@ -96,9 +96,14 @@ func (t *wordTerm) addSegment(at int, s *segView, f form) {
 		if term := d.term(i); string(term) != f.term && (!t.prefix || !bytes.HasPrefix(term, []byte(f.term))) {
 			break
 		}
-		t.lists = append(t.lists, wordList{seg: at, list: d.list(i), share: f.share, term: i})
+		l, count := s.postingsOf(i)
+		if count == 0 {
+			continue
+		}
+		l.seg, l.share = at, f.share
+		t.lists = append(t.lists, l)
 		if f.share > 1-foldedShare { // skip the exact spelling: the folded term's count includes it
-			t.df += postingCount(d.list(i))
+			t.df += count
 		}
 	}
 	for _, doc := range s.seg.names.find(f.term, nil) {

@@ -26,7 +26,7 @@ func (v *View) Language(question string) string {
 	for _, language := range v.languages {
 		total := 0
 		for i := range v.segs {
-			total += v.segs[i].seg.languageChunks[language]
+			total += v.segs[i].chunksInLanguage(language)
 		}
 		if language == "" || total == 0 {
 			continue
@@ -60,7 +60,7 @@ func (v *View) languageEvidence(language string, chunks int, question string) fl
 		}
 		count := 0.0
 		for i := range v.segs {
-			count += v.segs[i].seg.countInLanguage(word, language)
+			count += v.segs[i].countInLanguage(word, language)
 		}
 		if count == 0 {
 			sum += unknownWordEvidence

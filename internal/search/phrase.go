@@ -163,7 +163,7 @@ func (r *searchRun) allowOnly(chunks []uint32) {
 	for i := range r.view.segs {
 		r.allowed[i] = newBitmap(r.view.segs[i].seg.Chunks())
 	}
-	weight := idf(len(chunks), r.view.chunks) * (bm25K1 + 1)
+	weight := idf(len(chunks), r.view.population()) * (bm25K1 + 1)
 	for _, c := range chunks {
 		at := r.view.segmentAt(c)
 		r.allowed[at].set(c - r.view.segs[at].base)

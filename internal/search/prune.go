@@ -36,7 +36,7 @@ type unreadWord struct {
 func (v *View) scoreWords(terms []wordTerm, sums *accumulator) *wordScores {
 	average := 1.0
 	if v.total > 0 {
-		average = float64(v.total) / float64(v.chunks)
+		average = float64(v.total) / float64(v.population())
 	}
 	w := &wordScores{view: v, sums: sums, unread: make([]unreadWord, len(terms)),
 		fixed: bm25K1 * (1 - bm25B), perTerm: float32(bm25K1 * bm25B / average)}

@@ -17,6 +17,9 @@ type View struct {
 	revision  uint64
 	analyzer  analyzerVersion // the oldest that any of its terms were made by
 	shared    *viewShared
+
+	restricted    bool // see [View.Restrict]; total then covers only the visible chunks
+	visibleChunks int
 }
 
 // analyzerVersion identifies the rules by which texts were turned into terms.
@@ -36,6 +39,7 @@ type segView struct {
 	dead       int    // number of dead chunks
 	deadCount  int    // number of dead documents
 	base       uint32 // chunk c of this segment is base+c in the view
+	mask       *mask  // nil unless the view is restricted
 }
 
 // viewShared is the state that all views of one index share.

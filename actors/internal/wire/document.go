@@ -27,6 +27,9 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 		Metadata: d.Metadata, TypedMetadata: TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, Warnings: d.Content.Warnings, CreateTime: Timestamp(d.Created), UpdateTime: Timestamp(d.Updated),
 		Revision: d.UpdatedSeq, Unchanged: d.Unchanged, Batch: d.Batch,
 	}
+	if d.Rule != "" {
+		out.Access = &granaryv1.AccessRule{Id: d.Rule}
+	}
 	if d.Site != "" {
 		out.Site = SiteName(kbID, d.Site)
 	}

@@ -41,6 +41,10 @@ func EventProto(kbID string, seq int64, at time.Time, principal, requestID strin
 		setDetails(out, "generation", strconv.FormatInt(e.ID, 10))
 	case *kb.VectorsCollected:
 		setDetails(out, "model", e.Model)
+	case *kb.AccessRuleSet:
+		setDetails(out, "access_rule", e.Rule.ID)
+	case *kb.AccessRuleDeleted:
+		setDetails(out, "access_rule", e.ID)
 	case *kb.SiteSet:
 		setDetails(out, "site", e.ID, "address", e.Address)
 	case *kb.SiteRemoved:
@@ -65,6 +69,11 @@ func describeDocumentEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 	case *kb.DocumentUpdated:
 		setDocument(out, kbID, e.ID, 0, kb.StateNone)
 		setDetails(out, "display_name", e.Name, "origin", e.Origin)
+	case *kb.DocumentAccessChanged:
+		setDocument(out, kbID, e.ID, 0, kb.StateNone)
+		if e.Access != nil {
+			setDetails(out, "access_rule", e.Access.ID)
+		}
 	case *kb.DocumentCancelled:
 		setDocument(out, kbID, e.ID, e.Version, kb.StateCancelled)
 	case *kb.DocumentDeleteRequested:

@@ -9,7 +9,7 @@ import (
 func GrantsOf(h *nodev1.Header) []kb.Grant {
 	grants := make([]kb.Grant, len(h.GetGrants()))
 	for i, g := range h.GetGrants() {
-		grants[i] = kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()}
+		grants[i] = kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
 	}
 	return grants
 }

@@ -1,3 +1,4 @@
+export type { AccessOptions } from "./access.js";
 export { Granary, type Options, type ScopedTokenOptions } from "./client.js";
 export * from "./errors.js";
 export { type Added, type Answer, type Hit, KnowledgeBase } from "./kb.js";

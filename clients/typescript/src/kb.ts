@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { type AccessOptions, accessOf } from "./access.js";
 import type { Granary } from "./client.js";
 import {
   AddFailed,
@@ -12,9 +13,11 @@ import {
 } from "./errors.js";
 import { type AddOptions, describe, type Item, itemsOf, type Source } from "./sources.js";
 import {
+  AccessRuleService,
   type Document,
   DocumentService,
   type DocumentState,
+  type ExplainAccessResponse,
   type SearchRequestSchema,
   type SearchResponse,
   SearchService,
@@ -101,10 +104,16 @@ export class KnowledgeBase {
       displayName: item.name.slice(-1024),
       origin: item.origin,
       ...describe(options),
+      ...accessOf(options),
     };
     const answer = await documents.createDocument({ spec, source: await this.upload(item) });
     if (!answer.document) {
       throw new GranaryError("the server's response contains no document");
+    }
+    if (spec.access && !answer.document.access) {
+      throw new GranaryError(
+        "the server does not support access rules, and added the document without one; delete it and upgrade the server",
+      );
     }
     return { source: item.source, document: answer.document, duplicate: answer.duplicate, updated: answer.updated };
   }
@@ -182,6 +191,19 @@ export class KnowledgeBase {
       throw new GranaryError("the server's response contains no document");
     }
     return document;
+  }
+
+  /** Replaces the access rule of a document. Empty options remove the rule. */
+  async setAccess(id: string, options: AccessOptions): Promise<void> {
+    await this.granary.service(DocumentService).updateDocument({
+      document: { name: this.name(id), ...accessOf(options) },
+      updateMask: { paths: ["access"] },
+    });
+  }
+
+  /** Explains why a user can or cannot see a document. It requires the admin role. */
+  explainAccess(id: string, user: string, groups: string[] = []): Promise<ExplainAccessResponse> {
+    return this.granary.service(AccessRuleService).explainAccess({ document: this.name(id), asUser: { user, groups } });
   }
 
   /** Returns the extracted text of a document. */

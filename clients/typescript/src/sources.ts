@@ -1,12 +1,13 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { filesOf, idOf } from "#files";
+import type { AccessOptions } from "./access.js";
 import { type DocumentSpec, type MetadataValue, MetadataValueSchema } from "./v1.js";
 
 /** A file or folder path (Node.js only), a URL, or the content of a document. */
 export type Source = string | URL | Blob | Uint8Array<ArrayBuffer>;
 
-export interface AddOptions {
+export interface AddOptions extends AccessOptions {
   /** Waits until the documents are processed, not just durably queued. */
   wait?: boolean;
   /** The display name of a single document. */

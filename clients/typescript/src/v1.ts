@@ -1,5 +1,6 @@
 // Made by make generate: all messages and services of the API.
 export * from "./gen/granary/v1/access_pb.js";
+export * from "./gen/granary/v1/access_rule_pb.js";
 export * from "./gen/granary/v1/archive_pb.js";
 export * from "./gen/granary/v1/ask_pb.js";
 export * from "./gen/granary/v1/audit_pb.js";
@@ -12,6 +13,7 @@ export * from "./gen/granary/v1/encryption_pb.js";
 export * from "./gen/granary/v1/erasure_pb.js";
 export * from "./gen/granary/v1/event_pb.js";
 export * from "./gen/granary/v1/file_pb.js";
+export * from "./gen/granary/v1/group_pb.js";
 export * from "./gen/granary/v1/history_pb.js";
 export * from "./gen/granary/v1/knowledge_base_pb.js";
 export * from "./gen/granary/v1/order_pb.js";

@@ -17,12 +17,21 @@ const keyPrefix = "apiKeys/"
 func shortKey(name string) string { return strings.TrimPrefix(name, keyPrefix) }
 
 // placeFlags say where a role holds.
-type placeFlags struct{ workspaces, kbs []string }
+type placeFlags struct {
+	workspaces, kbs []string
+	allDocuments    bool
+}
 
 func addPlaces(cmd *cobra.Command) *placeFlags {
 	p := &placeFlags{}
 	cmd.Flags().StringSliceVar(&p.workspaces, "workspace", nil, "limit the role to this workspace (repeatable)")
 	cmd.Flags().StringSliceVar(&p.kbs, "kb", nil, "limit the role to this knowledge base (repeatable)")
+	return p
+}
+
+// withAllDocuments adds the flag that grants the permission to see all documents.
+func (p *placeFlags) withAllDocuments(cmd *cobra.Command) *placeFlags {
+	cmd.Flags().BoolVar(&p.allDocuments, "all-documents", false, "also grant the permission to see all documents, whatever their access rules")
 	return p
 }
 
@@ -37,6 +46,9 @@ func (p *placeFlags) grants(role string) []*granaryv1.AccessGrant {
 	}
 	if len(all) == 0 {
 		all = append(all, &granaryv1.AccessGrant{Role: role})
+	}
+	for _, g := range all {
+		g.AllDocuments = p.allDocuments
 	}
 	return all
 }
@@ -66,7 +78,9 @@ func placeText(g *granaryv1.AccessGrant) string {
 func grantTexts(grants []*granaryv1.AccessGrant) string {
 	texts := make([]string, len(grants))
 	for i, g := range grants {
-		texts[i] = g.GetRole() + " of " + placeText(g)
+		if texts[i] = g.GetRole() + " of " + placeText(g); g.GetAllDocuments() {
+			texts[i] += " (all documents)"
+		}
 	}
 	return strings.Join(texts, ", ")
 }
@@ -102,6 +116,7 @@ func (a *app) whoamiCommand() *cobra.Command {
 					{"groups", strings.Join(res.GetScope().GetGroups(), ", ")},
 					{"filter", res.GetScope().GetFilter()},
 					{"rate limit", rateText(res.GetScope().GetCallsPerMinute())},
+					{"principals", strings.Join(res.GetPrincipals(), ", ")},
 					{"expires", stamp(res.GetExpireTime())},
 					{"credential", s.token.from},
 				})
@@ -134,7 +149,7 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 		Args: cobra.MaximumNArgs(1),
 	}
 	role := cmd.Flags().String("role", "viewer", "role of the key: viewer, editor or admin")
-	places := addPlaces(cmd)
+	places := addPlaces(cmd).withAllDocuments(cmd)
 	expires := cmd.Flags().String("expires", "", "expiry, as a duration (90d, 12h) or a time (2027-03-01T00:00:00Z) (default: never)")
 	rate := cmd.Flags().Int32("rate-limit", 0, "calls per minute, for the key and its scoped tokens together (default: only the tenant's limit)")
 	delegate := cmd.Flags().Bool("scoped-tokens", false, "let the key create scoped tokens for any user, without the admin role")

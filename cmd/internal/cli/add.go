@@ -27,6 +27,7 @@ type addOptions struct {
 	prune       bool
 	force       bool
 	dryRun      bool
+	access      ruleFlags
 }
 
 func (a *app) docAdd() *cobra.Command {
@@ -47,7 +48,7 @@ the URL, and never changes: keys.md becomes keys.md-16af9751. Use --id to choose
 source again has these results:
 
   changed content   a new version; searches return the old one until the new one is ready
-  same content      "unchanged", or "updated" if you pass a new name, metadata or expiry;
+  same content      "unchanged", or "updated" if you pass a new name, metadata, expiry or access rule;
                     a failed or cancelled document is retried; see also --on-duplicate
   moved file        the same document, if the file is still inside the folder
   URL               the page is fetched again; --wait shows whether it changed
@@ -61,6 +62,7 @@ readable; it does not parse files or fetch URLs.
 --json prints one object for each server response and, with --wait, each document's final event.`,
 		Example: `  granary doc add handbook ./docs --wait
   granary doc add handbook leave.md travel.pdf --meta team=people --meta year:=2027
+  granary doc add handbook salaries.md --allow user:u17 --allow group:ops --deny user:u42
   granary doc add handbook https://example.com/policy.html
   pandoc notes.odt -t markdown | granary doc add handbook - --name notes.md --id notes`,
 		Args: minArgs("KB", "SOURCE"),
@@ -89,6 +91,7 @@ func (o *addOptions) describing(f *pflag.FlagSet) {
 	f.StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
 	f.StringArrayVar(&o.meta, "meta", nil, "metadata for filters: `key=value`, or key:=value for a number, time or boolean (repeatable)")
 	f.StringVar(&o.onDuplicate, "on-duplicate", "return", "action if the content is unchanged: return, new-version or fail (DOCUMENT_DUPLICATE)")
+	o.access.add(f)
 	f.BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")
 	f.StringVar(&o.ttl, "ttl", "", "erase the documents after this duration, such as 30d or 12h")
 	f.StringVar(&o.expires, "expires", "", "erase the documents at this `time` (RFC 3339)")
@@ -122,6 +125,9 @@ func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 	}
 	spec := &granaryv1.DocumentSpec{
 		KnowledgeBase: kbName(kb), MediaType: o.mediaType, OnDuplicate: granaryv1.OnDuplicate(n),
+	}
+	if spec.Access, err = o.access.rule(); err != nil {
+		return nil, err
 	}
 	if err := setMetadata(spec, o.meta); err != nil {
 		return nil, err

@@ -25,6 +25,9 @@ type adder struct {
 func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if err := ad.session.checkRuleSupport(ctx, ad.template.GetAccess()); err != nil {
+		return err
+	}
 	var waiting *waiter
 	if ad.options.wait {
 		waiting = newWaiter(ad.session, ad.kb, ad.show)
@@ -150,6 +153,7 @@ func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, e
 		TypedMetadata: ad.template.GetTypedMetadata(),
 		OnDuplicate:   ad.template.GetOnDuplicate(),
 		Expiration:    ad.template.GetExpiration(),
+		Access:        ad.template.GetAccess(),
 		RequestId:     requestID(),
 	}, s.source)
 	switch {

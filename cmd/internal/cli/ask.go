@@ -36,11 +36,12 @@ listed below the answer. If no passage answers the question, the closest matches
 	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
 	cmd.Flags().StringVar(&req.Style, "style", "", "instructions for the style of the answer, such as \"two sentences\"")
 	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "call the LLM even if the search results have low confidence")
+	user := addEndUser(cmd.Flags(), "as-", "whose document permissions apply; requires the permission to see all documents")
 	set := addSettings(cmd, "retrieval.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req.KnowledgeBase = kbName(args[0])
 		req.Question = strings.Join(args[1:], " ")
-		req.Retrieval = set.config.GetRetrieval()
+		req.Retrieval, req.AsUser = set.config.GetRetrieval(), user()
 		wait := patience
 		if cmd.Flags().Changed("timeout") {
 			wait = s.timeout

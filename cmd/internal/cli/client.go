@@ -77,6 +77,8 @@ type session struct {
 	audits  granaryv1connect.AuditAdminServiceClient
 	keys    granaryv1connect.EncryptionServiceClient
 	access  granaryv1connect.AccessServiceClient
+	rules   granaryv1connect.AccessRuleServiceClient
+	groups  granaryv1connect.GroupServiceClient
 	admin   granaryv1connect.TenantAdminServiceClient
 	hooks   granaryv1connect.WebhookServiceClient
 }
@@ -156,6 +158,8 @@ func (a *app) session(server *url.URL, found foundToken) (*session, error) {
 	s.audits = granaryv1connect.NewAuditAdminServiceClient(client)
 	s.keys = granaryv1connect.NewEncryptionServiceClient(client)
 	s.access = granaryv1connect.NewAccessServiceClient(client)
+	s.rules = granaryv1connect.NewAccessRuleServiceClient(client)
+	s.groups = granaryv1connect.NewGroupServiceClient(client)
 	s.admin = granaryv1connect.NewTenantAdminServiceClient(client)
 	s.hooks = granaryv1connect.NewWebhookServiceClient(client)
 	return s, nil

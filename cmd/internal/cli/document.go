@@ -30,7 +30,7 @@ func (a *app) docCommand() *cobra.Command {
   granary doc list handbook --state failed`,
 	}))
 	cmd.AddCommand(a.docAdd(), a.docGet(), a.docList(), a.docDelete(), a.docCancel(), a.docReprocess(), a.docRestore(),
-		a.docChunks(), a.docText(), a.docPreview())
+		a.docChunks(), a.docText(), a.docPreview(), a.docSetAccess(), a.docExplainAccess())
 	return cmd
 }
 
@@ -138,6 +138,7 @@ func (o *output) document(d *granaryv1.Document) error {
 		{"language", d.GetLanguage()},
 		{"source", d.GetSourceUrl()},
 		{"sha256", d.GetSha256()},
+		{"access rule", d.GetAccess().GetId()},
 		{"metadata", strings.Join(metadata, ", ")},
 		{"warnings", strings.Join(d.GetWarnings(), "; ")},
 		{"attempts", fmt.Sprint(d.GetAttempts())},

@@ -68,12 +68,15 @@ time, and whether they fit your quotas. Nothing is added.`,
 
 // fillDraft adds sources to a draft, in their order. One that fails does not stop the others.
 func (s *session) fillDraft(ctx context.Context, out *output, draft string, template *granaryv1.DocumentSpec, set *sourceSet, tell bool) error {
+	if err := s.checkRuleSupport(ctx, template.GetAccess()); err != nil {
+		return err
+	}
 	failed := 0
 	for _, src := range set.list {
 		res, err := s.addToDraft(ctx, draft, &granaryv1.DocumentSpec{
 			KnowledgeBase: template.GetKnowledgeBase(), DocumentId: src.id, DisplayName: tail(src.name, maxDisplayName), Origin: src.from,
 			MediaType: template.GetMediaType(), Metadata: template.GetMetadata(), TypedMetadata: template.GetTypedMetadata(),
-			OnDuplicate: template.GetOnDuplicate(), Expiration: template.GetExpiration(), RequestId: requestID()}, src)
+			OnDuplicate: template.GetOnDuplicate(), Expiration: template.GetExpiration(), Access: template.GetAccess(), RequestId: requestID()}, src)
 		switch {
 		case err == nil && !tell:
 		case err == nil && out.json:

@@ -26,13 +26,14 @@ delete knowledge bases and grant roles.`,
 func (a *app) roleGrant() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "grant SUBJECT ROLE",
-		Short: "Grant a role to a user or service",
+		Short: "Grant a role to a user, a service or a group",
 		Long:  `Grants ROLE to SUBJECT in one scope, replacing the role that the subject had in that scope.`,
 		Example: `  granary role grant jane@example.com editor --kb handbook
+  granary role grant group:ops viewer
   granary role grant ops@example.com admin`,
 		Args: exactArgs("SUBJECT", "ROLE"),
 	}
-	places := addPlaces(cmd)
+	places := addPlaces(cmd).withAllDocuments(cmd)
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		grant, err := places.one(args[1])
 		if err != nil {
@@ -42,7 +43,7 @@ func (a *app) roleGrant() *cobra.Command {
 			Binding: &granaryv1.RoleBinding{Subject: args[0], Grant: grant},
 		})
 		return out.show(res, err, func() error {
-			return out.printf("%s is %s of %s\n", oneLine(args[0]), grant.GetRole(), placeText(grant))
+			return out.printf("%s is %s\n", oneLine(args[0]), grantTexts([]*granaryv1.AccessGrant{grant}))
 		})
 	})
 	return cmd
@@ -86,7 +87,11 @@ func (a *app) roleList() *cobra.Command {
 				var rows [][]cell
 				for _, b := range all.GetBindings() {
 					g := b.GetGrant()
-					rows = append(rows, cells(b.GetSubject(), g.GetRole(), dash(g.GetWorkspace()), dash(g.GetKnowledgeBase())))
+					role := g.GetRole()
+					if g.GetAllDocuments() {
+						role += "+all-documents"
+					}
+					rows = append(rows, cells(b.GetSubject(), role, dash(g.GetWorkspace()), dash(g.GetKnowledgeBase())))
 				}
 				return out.table([]string{"SUBJECT", "ROLE", "WORKSPACE", "KNOWLEDGE BASE"}, rows)
 			})

@@ -145,6 +145,7 @@ binary is both the server and its command-line client.`,
 	})
 	root.AddCommand(a.kbCommand(), a.docCommand(), a.fileCommand(), a.draftCommand(), a.syncCommand(), a.siteCommand(), a.watchCommand(), a.searchCommand(), a.askCommand(), a.feedbackCommand(), a.mcpCommand(),
 		a.tenantCommand(), a.usageCommand(), a.receiptCommand(), a.workspaceCommand(), a.keyCommand(), a.roleCommand(), a.webhookCommand(),
+		a.ruleCommand(), a.groupCommand(),
 		a.loginCommand(), a.logoutCommand(), a.whoamiCommand(),
 		a.clusterCommand(), a.auditCommand(), a.readyCommand(), a.versionCommand())
 	root.AddCommand(a.env.ExtraCommands...)
@@ -184,7 +185,7 @@ func arrange(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
 		{"Knowledge bases and documents:", "kb doc file draft sync site watch"}, {"Search:", "search ask feedback mcp"},
 		{"Authentication:", "login logout whoami"},
-		{"Tenant administration:", "tenant usage workspace role key webhook audit receipt"},
+		{"Tenant administration:", "tenant usage workspace role group rule key webhook audit receipt"},
 		{"Server and cluster:", "serve ready cluster token cert master-key model"},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})

@@ -36,11 +36,12 @@ processed, go to standard error.`,
 	cmd.Flags().BoolVar(&req.AllowStale, "allow-stale", false, "accept possibly stale results while the database is unavailable")
 	cmd.Flags().StringVar(&req.Language, "language", "", "query language as an ISO 639-1 code (default: detected from matching documents)")
 	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0, "number of adjacent chunks to show before and after each hit")
+	user := addEndUser(cmd.Flags(), "as-", "whose document permissions apply; requires the permission to see all documents")
 	set := addSettings(cmd, "retrieval.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req.KnowledgeBase = kbName(args[0])
 		req.Query = strings.Join(args[1:], " ")
-		req.Retrieval = set.config.GetRetrieval()
+		req.Retrieval, req.AsUser = set.config.GetRetrieval(), user()
 		res, err := s.searchAsAsked(ctx, req)
 		return out.show(res, err, func() error { return out.answer(res) })
 	})

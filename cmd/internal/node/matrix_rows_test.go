@@ -89,6 +89,29 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"BatchCancelDocuments": one(func(m *matrix) proto.Message {
 		return &granaryv1.BatchCancelDocumentsRequest{Parent: m.name(), Batch: "none"}
 	}),
+	"SetAccessRule": one(func(m *matrix) proto.Message {
+		return &granaryv1.SetAccessRuleRequest{KnowledgeBase: m.kb, Rule: namedRule("staff", "group:staff")}
+	}),
+	"GetAccessRule": one(func(m *matrix) proto.Message {
+		return &granaryv1.GetAccessRuleRequest{KnowledgeBase: m.kb, Id: "staff"}
+	}),
+	"ListAccessRules": one(func(m *matrix) proto.Message { return &granaryv1.ListAccessRulesRequest{KnowledgeBase: m.kb} }),
+	"DeleteAccessRule": one(func(m *matrix) proto.Message {
+		return &granaryv1.DeleteAccessRuleRequest{KnowledgeBase: m.kb, Id: "none"}
+	}),
+	"ExplainAccess": one(func(m *matrix) proto.Message {
+		return &granaryv1.ExplainAccessRequest{Document: m.docName(), AsUser: &granaryv1.EndUser{User: "bob"}}
+	}),
+	"SetGroup": one(func(*matrix) proto.Message {
+		return &granaryv1.SetGroupRequest{Group: "staff", Members: []string{"user:bob"}}
+	}),
+	"UpdateGroupMembers": one(func(*matrix) proto.Message {
+		return &granaryv1.UpdateGroupMembersRequest{Group: "staff", Add: []string{"user:bob"}}
+	}),
+	"ListGroups":       one(func(*matrix) proto.Message { return &granaryv1.ListGroupsRequest{} }),
+	"ListGroupMembers": one(func(*matrix) proto.Message { return &granaryv1.ListGroupMembersRequest{Group: "staff"} }),
+	"DeleteGroup":      one(func(*matrix) proto.Message { return &granaryv1.DeleteGroupRequest{Group: "none"} }),
+
 	"CreateFile": one(func(*matrix) proto.Message {
 		return &granaryv1.CreateFileRequest{Spec: &granaryv1.FileSpec{Purpose: "any"}} // empty: usage shows the same
 	}),

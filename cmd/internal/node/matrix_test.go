@@ -90,11 +90,14 @@ type matrix struct {
 	before    map[string]answer // of globex and of strangers inside acme, when there was nothing yet
 }
 
-func newMatrix(t *testing.T) *matrix {
+func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 	hooks := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(hooks.Close)
 	s := nodetest.Start(t, answeredBy(answertest.Start(t, "It is planned for May [1].")), func(c *node.Config) {
 		c.Fetch.Ports = []uint16{80, 443, 8080, 8443, hooks.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
+		for _, e := range edit {
+			e(c)
+		}
 	})
 	path := filepath.Join(s.Data, "dev-key")
 	authority, err := auth.Open(path)
@@ -317,6 +320,7 @@ func TestNobodyGetsAtWhatIsNotTheirsByAnyRPC_B1_INV13(t *testing.T) {
 			t.Fatalf("%s has no permission, or no request in the matrix", rpc.FullName())
 		}
 	}
+	m.setGroup("globex", "user:bob") // what the matrix itself would set, so that its lists stay the same
 	m.eachOutsider(func(cell string, _ protoreflect.MethodDescriptor, _ string, a answer) { m.before[cell] = a })
 	m.settle()
 	m.eachOutsider(func(cell string, rpc protoreflect.MethodDescriptor, _ string, a answer) {
@@ -328,6 +332,7 @@ func TestNobodyGetsAtWhatIsNotTheirsByAnyRPC_B1_INV13(t *testing.T) {
 			t.Errorf("%s: %v, want not found", cell, a.code)
 		}
 	})
+	m.setGroup("acme", "user:eve")
 	m.credentials()
 	m.owners()
 	t.Logf("%d RPCs, %d cells tried", len(everyRPC()), m.cells)
@@ -367,11 +372,7 @@ func (m *matrix) credentials() {
 func (m *matrix) owners() {
 	m.Helper()
 	for _, rpc := range everyRPC() {
-		credential := m.owner(permissionOf(rpc))
-		if rpc.Name() == "CreateScopedToken" { // a viewer must be an API key with a permission of its own
-			credential = m.token("acme", "", "admin")
-		}
-		a := m.try(rpc, overConnect, credential)
+		a := m.tryAsOwner(rpc)
 		if rpc.Name() == "RetryDeadLetter" && strings.Contains(a.text, "DEAD_LETTER_NOT_FOUND") {
 			continue // it was let in, and the document that it names is well
 		}
@@ -380,4 +381,30 @@ func (m *matrix) owners() {
 			m.Errorf("%s with the right role: %s", rpc.FullName(), a.text)
 		}
 	}
+}
+
+// tryAsOwner calls a method with the role that it needs. The rule that GetAccessRule reads exists only briefly,
+// because an editor may not use every method in a knowledge base with access rules.
+func (m *matrix) tryAsOwner(rpc protoreflect.MethodDescriptor) answer {
+	m.Helper()
+	if rpc.Name() == "GetAccessRule" || rpc.Name() == "SetAccessRule" {
+		rules := m.admin("acme").Rules
+		ok(rules.SetAccessRule(m.Context(), &granaryv1.SetAccessRuleRequest{KnowledgeBase: m.kb, Rule: namedRule("staff", "user:bob")}))(m.T)
+		defer func() {
+			ok(rules.DeleteAccessRule(m.Context(), &granaryv1.DeleteAccessRuleRequest{KnowledgeBase: m.kb, Id: "staff"}))(m.T)
+		}()
+	}
+	if rpc.Name() == "CreateScopedToken" { // a viewer must be an API key with a permission of its own
+		return m.try(rpc, overConnect, m.token("acme", "", "admin"))
+	}
+	return m.try(rpc, overConnect, m.owner(permissionOf(rpc)))
+}
+
+func (m *matrix) admin(tenant string) *nodetest.Clients {
+	return nodetest.Dial(m.T, m.w.base, strings.TrimPrefix(m.token(tenant, "", "admin"), "Bearer "))
+}
+
+func (m *matrix) setGroup(tenant string, members ...string) {
+	m.Helper()
+	ok(m.admin(tenant).Groups.SetGroup(m.Context(), &granaryv1.SetGroupRequest{Group: "staff", Members: members}))(m.T)
 }

@@ -262,3 +262,5 @@ func TestABadTenantArchiveGivesNoRoles_I3(t *testing.T) {
 		t.Errorf("over what is there: %v", err)
 	}
 }
+
+func (c *tenantContent) Group(archive.Group) error { return nil }

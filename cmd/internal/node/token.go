@@ -27,6 +27,7 @@ type issueFlags struct {
 	keyFile, tenant, subject, role string
 	operator                       bool
 	life                           time.Duration
+	groups                         []string
 }
 
 func issueCommand() *cobra.Command {
@@ -61,6 +62,7 @@ documents.`,
 	f.BoolVar(&flags.operator, "operator", false, "issue an operator token instead of a tenant token")
 	f.StringVar(&flags.subject, "subject", "operator", "user or service name, recorded in the audit log")
 	f.StringVar(&flags.role, "role", gateway.RoleViewer, "role: viewer, editor or admin")
+	f.StringArrayVar(&flags.groups, "group", nil, "`id` of a group that the subject is in (repeatable)")
 	f.DurationVar(&flags.life, "ttl", 24*time.Hour, "lifetime of the token")
 	return cmd
 }
@@ -89,5 +91,5 @@ func (f *issueFlags) issue() (auth.Token, error) {
 	if f.operator {
 		return authority.IssueOperator(auth.OperatorGrant{Subject: f.subject, Life: f.life})
 	}
-	return authority.Issue(auth.Grant{Tenant: f.tenant, Subject: f.subject, Roles: []string{f.role}, Life: f.life})
+	return authority.Issue(auth.Grant{Tenant: f.tenant, Subject: f.subject, Roles: []string{f.role}, Groups: f.groups, Life: f.life})
 }

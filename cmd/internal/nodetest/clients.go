@@ -30,6 +30,8 @@ type Clients struct {
 	Tenants   granaryv1connect.TenantServiceClient
 	Webhooks  granaryv1connect.WebhookServiceClient
 	Access    granaryv1connect.AccessServiceClient
+	Rules     granaryv1connect.AccessRuleServiceClient
+	Groups    granaryv1connect.GroupServiceClient
 	Archives  granaryv1connect.ArchiveServiceClient
 	Erasures  granaryv1connect.ErasureServiceClient
 	Cluster   granaryv1connect.ClusterServiceClient
@@ -59,6 +61,8 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Tenants:   granaryv1connect.NewTenantServiceClient(client),
 		Webhooks:  granaryv1connect.NewWebhookServiceClient(client),
 		Access:    granaryv1connect.NewAccessServiceClient(client),
+		Rules:     granaryv1connect.NewAccessRuleServiceClient(client),
+		Groups:    granaryv1connect.NewGroupServiceClient(client),
 		Archives:  granaryv1connect.NewArchiveServiceClient(client),
 		Erasures:  granaryv1connect.NewErasureServiceClient(client),
 		Cluster:   granaryv1connect.NewClusterServiceClient(client),

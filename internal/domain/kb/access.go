@@ -40,6 +40,8 @@ type Grant struct {
 	Role          Role   `json:"role"`
 	Workspace     string `json:"workspace,omitempty"`
 	KnowledgeBase string `json:"knowledge_base,omitempty"`
+	// AllDocuments lets the holder see all documents in the scope, whatever their access rules.
+	AllDocuments bool `json:"all_documents,omitempty"`
 }
 
 // appliesTo reports whether the grant's scope includes a knowledge base.
@@ -64,4 +66,14 @@ func IsEndUser(grants []Grant) bool {
 // workspace.
 func AllowsKB(grants []Grant, need Role, workspace, id string) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool { return g.appliesTo(workspace, id) && g.Role.Covers(need) })
+}
+
+// seesAll reports whether the grant bypasses access rules. The admin role does, because an admin can change any
+// rule or group, and receives every event through webhooks and the audit log.
+func (g Grant) seesAll() bool { return g.Role == RoleAdmin || g.AllDocuments && ValidRole(g.Role) }
+
+// SeesAllDocuments reports whether grants bypass the access rules of a knowledge base. With an empty workspace
+// and id, it reports whether they do so in the whole tenant.
+func SeesAllDocuments(grants []Grant, workspace, id string) bool {
+	return slices.ContainsFunc(grants, func(g Grant) bool { return g.appliesTo(workspace, id) && g.seesAll() })
 }

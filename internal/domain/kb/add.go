@@ -36,6 +36,8 @@ type AddRequest struct {
 	Distinct bool
 	// Format is the journal format that the events must [Fit].
 	Format int
+	// Access is the document's access rule. nil keeps the rule of an existing document.
+	Access *AccessRule
 }
 
 // Addition is the outcome of adding a document.
@@ -48,12 +50,8 @@ type Addition struct {
 	Updated bool
 }
 
-// Add decides the outcome of adding a document: a new document, a new version, or a metadata
-// update. [KB.resolveTarget] determines which document the request refers to.
-func (k *KB) Add(r AddRequest) (Addition, error) {
-	if err := k.Exists(); err != nil {
-		return Addition{}, err
-	}
+// addContent decides everything about an addition except a change of its access rule.
+func (k *KB) addContent(r AddRequest) (Addition, error) {
 	if err := r.check(); err != nil {
 		return Addition{}, err
 	}
@@ -120,11 +118,14 @@ func (k *KB) resolveTarget(r *AddRequest) (d *Document, id string, err error) {
 	default:
 		id = r.NewID
 		k.withBytes(r.Source.SHA256, func(same *Document) bool {
-			if same.Name == r.Name && !k.Expired(same, r.Now) {
+			if same.Name == r.Name && !k.Expired(same, r.Now) && !k.Hides(same) {
 				d = same
 			}
 			return d == nil
 		})
+	}
+	if k.Hides(d) {
+		return nil, "", identityTakenError()
 	}
 	if d != nil && (d.State == StateDeleting || k.Expired(d, r.Now)) {
 		// The document can no longer be reported as existing either.
@@ -153,6 +154,9 @@ func (k *KB) resolveByOrigin(r *AddRequest) (*Document, string) {
 
 // addDistinct adds a document from an archive unchanged. Its id and origin must be unused.
 func (k *KB) addDistinct(r AddRequest) (Addition, error) {
+	if k.Hides(k.Document(r.ID)) || k.Hides(k.fromOrigin(r.Origin)) {
+		return Addition{}, identityTakenError()
+	}
 	if d := k.Document(r.ID); d != nil {
 		return Addition{}, duplicateError(d, "a document with this id already exists")
 	}
@@ -197,7 +201,7 @@ func (k *KB) refuseDuplicate(r AddRequest, target *Document) (err error) {
 		return duplicateError(target, "the document already exists")
 	}
 	k.withBytes(r.Source.SHA256, func(same *Document) bool {
-		if !k.Expired(same, r.Now) {
+		if !k.Expired(same, r.Now) && !k.Hides(same) {
 			err = duplicateError(same, "a document with the same source already exists")
 		}
 		return err == nil
@@ -271,7 +275,7 @@ func (k *KB) addNew(r AddRequest, id string) (Addition, error) {
 	}
 	return Addition{ID: id, Events: []Event{&DocumentAdded{ID: id, Version: 1, Name: r.Name, MediaType: r.MediaType,
 		Metadata: r.Metadata, Types: r.Types, Source: r.Source, Origin: r.Origin, OnDuplicate: r.OnDuplicate,
-		Chunking: r.Chunking, ExpireAt: r.ExpireAt, Site: r.Site, Batch: r.Batch}}}, nil
+		Chunking: r.Chunking, ExpireAt: r.ExpireAt, Site: r.Site, Batch: r.Batch, Access: r.Access}}}, nil
 }
 
 // nextVersion decides the next version of d from a new request.

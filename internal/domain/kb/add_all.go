@@ -21,7 +21,7 @@ func (e *BatchAddError) Unwrap() error { return e.Err }
 // The events must be applied together. The error is a *[BatchAddError], or a *[AllotmentShortfall] with the
 // storage that the whole list needs beyond the allotment.
 func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
-	t := dryRun{k: k, revision: k.revision, bytes: k.StoredBytes(), versions: k.versions, changed: k.changed}
+	t := dryRun{k: k, revision: k.revision, bytes: k.StoredBytes(), versions: k.versions, changed: k.changed, policy: k.Policy()}
 	defer t.rollBack()
 	out := make([]Addition, len(list))
 	for i, r := range list {
@@ -48,6 +48,7 @@ type dryRun struct {
 	bytes    int64
 	versions versionRetention
 	changed  time.Time
+	policy   Policy
 	done     []dryRunStep
 }
 
@@ -77,4 +78,7 @@ func (t *dryRun) rollBack() {
 		t.k.account(x.after, x.before)
 	}
 	t.k.revision, t.k.versions, t.k.changed = t.revision, t.versions, t.changed
+	if t.k.access != nil {
+		t.k.access.policy = t.policy
+	}
 }

@@ -12,6 +12,8 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.applyAdded(seq, at, e)
 	case *DocumentUpdated:
 		return k.applyDescribed(seq, at, e)
+	case *DocumentAccessChanged:
+		return k.applyAccessChanged(seq, at, e)
 	case *DocumentStarted:
 		return k.applyStarted(seq, at, e)
 	case *DocumentFetched:
@@ -50,6 +52,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.applyDocErasing(seq, at, e)
 	case *DocumentDeleted:
 		k.trackOrphans(k.Document(e.ID), nil, at)
+		k.rememberErased(k.Document(e.ID), seq)
 		return k.applyDeleted(e.ID)
 	case *DocumentBuilt:
 		return k.applyBuilt(e)
@@ -136,6 +139,7 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 	if old == nil {
 		d := &Document{ID: e.ID, Created: at, CreatedSeq: seq, Site: e.Site}
 		k.fillVersion(d, e, at)
+		k.setAccess(d, e.Access)
 		d.Updated, d.UpdatedSeq = at, seq
 		k.insert(d)
 		k.changeRun(e.Site, func(r *SiteRun) { r.New++ })
@@ -258,6 +262,8 @@ func (k *KB) account(old, now *Document) {
 	}
 	k.formerVersions += int64(len(now.past().Versions) - len(old.past().Versions))
 	k.formerBytes += now.formerBytes() - old.formerBytes()
+	k.countAccess(now, 1) // first, so that a rule that stays in use is not dropped
+	k.countAccess(old, -1)
 	k.countBatch(old, -1)
 	k.countBatch(now, 1)
 	k.schedule(old, now)

@@ -14,6 +14,15 @@ func (k *KB) Batch(id string) (counts map[DocumentState]int, first int64) {
 		return nil, 0
 	}
 	counts = make(map[DocumentState]int)
+	if k.IsRestricted() {
+		k.InBatch(id, func(d *Document) bool {
+			if d.State < StateDeleting {
+				counts[d.State]++
+			}
+			return true
+		})
+		return counts, b.first
+	}
 	for s, n := range b.counts {
 		if n > 0 {
 			counts[DocumentState(s)] = int(n)
@@ -25,7 +34,7 @@ func (k *KB) Batch(id string) (counts map[DocumentState]int, first int64) {
 // InBatch visits the documents of a batch, in order of creation.
 func (k *KB) InBatch(id string, yield func(*Document) bool) {
 	if b := k.batches[id]; b != nil {
-		k.After(b.first-1, func(d *Document) bool { return d.Batch != id || yield(d) })
+		k.After(b.first-1, func(d *Document) bool { return d.Batch != id || k.Hides(d) || yield(d) })
 	}
 }
 

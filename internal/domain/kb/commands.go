@@ -232,7 +232,7 @@ func (k *KB) Find(id string) (*Document, error) {
 		return nil, err
 	}
 	d := k.Document(id)
-	if d == nil || d.State == StateDeleting {
+	if d == nil || d.State == StateDeleting || k.Hides(d) {
 		return nil, NoDocument(k.id, id)
 	}
 	return d, nil

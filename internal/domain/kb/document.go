@@ -175,6 +175,8 @@ type Document struct {
 	Earlier     []int64           `json:"earlier,omitempty"` // see [Document.History]
 	Shown       int64             `json:"shown,omitempty"`   // revision since which this content, name and metadata are searchable
 	Past        *Past             `json:"past,omitempty"`    // previous versions
+	Rule        string            `json:"rule,omitempty"`    // id of its access rule, which also guards its previous versions
+	access      *AccessRule       // see [Document.Access]
 }
 
 // Trace is the trace context for the processing of a version.

@@ -80,6 +80,7 @@ type (
 		Batch       string            `json:"batch,omitempty"`    // batch that it is added in
 		Renewed     bool              `json:"renewed,omitempty"`  // server-initiated reprocessing of the previous version
 		Trace       *Trace            `json:"trace,omitempty"`    // trace of the adding call, if sampled
+		Access      *AccessRule       `json:"access,omitempty"`   // of a new document; see DocumentAccessChanged for later changes
 	}
 	// DocumentUpdated replaces a document's description without reprocessing it.
 	DocumentUpdated struct {
@@ -274,6 +275,12 @@ func newEvent(typ string) Event { //nolint:cyclop // one flat table
 	switch typ {
 	case "kb.versions_expired":
 		return &VersionsExpired{}
+	case "access_rule.set":
+		return &AccessRuleSet{}
+	case "access_rule.deleted":
+		return &AccessRuleDeleted{}
+	case "document.access_changed":
+		return &DocumentAccessChanged{}
 	case "feedback.given":
 		return &FeedbackGiven{}
 	case "test.questions_changed":
@@ -344,6 +351,8 @@ func Subject(e Event) string {
 	case *DocumentDeleted:
 		return e.ID
 	case *DocumentBuilt:
+		return e.ID
+	case *DocumentAccessChanged:
 		return e.ID
 	}
 	return ""

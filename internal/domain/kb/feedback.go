@@ -88,8 +88,11 @@ func (k *KB) Feedback() []FeedbackMark { return k.feedback }
 // Ratings counts the feedback that is listed by its rating, from the worst to the best.
 func (k *KB) Ratings() []int32 {
 	var counts [bestRating + 1]int32
+	visible := k.HistoryFilter()
 	for _, m := range k.feedback {
-		counts[m.Rating]++
+		if m.Document == "" || visible(m.Document, m.Seq) {
+			counts[m.Rating]++
+		}
 	}
 	return counts[worstRating:]
 }

@@ -60,11 +60,13 @@ type KB struct {
 	remarks     int64          // events since ContentRevision
 
 	generations generations
-	importing   string   // hash of the archive, until its import is complete
-	firstSeq    int64    // of the event that created this incarnation
-	erasure     *Erasure // deletion of the whole knowledge base
-	expiring    expiries // documents by expiry time
-	sites       []*Site  // by id
+	importing   string       // hash of the archive, until its import is complete
+	firstSeq    int64        // of the event that created this incarnation
+	erasure     *Erasure     // deletion of the whole knowledge base
+	expiring    expiries     // documents by expiry time
+	sites       []*Site      // by id
+	access      *accessState // nil until there is an access rule
+	viewer      *viewer      // nil outside of [KB.As]
 }
 
 // New returns the empty state of a knowledge base name.
@@ -205,11 +207,11 @@ const maxTombstones = 1000
 // CreatedSeq is the sequence number of a document's creation, also if it was deleted a
 // short time ago; 0 when it is not known.
 func (k *KB) CreatedSeq(id string) int64 {
-	if d := k.Document(id); d != nil {
+	if d := k.Document(id); d != nil && !k.Hides(d) {
 		return d.CreatedSeq
 	}
 	for _, g := range slices.Backward(k.tombstones) {
-		if g.id == id {
+		if g.id == id && k.HistoryFilter()(id, g.seq) {
 			return g.seq
 		}
 	}
@@ -246,6 +248,10 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		k.phase, k.uid, k.firstSeq, k.erasure = PhaseDeleted, uid, first, erasure
 	case *VersionsExpired:
 		k.applyVersionsExpired(at)
+	case *AccessRuleSet:
+		k.applyNamedRule(seq, e.Rule.id(), e.Rule)
+	case *AccessRuleDeleted:
+		k.applyNamedRule(seq, e.ID, nil)
 	case *FeedbackGiven:
 		k.applyFeedback(seq, e)
 	case *TestQuestionsChanged:

@@ -25,6 +25,8 @@ type Receipt struct {
 	Counts       ErasureCounts `json:"counts"`
 	KeyDestroyed bool          `json:"key_destroyed"`
 	Node         string        `json:"node"`
+	// Restricted means that access rules guarded what was erased. Only callers who see all documents get the receipt.
+	Restricted bool `json:"restricted,omitempty"`
 }
 
 // Why something was erased.

@@ -212,7 +212,9 @@ func (k *KB) documentsOf(site string) func(func(*Document) bool) {
 func (k *KB) SiteCounts(site string) map[DocumentState]int {
 	counts := make(map[DocumentState]int)
 	for d := range k.documentsOf(site) {
-		counts[d.State]++
+		if !k.Hides(d) {
+			counts[d.State]++
+		}
 	}
 	return counts
 }

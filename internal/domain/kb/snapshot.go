@@ -40,6 +40,7 @@ type image struct {
 	Feedback  []FeedbackMark `json:"feedback,omitempty"`
 	Tests     *testSet       `json:"tests,omitempty"`
 	Remarks   int64          `json:"remarks,omitempty"`
+	Access    *accessImage   `json:"access,omitempty"`
 	Documents []*Document    `json:"documents,omitempty"`
 }
 
@@ -56,6 +57,7 @@ func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
 		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
 		Created: k.created, Updated: k.updated, Origins: true, Sites: k.sites, Filling: k.initialLoad, Feedback: k.feedback, Documents: slices.Collect(k.All),
 		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.tests, Remarks: k.remarks, Changed: k.changed, Keeping: k.versions}
+	im.Access = k.access.image()
 	if g := k.generations; !g.isInitial() {
 		im.Generations = &g
 	}
@@ -93,6 +95,9 @@ func Restore(id string, data []byte) (*KB, error) {
 	}
 	if len(im.Documents) > maxLinearScan {
 		k.lookup = newLookup(len(im.Documents))
+	}
+	if err := k.restoreAccess(im.Access, im.Documents); err != nil {
+		return nil, err
 	}
 	last := int64(0)
 	for _, d := range im.Documents {

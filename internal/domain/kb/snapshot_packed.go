@@ -97,6 +97,7 @@ func (im image) pack() ([]byte, error) {
 	var rest Document
 	for _, d := range docs {
 		rest, w.out = *d, w.out[:0]
+		rest.access = nil // restored from Rule
 		rest.common(&w)
 		var rare []byte
 		if !isZero(&rest) {

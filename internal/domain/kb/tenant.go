@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ type Tenant struct {
 	bindings   []Binding   // by subject and scope
 	workspaces []Workspace // by id
 	webhooks   []Webhook   // by id
+	groups     directory
 
 	tombstones    []KBEntry      // recently unregistered entries, for pagination; not in snapshots
 	deletingFiles []DeletingFile // files that are being deleted
@@ -196,7 +198,7 @@ func (t *Tenant) Apply(seq int64, e Event) error {
 			t.kbs = slices.Delete(t.kbs, at, at+1)
 		}
 	default:
-		if !t.applyLifecycle(e) && !t.applyAccess(e) && !t.applyWebhooks(e) && !t.applyFile(seq, e) {
+		if !t.applyLifecycle(e) && !t.applyAccess(e) && !t.applyGroups(e) && !t.applyWebhooks(e) && !t.applyFile(seq, e) {
 			return fmt.Errorf("kb: event %d (%s) is not a tenant event", seq, e.Type())
 		}
 	}
@@ -242,8 +244,9 @@ type tenantImage struct {
 	Workspaces []Workspace     `json:"workspaces,omitempty"`
 	Webhooks   []Webhook       `json:"webhooks,omitempty"`
 
-	Leaving  []DeletingFile `json:"leaving_files,omitempty"`
-	FilesDue time.Time      `json:"files_due,omitzero"`
+	Leaving  []DeletingFile      `json:"leaving_files,omitempty"`
+	FilesDue time.Time           `json:"files_due,omitzero"`
+	Groups   map[string][]string `json:"groups,omitempty"` // members by group id
 }
 
 // Freeze captures the state for encoding; see [KB.Freeze].
@@ -251,6 +254,7 @@ func (t *Tenant) Freeze() func() ([]byte, error) {
 	im := tenantImage{Format: imageFormat, Life: t.lifecycle, Config: t.config, Version: t.version, Revision: t.revision, Erased: t.erased, Since: t.since,
 		KBs: slices.Clone(t.kbs), Keys: slices.Clone(t.keys), Bindings: slices.Clone(t.bindings), Workspaces: slices.Clone(t.workspaces),
 		Webhooks: slices.Clone(t.webhooks), Leaving: t.deletingFiles, FilesDue: t.filesDue}
+	im.Groups = maps.Clone(t.groups.members)
 	return func() ([]byte, error) { return json.Marshal(im) }
 }
 
@@ -265,6 +269,9 @@ func RestoreTenant(id string, tier Tier, data []byte) (*Tenant, error) {
 	}
 	t := &Tenant{id: id, tier: tier, lifecycle: im.Life, config: im.Config, version: im.Version, revision: im.Revision, erased: im.Erased, since: im.Since,
 		keys: im.Keys, bindings: im.Bindings, workspaces: im.Workspaces, webhooks: im.Webhooks, deletingFiles: im.Leaving, filesDue: im.FilesDue}
+	for id, members := range im.Groups {
+		t.groups.apply(id, members, nil)
+	}
 	for _, e := range im.KBs {
 		t.put(e)
 	}

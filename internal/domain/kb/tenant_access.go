@@ -33,6 +33,9 @@ type APIKey struct {
 type Binding struct {
 	Subject string `json:"subject"`
 	Grant   Grant  `json:"grant"`
+	// Group means that Subject names a group, and that the role goes to its members. Bindings of earlier
+	// releases name the subject of a token, whatever its prefix.
+	Group bool `json:"group,omitempty"`
 }
 
 // Workspace is a named group of knowledge bases.
@@ -133,7 +136,9 @@ func (t *Tenant) Bindings(subject string) []Binding {
 func (t *Tenant) GrantsOf(subject string) []Grant {
 	var grants []Grant
 	for _, b := range t.Bindings(subject) {
-		grants = append(grants, b.Grant)
+		if !b.Group {
+			grants = append(grants, b.Grant)
+		}
 	}
 	return grants
 }
@@ -142,7 +147,8 @@ func (t *Tenant) GrantsOf(subject string) []Grant {
 func checkNoEscalation(giver, given []Grant) error {
 	for _, g := range given {
 		if !slices.ContainsFunc(giver, func(have Grant) bool {
-			return have.Role.Covers(g.Role) && (have.Workspace == "" || have.Workspace == g.Workspace) &&
+			return have.Role.Covers(g.Role) && (have.seesAll() || !g.AllDocuments) &&
+				(have.Workspace == "" || have.Workspace == g.Workspace) &&
 				(have.KnowledgeBase == "" || have.KnowledgeBase == g.KnowledgeBase)
 		}) {
 			return Errorf(CodePermissionDenied, ReasonPermission, "You cannot grant the %s role, because it exceeds your own permissions.", g.Role).
@@ -214,6 +220,7 @@ func (t *Tenant) RevokeKey(id string) []Event {
 
 // Bind decides a role binding, replacing the subject's role in the same scope.
 func (t *Tenant) Bind(giver []Grant, b Binding) ([]Event, error) {
+	b.Group = strings.HasPrefix(b.Subject, GroupPrefix)
 	if err := t.checkGrant(b.Grant); err != nil {
 		return nil, err
 	}

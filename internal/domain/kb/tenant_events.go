@@ -97,6 +97,7 @@ func newTenantEvent(typ string) Event {
 		&TenantPurgeStarted{}, &KeyCreated{}, &KeyRevoked{}, &RoleBound{}, &RoleUnbound{}, &WorkspaceSet{}, &WorkspaceRemoved{},
 		&FileAdded{}, &FileDeleteRequested{}, &FileDeleted{}, &FilesDue{},
 		&WebhookSet{}, &WebhookRemoved{},
+		&GroupChanged{}, &GroupDeleted{},
 	} {
 		if e.Type() == typ {
 			return e

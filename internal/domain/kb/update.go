@@ -13,7 +13,8 @@ type UpdateRequest struct {
 	Paths    []string
 	// Description holds the new values for Paths. Types applies only with "typed_metadata".
 	Description
-	Now time.Time
+	Now    time.Time
+	Access *AccessRule // for the path "access"; nil removes the rule
 }
 
 // UpdateDocument decides another description of a document along mask paths. Nothing is
@@ -31,15 +32,21 @@ func (k *KB) UpdateDocument(r UpdateRequest) ([]Event, error) {
 		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
 	is := d.description()
+	var events []Event
 	for _, path := range r.Paths {
-		if err := k.set(&is, d, r, path); err != nil {
+		if path == "access" {
+			events, err = k.changeAccess(d, r.Access)
+		} else {
+			err = k.set(&is, d, r, path)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
-	if is.same(d.description()) {
-		return nil, nil
+	if !is.same(d.description()) {
+		events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
 	}
-	return []Event{&DocumentUpdated{ID: d.ID, Description: is}}, nil
+	return events, nil
 }
 
 func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) error {
@@ -62,6 +69,9 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 		holder := k.fromOrigin(is.Origin)
 		if holder == nil || holder.ID == d.ID {
 			return nil
+		}
+		if r.Origin != "" && k.Hides(holder) {
+			return identityTakenError()
 		}
 		if r.Origin != "" {
 			return duplicateError(holder, "a document with this origin already exists")

@@ -86,7 +86,7 @@ func WebhookEventType(stored string) string {
 		return EventKBDeleted
 	case (*DocumentAdded)(nil).Type():
 		return EventDocumentAdded
-	case (*DocumentUpdated)(nil).Type():
+	case (*DocumentUpdated)(nil).Type(), (*DocumentAccessChanged)(nil).Type():
 		return EventDocumentUpdated
 	case (*DocumentIndexed)(nil).Type(), (*DocumentUnchanged)(nil).Type():
 		return EventDocumentReady

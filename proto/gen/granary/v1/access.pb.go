@@ -35,6 +35,9 @@ type AccessGrant struct {
 	Workspace string `protobuf:"bytes,2,opt,name=workspace,proto3" json:"workspace,omitempty"`
 	// Id of the knowledge base that the role applies to. It does not have to exist yet.
 	KnowledgeBase string `protobuf:"bytes,3,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Adds the permission to see all documents in this scope, whatever their access rules. The admin
+	// role includes it. Its use is recorded in the audit log.
+	AllDocuments  bool `protobuf:"varint,4,opt,name=all_documents,json=allDocuments,proto3" json:"all_documents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -90,6 +93,13 @@ func (x *AccessGrant) GetKnowledgeBase() string {
 	return ""
 }
 
+func (x *AccessGrant) GetAllDocuments() bool {
+	if x != nil {
+		return x.AllDocuments
+	}
+	return false
+}
+
 type WhoAmIRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -137,9 +147,14 @@ type WhoAmIResponse struct {
 	// When the credential expires. Unset if it never expires.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// The restrictions of a scoped token. Unset for other credentials.
-	Scope         *TokenScope `protobuf:"bytes,20,opt,name=scope,proto3" json:"scope,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Scope *TokenScope `protobuf:"bytes,20,opt,name=scope,proto3" json:"scope,omitempty"`
+	// What access rules match the caller by: the user or key, and all its groups.
+	Principals []string `protobuf:"bytes,50,rep,name=principals,proto3" json:"principals,omitempty"`
+	// The token says that its groups are incomplete, so every rule that denies a group hides its
+	// documents from the caller.
+	GroupsIncomplete bool `protobuf:"varint,51,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *WhoAmIResponse) Reset() {
@@ -212,6 +227,20 @@ func (x *WhoAmIResponse) GetScope() *TokenScope {
 		return x.Scope
 	}
 	return nil
+}
+
+func (x *WhoAmIResponse) GetPrincipals() []string {
+	if x != nil {
+		return x.Principals
+	}
+	return nil
+}
+
+func (x *WhoAmIResponse) GetGroupsIncomplete() bool {
+	if x != nil {
+		return x.GroupsIncomplete
+	}
+	return false
 }
 
 // An API key, without its secret.
@@ -923,7 +952,7 @@ func (x *CreateScopedTokenResponse) GetExpireTime() *timestamppb.Timestamp {
 // Assigns a role to a subject.
 type RoleBinding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The subject, as in the "sub" claim of its tokens.
+	// The subject, as in the "sub" claim of its tokens, or group:{id} for all members of a group.
 	Subject       string       `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
 	Grant         *AccessGrant `protobuf:"bytes,2,opt,name=grant,proto3" json:"grant,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1778,12 +1807,13 @@ var File_granary_v1_access_proto protoreflect.FileDescriptor
 const file_granary_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/access.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\xdb\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\x80\x02\n" +
 	"\vAccessGrant\x120\n" +
 	"\x04role\x18\x01 \x01(\tB\x1c\xbaH\x19r\x17R\x06viewerR\x06editorR\x05adminR\x04role\x12F\n" +
 	"\tworkspace\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x12R\n" +
-	"\x0eknowledge_base\x18\x03 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\"\x0f\n" +
-	"\rWhoAmIRequest\"\xf7\x01\n" +
+	"\x0eknowledge_base\x18\x03 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12#\n" +
+	"\rall_documents\x18\x04 \x01(\bR\fallDocuments\"\x0f\n" +
+	"\rWhoAmIRequest\"\xc4\x02\n" +
 	"\x0eWhoAmIResponse\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12/\n" +
@@ -1791,7 +1821,11 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\aapi_key\x18\x04 \x01(\tR\x06apiKey\x12;\n" +
 	"\vexpire_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12,\n" +
-	"\x05scope\x18\x14 \x01(\v2\x16.granary.v1.TokenScopeR\x05scope\"\xa7\x03\n" +
+	"\x05scope\x18\x14 \x01(\v2\x16.granary.v1.TokenScopeR\x05scope\x12\x1e\n" +
+	"\n" +
+	"principals\x182 \x03(\tR\n" +
+	"principals\x12+\n" +
+	"\x11groups_incomplete\x183 \x01(\bR\x10groupsIncomplete\"\xa7\x03\n" +
 	"\x06ApiKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12/\n" +

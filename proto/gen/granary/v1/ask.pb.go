@@ -101,7 +101,9 @@ type AskRequest struct {
 	// Calls the LLM even if the search has low confidence (SearchResponse.doubtful).
 	AllowDoubtful bool `protobuf:"varint,9,opt,name=allow_doubtful,json=allowDoubtful,proto3" json:"allow_doubtful,omitempty"`
 	// Point-in-time search, as in SearchRequest.
-	AsOfRevision  int64 `protobuf:"varint,10,opt,name=as_of_revision,json=asOfRevision,proto3" json:"as_of_revision,omitempty"`
+	AsOfRevision int64 `protobuf:"varint,10,opt,name=as_of_revision,json=asOfRevision,proto3" json:"as_of_revision,omitempty"`
+	// Answers from the documents that this user may see, as in SearchRequest.
+	AsUser        *EndUser `protobuf:"bytes,50,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -204,6 +206,13 @@ func (x *AskRequest) GetAsOfRevision() int64 {
 		return x.AsOfRevision
 	}
 	return 0
+}
+
+func (x *AskRequest) GetAsUser() *EndUser {
+	if x != nil {
+		return x.AsUser
+	}
+	return nil
 }
 
 // One turn of a conversation: a question and its answer.
@@ -605,7 +614,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xf7\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xa5\x04\n" +
 	"\n" +
 	"AskRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12&\n" +
@@ -620,7 +629,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"max_tokens\x18\b \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\tmaxTokens\x12%\n" +
 	"\x0eallow_doubtful\x18\t \x01(\bR\rallowDoubtful\x12-\n" +
 	"\x0eas_of_revision\x18\n" +
-	" \x01(\x03B\a\xbaH\x04\"\x02(\x00R\fasOfRevision\"P\n" +
+	" \x01(\x03B\a\xbaH\x04\"\x02(\x00R\fasOfRevision\x12,\n" +
+	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
 	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xb1\x01\n" +
@@ -680,23 +690,25 @@ var file_granary_v1_ask_proto_goTypes = []any{
 	(*Citation)(nil),        // 5: granary.v1.Citation
 	(*AnswerEnd)(nil),       // 6: granary.v1.AnswerEnd
 	(*RetrievalConfig)(nil), // 7: granary.v1.RetrievalConfig
-	(*SearchResponse)(nil),  // 8: granary.v1.SearchResponse
+	(*EndUser)(nil),         // 8: granary.v1.EndUser
+	(*SearchResponse)(nil),  // 9: granary.v1.SearchResponse
 }
 var file_granary_v1_ask_proto_depIdxs = []int32{
 	7, // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
 	2, // 1: granary.v1.AskRequest.history:type_name -> granary.v1.Turn
-	8, // 2: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
-	4, // 3: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
-	6, // 4: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
-	5, // 5: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
-	0, // 6: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
-	1, // 7: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
-	3, // 8: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
-	8, // [8:9] is the sub-list for method output_type
-	7, // [7:8] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	8, // 2: granary.v1.AskRequest.as_user:type_name -> granary.v1.EndUser
+	9, // 3: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
+	4, // 4: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
+	6, // 5: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
+	5, // 6: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
+	0, // 7: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
+	1, // 8: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
+	3, // 9: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
+	9, // [9:10] is the sub-list for method output_type
+	8, // [8:9] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_ask_proto_init() }
@@ -704,6 +716,7 @@ func file_granary_v1_ask_proto_init() {
 	if File_granary_v1_ask_proto != nil {
 		return
 	}
+	file_granary_v1_access_rule_proto_init()
 	file_granary_v1_config_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_search_proto_init()

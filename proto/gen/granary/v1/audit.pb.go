@@ -328,7 +328,8 @@ type AuditEvent struct {
 	RequestId     string `protobuf:"bytes,9,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The result: ok, not_modified or an error code.
 	Code string `protobuf:"bytes,10,opt,name=code,proto3" json:"code,omitempty"`
-	// The error reason.
+	// The error reason. For a successful call in a knowledge base with access rules: ALL_DOCUMENTS if
+	// the caller bypassed them, or AS_USER and the user if it searched as that user.
 	Reason string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Time spent in the server until the record was written.
 	Duration *durationpb.Duration `protobuf:"bytes,12,opt,name=duration,proto3" json:"duration,omitempty"`

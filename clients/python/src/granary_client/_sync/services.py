@@ -96,6 +96,41 @@ class AccessService:
         self._connection.call("granary.v1.AccessService/DeleteWorkspace", request, Message, timeout)
 
 
+class AccessRuleService:
+    """Manages document-level permissions: the named access rules of a knowledge base. Documents get a
+    rule from DocumentSpec.access or UpdateDocument.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def set_access_rule(self, request: v1.SetAccessRuleRequest, *, timeout: float | None = None) -> v1.SetAccessRuleResponse:
+        """Creates or replaces a named rule. The change applies to all its documents when the call
+        returns, and reprocesses nothing. Errors: RESOURCE_EXHAUSTED (TOO_MANY).
+        """
+        return self._connection.call("granary.v1.AccessRuleService/SetAccessRule", request, v1.SetAccessRuleResponse, timeout)
+
+    def get_access_rule(self, request: v1.GetAccessRuleRequest, *, timeout: float | None = None) -> v1.GetAccessRuleResponse:
+        """Returns a named or inline rule. Errors: NOT_FOUND (ACCESS_RULE_NOT_FOUND)."""
+        return self._connection.call("granary.v1.AccessRuleService/GetAccessRule", request, v1.GetAccessRuleResponse, timeout)
+
+    def list_access_rules(self, request: v1.ListAccessRulesRequest, *, timeout: float | None = None) -> v1.ListAccessRulesResponse:
+        """Lists the named rules, ordered by id."""
+        return self._connection.call("granary.v1.AccessRuleService/ListAccessRules", request, v1.ListAccessRulesResponse, timeout)
+
+    def delete_access_rule(self, request: v1.DeleteAccessRuleRequest, *, timeout: float | None = None) -> None:
+        """Deletes a named rule that no document has. Succeeds if the rule does not exist. Errors:
+        FAILED_PRECONDITION (ACCESS_RULE_IN_USE).
+        """
+        self._connection.call("granary.v1.AccessRuleService/DeleteAccessRule", request, Message, timeout)
+
+    def explain_access(self, request: v1.ExplainAccessRequest, *, timeout: float | None = None) -> v1.ExplainAccessResponse:
+        """Explains why a document's rule shows it to a user or hides it. The user also needs a role in
+        the knowledge base, which this method does not check. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.AccessRuleService/ExplainAccess", request, v1.ExplainAccessResponse, timeout)
+
+
 class DocumentService:
     """Adds, reads, updates and deletes the documents of a knowledge base."""
 
@@ -350,6 +385,38 @@ class FileService:
         search results as soon as the call returns. The deletion continues if the call is interrupted.
         """
         self._connection.call("granary.v1.FileService/DeleteFile", request, Message, timeout)
+
+
+class GroupService:
+    """Manages the tenant's group directory. Access rules and role bindings refer to a group as
+    group:{id}. The directory adds to the groups that a token states. Changes take effect on every
+    node within one second.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def set_group(self, request: v1.SetGroupRequest, *, timeout: float | None = None) -> v1.SetGroupResponse:
+        """Creates a group, or replaces all its members. Errors: RESOURCE_EXHAUSTED (TOO_MANY)."""
+        return self._connection.call("granary.v1.GroupService/SetGroup", request, v1.SetGroupResponse, timeout)
+
+    def update_group_members(self, request: v1.UpdateGroupMembersRequest, *, timeout: float | None = None) -> v1.UpdateGroupMembersResponse:
+        """Adds and removes members. Creates the group if necessary. Errors: RESOURCE_EXHAUSTED (TOO_MANY)."""
+        return self._connection.call("granary.v1.GroupService/UpdateGroupMembers", request, v1.UpdateGroupMembersResponse, timeout)
+
+    def list_groups(self, request: v1.ListGroupsRequest, *, timeout: float | None = None) -> v1.ListGroupsResponse:
+        """Lists the groups, ordered by id."""
+        return self._connection.call("granary.v1.GroupService/ListGroups", request, v1.ListGroupsResponse, timeout)
+
+    def list_group_members(self, request: v1.ListGroupMembersRequest, *, timeout: float | None = None) -> v1.ListGroupMembersResponse:
+        """Lists the direct members of a group, in order. Errors: NOT_FOUND (GROUP_NOT_FOUND)."""
+        return self._connection.call("granary.v1.GroupService/ListGroupMembers", request, v1.ListGroupMembersResponse, timeout)
+
+    def delete_group(self, request: v1.DeleteGroupRequest, *, timeout: float | None = None) -> None:
+        """Deletes a group's member list. Rules, role bindings and other groups that name the group stay,
+        because tokens can state it too. Succeeds if the group does not exist.
+        """
+        self._connection.call("granary.v1.GroupService/DeleteGroup", request, Message, timeout)
 
 
 class KnowledgeBaseService:
@@ -1036,10 +1103,12 @@ class Services:
 
     def __init__(self, connection: Connection) -> None:
         self.access = AccessService(connection)
+        self.access_rule = AccessRuleService(connection)
         self.document = DocumentService(connection)
         self.draft = DraftService(connection)
         self.event = EventService(connection)
         self.file = FileService(connection)
+        self.group = GroupService(connection)
         self.knowledge_base = KnowledgeBaseService(connection)
         self.quality = QualityService(connection)
         self.search = SearchService(connection)

@@ -18,6 +18,9 @@ class AccessGrant(Message):
     workspace: str = ""
     # Id of the knowledge base that the role applies to. It does not have to exist yet.
     knowledge_base: str = ""
+    # Adds the permission to see all documents in this scope, whatever their access rules. The admin
+    # role includes it. Its use is recorded in the audit log.
+    all_documents: bool = False
 
 
 class WhoAmIRequest(Message):
@@ -37,6 +40,11 @@ class WhoAmIResponse(Message):
     expire_time: datetime.datetime | None = None
     # The restrictions of a scoped token. Unset for other credentials.
     scope: TokenScope | None = None
+    # What access rules match the caller by: the user or key, and all its groups.
+    principals: list[str] = []
+    # The token says that its groups are incomplete, so every rule that denies a group hides its
+    # documents from the caller.
+    groups_incomplete: bool = False
 
 
 class ApiKey(Message):
@@ -160,7 +168,7 @@ class CreateScopedTokenResponse(Message):
 class RoleBinding(Message):
     """Assigns a role to a subject."""
 
-    # The subject, as in the "sub" claim of its tokens.
+    # The subject, as in the "sub" claim of its tokens, or group:{id} for all members of a group.
     subject: str = ""
     grant: AccessGrant | None = None
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from .._message import Enum, Message
+from .access_rule import EndUser
 from .config import RetrievalConfig
 from .search import SearchResponse
 
@@ -44,6 +45,8 @@ class AskRequest(Message):
     allow_doubtful: bool = False
     # Point-in-time search, as in SearchRequest.
     as_of_revision: int = 0
+    # Answers from the documents that this user may see, as in SearchRequest.
+    as_user: EndUser | None = None
 
 
 class Turn(Message):

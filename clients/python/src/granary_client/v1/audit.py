@@ -82,7 +82,8 @@ class AuditEvent(Message):
     request_id: str = ""
     # The result: ok, not_modified or an error code.
     code: str = ""
-    # The error reason.
+    # The error reason. For a successful call in a knowledge base with access rules: ALL_DOCUMENTS if
+    # the caller bypassed them, or AS_USER and the user if it searched as that user.
     reason: str = ""
     # Time spent in the server until the record was written.
     duration: datetime.timedelta | None = None

@@ -57,7 +57,12 @@ type Header struct {
 	Unproven bool `protobuf:"varint,12,opt,name=unproven,proto3" json:"unproven,omitempty"`
 	// Set if the credential is a scoped token. Sent only once format 3 is in force, because
 	// earlier releases would ignore it.
-	ScopedCaller  *ScopedCaller `protobuf:"bytes,40,opt,name=scoped_caller,json=scopedCaller,proto3" json:"scoped_caller,omitempty"`
+	ScopedCaller *ScopedCaller `protobuf:"bytes,40,opt,name=scoped_caller,json=scopedCaller,proto3" json:"scoped_caller,omitempty"`
+	// Who access rules are checked against. Unset: only documents without a rule are visible, unless
+	// a grant allows all.
+	Reader *Reader `protobuf:"bytes,50,opt,name=reader,proto3" json:"reader,omitempty"`
+	// The user that the caller searches as, or asks about.
+	AsUser        *Reader `protobuf:"bytes,52,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -179,6 +184,20 @@ func (x *Header) GetUnproven() bool {
 func (x *Header) GetScopedCaller() *ScopedCaller {
 	if x != nil {
 		return x.ScopedCaller
+	}
+	return nil
+}
+
+func (x *Header) GetReader() *Reader {
+	if x != nil {
+		return x.Reader
+	}
+	return nil
+}
+
+func (x *Header) GetAsUser() *Reader {
+	if x != nil {
+		return x.AsUser
 	}
 	return nil
 }
@@ -341,6 +360,7 @@ type Grant struct {
 	Workspace string `protobuf:"bytes,2,opt,name=workspace,proto3" json:"workspace,omitempty"`
 	// Id of a knowledge base.
 	KnowledgeBase string `protobuf:"bytes,3,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	AllDocuments  bool   `protobuf:"varint,4,opt,name=all_documents,json=allDocuments,proto3" json:"all_documents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -396,6 +416,236 @@ func (x *Grant) GetKnowledgeBase() string {
 	return ""
 }
 
+func (x *Grant) GetAllDocuments() bool {
+	if x != nil {
+		return x.AllDocuments
+	}
+	return false
+}
+
+// The identity that access rules are checked against.
+type Reader struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted, without duplicates.
+	Principals []string `protobuf:"bytes,1,rep,name=principals,proto3" json:"principals,omitempty"`
+	// Identifies the principals in cache keys.
+	Digest []byte `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The reader may be in further groups.
+	GroupsIncomplete bool `protobuf:"varint,3,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Reader) Reset() {
+	*x = Reader{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reader) ProtoMessage() {}
+
+func (x *Reader) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reader.ProtoReflect.Descriptor instead.
+func (*Reader) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Reader) GetPrincipals() []string {
+	if x != nil {
+		return x.Principals
+	}
+	return nil
+}
+
+func (x *Reader) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *Reader) GetGroupsIncomplete() bool {
+	if x != nil {
+		return x.GroupsIncomplete
+	}
+	return false
+}
+
+// Changes the members of a group.
+type ChangeGroup struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Group  string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Add    []string               `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
+	Remove []string               `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	// Removes all members that are not in add.
+	Replace       bool `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeGroup) Reset() {
+	*x = ChangeGroup{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeGroup) ProtoMessage() {}
+
+func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
+func (*ChangeGroup) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ChangeGroup) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ChangeGroup) GetAdd() []string {
+	if x != nil {
+		return x.Add
+	}
+	return nil
+}
+
+func (x *ChangeGroup) GetRemove() []string {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
+}
+
+func (x *ChangeGroup) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
+// Asks which documents the caller may see. They may have been deleted.
+type CheckVisible struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DocumentIds   []string               `protobuf:"bytes,1,rep,name=document_ids,json=documentIds,proto3" json:"document_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckVisible) Reset() {
+	*x = CheckVisible{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckVisible) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckVisible) ProtoMessage() {}
+
+func (x *CheckVisible) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckVisible.ProtoReflect.Descriptor instead.
+func (*CheckVisible) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CheckVisible) GetDocumentIds() []string {
+	if x != nil {
+		return x.DocumentIds
+	}
+	return nil
+}
+
+type Visible struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DocumentIds   []string               `protobuf:"bytes,1,rep,name=document_ids,json=documentIds,proto3" json:"document_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Visible) Reset() {
+	*x = Visible{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Visible) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Visible) ProtoMessage() {}
+
+func (x *Visible) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Visible.ProtoReflect.Descriptor instead.
+func (*Visible) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Visible) GetDocumentIds() []string {
+	if x != nil {
+		return x.DocumentIds
+	}
+	return nil
+}
+
 // An application error on its way to the caller.
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -413,7 +663,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[4]
+	mi := &file_granary_node_v1_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +675,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[4]
+	mi := &file_granary_node_v1_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +688,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{4}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Error) GetCode() int32 {
@@ -493,7 +743,7 @@ type FieldViolation struct {
 
 func (x *FieldViolation) Reset() {
 	*x = FieldViolation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[5]
+	mi := &file_granary_node_v1_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +755,7 @@ func (x *FieldViolation) String() string {
 func (*FieldViolation) ProtoMessage() {}
 
 func (x *FieldViolation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[5]
+	mi := &file_granary_node_v1_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +768,7 @@ func (x *FieldViolation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldViolation.ProtoReflect.Descriptor instead.
 func (*FieldViolation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{5}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FieldViolation) GetField() string {
@@ -555,7 +805,7 @@ type SourceRef struct {
 
 func (x *SourceRef) Reset() {
 	*x = SourceRef{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[6]
+	mi := &file_granary_node_v1_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +817,7 @@ func (x *SourceRef) String() string {
 func (*SourceRef) ProtoMessage() {}
 
 func (x *SourceRef) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[6]
+	mi := &file_granary_node_v1_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +830,7 @@ func (x *SourceRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceRef.ProtoReflect.Descriptor instead.
 func (*SourceRef) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{6}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SourceRef) GetBlob() string {
@@ -655,7 +905,7 @@ type AddDocument struct {
 
 func (x *AddDocument) Reset() {
 	*x = AddDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[7]
+	mi := &file_granary_node_v1_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +917,7 @@ func (x *AddDocument) String() string {
 func (*AddDocument) ProtoMessage() {}
 
 func (x *AddDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[7]
+	mi := &file_granary_node_v1_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +930,7 @@ func (x *AddDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocument.ProtoReflect.Descriptor instead.
 func (*AddDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{7}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AddDocument) GetSpec() *v1.DocumentSpec {
@@ -736,7 +986,7 @@ type AddDocuments struct {
 
 func (x *AddDocuments) Reset() {
 	*x = AddDocuments{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[8]
+	mi := &file_granary_node_v1_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +998,7 @@ func (x *AddDocuments) String() string {
 func (*AddDocuments) ProtoMessage() {}
 
 func (x *AddDocuments) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[8]
+	mi := &file_granary_node_v1_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +1011,7 @@ func (x *AddDocuments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocuments.ProtoReflect.Descriptor instead.
 func (*AddDocuments) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{8}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AddDocuments) GetDocuments() []*AddDocument {
@@ -792,7 +1042,7 @@ type DropFile struct {
 
 func (x *DropFile) Reset() {
 	*x = DropFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[9]
+	mi := &file_granary_node_v1_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +1054,7 @@ func (x *DropFile) String() string {
 func (*DropFile) ProtoMessage() {}
 
 func (x *DropFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[9]
+	mi := &file_granary_node_v1_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +1067,7 @@ func (x *DropFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropFile.ProtoReflect.Descriptor instead.
 func (*DropFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{9}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DropFile) GetFile() string {
@@ -856,7 +1106,7 @@ type MoveDocument struct {
 
 func (x *MoveDocument) Reset() {
 	*x = MoveDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[10]
+	mi := &file_granary_node_v1_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +1118,7 @@ func (x *MoveDocument) String() string {
 func (*MoveDocument) ProtoMessage() {}
 
 func (x *MoveDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[10]
+	mi := &file_granary_node_v1_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +1131,7 @@ func (x *MoveDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDocument.ProtoReflect.Descriptor instead.
 func (*MoveDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{10}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MoveDocument) GetDocumentId() string {
@@ -930,7 +1180,7 @@ type AddDocumentResult struct {
 
 func (x *AddDocumentResult) Reset() {
 	*x = AddDocumentResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[11]
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1192,7 @@ func (x *AddDocumentResult) String() string {
 func (*AddDocumentResult) ProtoMessage() {}
 
 func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[11]
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1205,7 @@ func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocumentResult.ProtoReflect.Descriptor instead.
 func (*AddDocumentResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{11}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AddDocumentResult) GetDocument() *v1.Document {
@@ -992,7 +1242,7 @@ type AddDraftSource struct {
 
 func (x *AddDraftSource) Reset() {
 	*x = AddDraftSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[12]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1254,7 @@ func (x *AddDraftSource) String() string {
 func (*AddDraftSource) ProtoMessage() {}
 
 func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[12]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1267,7 @@ func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDraftSource.ProtoReflect.Descriptor instead.
 func (*AddDraftSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{12}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AddDraftSource) GetParent() string {
@@ -1061,7 +1311,7 @@ type ReadEvents struct {
 
 func (x *ReadEvents) Reset() {
 	*x = ReadEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1323,7 @@ func (x *ReadEvents) String() string {
 func (*ReadEvents) ProtoMessage() {}
 
 func (x *ReadEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1336,7 @@ func (x *ReadEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEvents.ProtoReflect.Descriptor instead.
 func (*ReadEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{13}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReadEvents) GetAfterRevision() int64 {
@@ -1147,14 +1397,16 @@ type ReadEventsResult struct {
 	// Uid of the knowledge base, part of resume tokens.
 	Uid string `protobuf:"bytes,5,opt,name=uid,proto3" json:"uid,omitempty"`
 	// By their names; those that are gone are not there.
-	Documents     map[string]*v1.Document `protobuf:"bytes,90,rep,name=documents,proto3" json:"documents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Documents map[string]*v1.Document `protobuf:"bytes,90,rep,name=documents,proto3" json:"documents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The last revision that was read, if events were left out because the caller may not see them.
+	ScannedRevision int64 `protobuf:"varint,50,opt,name=scanned_revision,json=scannedRevision,proto3" json:"scanned_revision,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReadEventsResult) Reset() {
 	*x = ReadEventsResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1418,7 @@ func (x *ReadEventsResult) String() string {
 func (*ReadEventsResult) ProtoMessage() {}
 
 func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1431,7 @@ func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResult.ProtoReflect.Descriptor instead.
 func (*ReadEventsResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{14}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReadEventsResult) GetEvents() []*v1.Event {
@@ -1224,6 +1476,13 @@ func (x *ReadEventsResult) GetDocuments() map[string]*v1.Document {
 	return nil
 }
 
+func (x *ReadEventsResult) GetScannedRevision() int64 {
+	if x != nil {
+		return x.ScannedRevision
+	}
+	return 0
+}
+
 // Asks whether the name is free of all data: Done, or UNAVAILABLE while it is being erased.
 type CheckErased struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1233,7 +1492,7 @@ type CheckErased struct {
 
 func (x *CheckErased) Reset() {
 	*x = CheckErased{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1504,7 @@ func (x *CheckErased) String() string {
 func (*CheckErased) ProtoMessage() {}
 
 func (x *CheckErased) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1517,7 @@ func (x *CheckErased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckErased.ProtoReflect.Descriptor instead.
 func (*CheckErased) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 // Work is due; sent by the owner's scan of wake-ups.
@@ -1271,7 +1530,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1542,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1555,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Wake) GetKeys() []string {
@@ -1322,7 +1581,7 @@ type ReadExport struct {
 
 func (x *ReadExport) Reset() {
 	*x = ReadExport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1593,7 @@ func (x *ReadExport) String() string {
 func (*ReadExport) ProtoMessage() {}
 
 func (x *ReadExport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1606,7 @@ func (x *ReadExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExport.ProtoReflect.Descriptor instead.
 func (*ReadExport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadExport) GetExport() string {
@@ -1386,13 +1645,15 @@ type ExportPage struct {
 	KnowledgeBase *v1.KnowledgeBase `protobuf:"bytes,3,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Documents     []*ExportDocument `protobuf:"bytes,4,rep,name=documents,proto3" json:"documents,omitempty"`
 	Last          bool              `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// On the first page: some exported documents have access rules.
+	HasAccessRules bool `protobuf:"varint,50,opt,name=has_access_rules,json=hasAccessRules,proto3" json:"has_access_rules,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1665,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1678,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExportPage) GetExport() string {
@@ -1455,6 +1716,13 @@ func (x *ExportPage) GetLast() bool {
 	return false
 }
 
+func (x *ExportPage) GetHasAccessRules() bool {
+	if x != nil {
+		return x.HasAccessRules
+	}
+	return false
+}
+
 // A document as an archive has it.
 type ExportDocument struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1469,7 +1737,7 @@ type ExportDocument struct {
 
 func (x *ExportDocument) Reset() {
 	*x = ExportDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1749,7 @@ func (x *ExportDocument) String() string {
 func (*ExportDocument) ProtoMessage() {}
 
 func (x *ExportDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1762,7 @@ func (x *ExportDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportDocument.ProtoReflect.Descriptor instead.
 func (*ExportDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExportDocument) GetSpec() *v1.DocumentSpec {
@@ -1538,7 +1806,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1818,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1831,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *BeginImport) GetCreate() *v1.CreateKnowledgeBaseRequest {
@@ -1590,7 +1858,7 @@ type EndImport struct {
 
 func (x *EndImport) Reset() {
 	*x = EndImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1870,7 @@ func (x *EndImport) String() string {
 func (*EndImport) ProtoMessage() {}
 
 func (x *EndImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1883,7 @@ func (x *EndImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndImport.ProtoReflect.Descriptor instead.
 func (*EndImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *EndImport) GetUid() string {
@@ -1636,7 +1904,7 @@ type GiveFeedback struct {
 
 func (x *GiveFeedback) Reset() {
 	*x = GiveFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1648,7 +1916,7 @@ func (x *GiveFeedback) String() string {
 func (*GiveFeedback) ProtoMessage() {}
 
 func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1661,7 +1929,7 @@ func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveFeedback.ProtoReflect.Descriptor instead.
 func (*GiveFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GiveFeedback) GetFeedback() *v1.Feedback {
@@ -1689,7 +1957,7 @@ type SetTestQuestions struct {
 
 func (x *SetTestQuestions) Reset() {
 	*x = SetTestQuestions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1969,7 @@ func (x *SetTestQuestions) String() string {
 func (*SetTestQuestions) ProtoMessage() {}
 
 func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1982,7 @@ func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
 func (*SetTestQuestions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
@@ -1742,7 +2010,7 @@ type RecordTestRun struct {
 
 func (x *RecordTestRun) Reset() {
 	*x = RecordTestRun{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +2022,7 @@ func (x *RecordTestRun) String() string {
 func (*RecordTestRun) ProtoMessage() {}
 
 func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +2035,7 @@ func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
 func (*RecordTestRun) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
@@ -1792,7 +2060,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +2072,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +2085,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 type KnowledgeBaseCall struct {
@@ -1842,6 +2110,12 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_FindSource
 	//	*KnowledgeBaseCall_ListDocumentEvents
 	//	*KnowledgeBaseCall_Search
+	//	*KnowledgeBaseCall_SetAccessRule
+	//	*KnowledgeBaseCall_GetAccessRule
+	//	*KnowledgeBaseCall_ListAccessRules
+	//	*KnowledgeBaseCall_DeleteAccessRule
+	//	*KnowledgeBaseCall_ExplainAccess
+	//	*KnowledgeBaseCall_CheckVisible
 	//	*KnowledgeBaseCall_ReadEvents
 	//	*KnowledgeBaseCall_Wake
 	//	*KnowledgeBaseCall_TenantChanged
@@ -1901,7 +2175,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +2187,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2200,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -2080,6 +2354,60 @@ func (x *KnowledgeBaseCall) GetSearch() *v1.SearchRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_Search); ok {
 			return x.Search
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetSetAccessRule() *v1.SetAccessRuleRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_SetAccessRule); ok {
+			return x.SetAccessRule
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetGetAccessRule() *v1.GetAccessRuleRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_GetAccessRule); ok {
+			return x.GetAccessRule
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListAccessRules() *v1.ListAccessRulesRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListAccessRules); ok {
+			return x.ListAccessRules
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetDeleteAccessRule() *v1.DeleteAccessRuleRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_DeleteAccessRule); ok {
+			return x.DeleteAccessRule
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetExplainAccess() *v1.ExplainAccessRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ExplainAccess); ok {
+			return x.ExplainAccess
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetCheckVisible() *CheckVisible {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_CheckVisible); ok {
+			return x.CheckVisible
 		}
 	}
 	return nil
@@ -2617,6 +2945,30 @@ type KnowledgeBaseCall_Search struct {
 	Search *v1.SearchRequest `protobuf:"bytes,14,opt,name=search,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_SetAccessRule struct {
+	SetAccessRule *v1.SetAccessRuleRequest `protobuf:"bytes,230,opt,name=set_access_rule,json=setAccessRule,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_GetAccessRule struct {
+	GetAccessRule *v1.GetAccessRuleRequest `protobuf:"bytes,231,opt,name=get_access_rule,json=getAccessRule,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListAccessRules struct {
+	ListAccessRules *v1.ListAccessRulesRequest `protobuf:"bytes,232,opt,name=list_access_rules,json=listAccessRules,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_DeleteAccessRule struct {
+	DeleteAccessRule *v1.DeleteAccessRuleRequest `protobuf:"bytes,233,opt,name=delete_access_rule,json=deleteAccessRule,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ExplainAccess struct {
+	ExplainAccess *v1.ExplainAccessRequest `protobuf:"bytes,234,opt,name=explain_access,json=explainAccess,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_CheckVisible struct {
+	CheckVisible *CheckVisible `protobuf:"bytes,235,opt,name=check_visible,json=checkVisible,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_ReadEvents struct {
 	ReadEvents *ReadEvents `protobuf:"bytes,15,opt,name=read_events,json=readEvents,proto3,oneof"`
 }
@@ -2855,6 +3207,18 @@ func (*KnowledgeBaseCall_ListDocumentEvents) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_Search) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_SetAccessRule) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_GetAccessRule) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListAccessRules) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_DeleteAccessRule) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ExplainAccess) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_CheckVisible) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_ReadEvents) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_Wake) isKnowledgeBaseCall_Operation() {}
@@ -2971,7 +3335,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2983,7 +3347,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2996,7 +3360,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -3037,7 +3401,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3049,7 +3413,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3062,7 +3426,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -3105,7 +3469,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3481,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3494,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -3158,14 +3522,16 @@ func (x *StorageHeld) GetUsed() int64 {
 type GetUse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Count documents and stored blobs instead of reading the counters.
-	Recount       bool `protobuf:"varint,1,opt,name=recount,proto3" json:"recount,omitempty"`
+	Recount bool `protobuf:"varint,1,opt,name=recount,proto3" json:"recount,omitempty"`
+	// Who asked the tenant, for Use.hidden_documents.
+	Caller        *Header `protobuf:"bytes,50,opt,name=caller,proto3" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3543,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3556,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -3198,6 +3564,13 @@ func (x *GetUse) GetRecount() bool {
 		return x.Recount
 	}
 	return false
+}
+
+func (x *GetUse) GetCaller() *Header {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type Use struct {
@@ -3214,15 +3587,18 @@ type Use struct {
 	DocumentsCounted   int64 `protobuf:"varint,6,opt,name=documents_counted,json=documentsCounted,proto3" json:"documents_counted,omitempty"`
 	SourceBytesCounted int64 `protobuf:"varint,7,opt,name=source_bytes_counted,json=sourceBytesCounted,proto3" json:"source_bytes_counted,omitempty"`
 	// Documents whose bytes the store does not have as the journal tells.
-	BlobsMissing  int64 `protobuf:"varint,8,opt,name=blobs_missing,json=blobsMissing,proto3" json:"blobs_missing,omitempty"`
-	Deleting      bool  `protobuf:"varint,9,opt,name=deleting,proto3" json:"deleting,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BlobsMissing int64 `protobuf:"varint,8,opt,name=blobs_missing,json=blobsMissing,proto3" json:"blobs_missing,omitempty"`
+	Deleting     bool  `protobuf:"varint,9,opt,name=deleting,proto3" json:"deleting,omitempty"`
+	// The part of the figures that GetUse.caller may not see.
+	HiddenDocuments int64 `protobuf:"varint,50,opt,name=hidden_documents,json=hiddenDocuments,proto3" json:"hidden_documents,omitempty"`
+	HiddenBytes     int64 `protobuf:"varint,51,opt,name=hidden_bytes,json=hiddenBytes,proto3" json:"hidden_bytes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3234,7 +3610,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3247,7 +3623,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Use) GetUid() string {
@@ -3313,6 +3689,20 @@ func (x *Use) GetDeleting() bool {
 	return false
 }
 
+func (x *Use) GetHiddenDocuments() int64 {
+	if x != nil {
+		return x.HiddenDocuments
+	}
+	return 0
+}
+
+func (x *Use) GetHiddenBytes() int64 {
+	if x != nil {
+		return x.HiddenBytes
+	}
+	return 0
+}
+
 type KnowledgeBaseReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Committed revision of the knowledge base.
@@ -3329,6 +3719,10 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Source
 	//	*KnowledgeBaseReply_DocumentEvents
 	//	*KnowledgeBaseReply_Search
+	//	*KnowledgeBaseReply_AccessRule
+	//	*KnowledgeBaseReply_AccessRules
+	//	*KnowledgeBaseReply_AccessExplanation
+	//	*KnowledgeBaseReply_Visible
 	//	*KnowledgeBaseReply_Events
 	//	*KnowledgeBaseReply_Done
 	//	*KnowledgeBaseReply_Deleted
@@ -3359,14 +3753,16 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Cancelled
 	//	*KnowledgeBaseReply_Revisions
 	//	*KnowledgeBaseReply_Restored
-	Result        isKnowledgeBaseReply_Result `protobuf_oneof:"result"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Result isKnowledgeBaseReply_Result `protobuf_oneof:"result"`
+	// The caller's permission to see all documents bypassed access rules.
+	UsedAllDocuments bool `protobuf:"varint,239,opt,name=used_all_documents,json=usedAllDocuments,proto3" json:"used_all_documents,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3774,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3787,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -3493,6 +3889,42 @@ func (x *KnowledgeBaseReply) GetSearch() *v1.SearchResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_Search); ok {
 			return x.Search
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetAccessRule() *v1.AccessRule {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_AccessRule); ok {
+			return x.AccessRule
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetAccessRules() *v1.ListAccessRulesResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_AccessRules); ok {
+			return x.AccessRules
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetAccessExplanation() *v1.ExplainAccessResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_AccessExplanation); ok {
+			return x.AccessExplanation
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetVisible() *Visible {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Visible); ok {
+			return x.Visible
 		}
 	}
 	return nil
@@ -3768,6 +4200,13 @@ func (x *KnowledgeBaseReply) GetRestored() *v1.RestoreKnowledgeBaseResponse {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetUsedAllDocuments() bool {
+	if x != nil {
+		return x.UsedAllDocuments
+	}
+	return false
+}
+
 type isKnowledgeBaseReply_Result interface {
 	isKnowledgeBaseReply_Result()
 }
@@ -3810,6 +4249,22 @@ type KnowledgeBaseReply_DocumentEvents struct {
 
 type KnowledgeBaseReply_Search struct {
 	Search *v1.SearchResponse `protobuf:"bytes,9,opt,name=search,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_AccessRule struct {
+	AccessRule *v1.AccessRule `protobuf:"bytes,230,opt,name=access_rule,json=accessRule,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_AccessRules struct {
+	AccessRules *v1.ListAccessRulesResponse `protobuf:"bytes,231,opt,name=access_rules,json=accessRules,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_AccessExplanation struct {
+	AccessExplanation *v1.ExplainAccessResponse `protobuf:"bytes,232,opt,name=access_explanation,json=accessExplanation,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Visible struct {
+	Visible *Visible `protobuf:"bytes,233,opt,name=visible,proto3,oneof"`
 }
 
 type KnowledgeBaseReply_Events struct {
@@ -3952,6 +4407,14 @@ func (*KnowledgeBaseReply_DocumentEvents) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Search) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_AccessRule) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_AccessRules) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_AccessExplanation) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Visible) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_Events) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Done) isKnowledgeBaseReply_Result() {}
@@ -4030,7 +4493,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4042,7 +4505,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4055,7 +4518,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -4111,7 +4574,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4123,7 +4586,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4136,7 +4599,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -4168,7 +4631,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4180,7 +4643,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4193,7 +4656,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -4229,7 +4692,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4241,7 +4704,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4254,7 +4717,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -4288,7 +4751,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4763,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4776,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -4341,7 +4804,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4353,7 +4816,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4366,7 +4829,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -4386,16 +4849,18 @@ func (x *WebhookRecord) GetSalt() []byte {
 // What a gateway must know of a caller: by the id of an API key, or by the
 // subject of a token.
 type GetAccess struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	KeyId         string                 `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
-	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	KeyId   string                 `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	Subject string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	// Instead of a key or subject: principals whose groups and group roles are wanted.
+	Principals    []string `protobuf:"bytes,50,rep,name=principals,proto3" json:"principals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4407,7 +4872,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4420,7 +4885,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -4437,6 +4902,13 @@ func (x *GetAccess) GetSubject() string {
 	return ""
 }
 
+func (x *GetAccess) GetPrincipals() []string {
+	if x != nil {
+		return x.Principals
+	}
+	return nil
+}
+
 type Access struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State v1.TenantState         `protobuf:"varint,1,opt,name=state,proto3,enum=granary.v1.TenantState" json:"state,omitempty"`
@@ -4447,14 +4919,18 @@ type Access struct {
 	// When the former tenant of this name was erased; unset: there was none.
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	// Of the key that was asked for; unset when there is none, or none any more.
-	Key           *KeyRecord `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	Key *KeyRecord `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	// The tenant has a group directory, or roles that are bound to groups.
+	HasGroups bool `protobuf:"varint,50,opt,name=has_groups,json=hasGroups,proto3" json:"has_groups,omitempty"`
+	// The principals that were asked for, with their groups.
+	Reader        *Reader `protobuf:"bytes,51,opt,name=reader,proto3" json:"reader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4466,7 +4942,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4479,7 +4955,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -4517,6 +4993,20 @@ func (x *Access) GetKey() *KeyRecord {
 	return nil
 }
 
+func (x *Access) GetHasGroups() bool {
+	if x != nil {
+		return x.HasGroups
+	}
+	return false
+}
+
+func (x *Access) GetReader() *Reader {
+	if x != nil {
+		return x.Reader
+	}
+	return nil
+}
+
 // An API key as the tenant keeps it.
 type KeyRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4536,7 +5026,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4548,7 +5038,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4561,7 +5051,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -4618,7 +5108,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4630,7 +5120,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4643,7 +5133,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -4679,7 +5169,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4691,7 +5181,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4704,7 +5194,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -4738,7 +5228,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4750,7 +5240,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4763,7 +5253,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -4784,7 +5274,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +5286,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +5299,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -4844,7 +5334,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4856,7 +5346,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4869,7 +5359,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -4892,7 +5382,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4904,7 +5394,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4917,7 +5407,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -4965,7 +5455,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4977,7 +5467,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4990,7 +5480,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -5038,7 +5528,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5050,7 +5540,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5063,7 +5553,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -5166,7 +5656,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5668,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5191,7 +5681,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -5276,6 +5766,10 @@ type TenantCall struct {
 	//	*TenantCall_ListKeys
 	//	*TenantCall_RevokeKey
 	//	*TenantCall_BindRole
+	//	*TenantCall_ChangeGroup
+	//	*TenantCall_DeleteGroup
+	//	*TenantCall_ListGroups
+	//	*TenantCall_ListGroupMembers
 	//	*TenantCall_UnbindRole
 	//	*TenantCall_ListRoles
 	//	*TenantCall_CreateWorkspace
@@ -5318,7 +5812,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5330,7 +5824,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5343,7 +5837,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -5481,6 +5975,42 @@ func (x *TenantCall) GetBindRole() *v1.RoleBinding {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_BindRole); ok {
 			return x.BindRole
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetChangeGroup() *ChangeGroup {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_ChangeGroup); ok {
+			return x.ChangeGroup
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetDeleteGroup() *v1.DeleteGroupRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_DeleteGroup); ok {
+			return x.DeleteGroup
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetListGroups() *v1.ListGroupsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_ListGroups); ok {
+			return x.ListGroups
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetListGroupMembers() *v1.ListGroupMembersRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_ListGroupMembers); ok {
+			return x.ListGroupMembers
 		}
 	}
 	return nil
@@ -5861,6 +6391,22 @@ type TenantCall_BindRole struct {
 	BindRole *v1.RoleBinding `protobuf:"bytes,15,opt,name=bind_role,json=bindRole,proto3,oneof"`
 }
 
+type TenantCall_ChangeGroup struct {
+	ChangeGroup *ChangeGroup `protobuf:"bytes,230,opt,name=change_group,json=changeGroup,proto3,oneof"`
+}
+
+type TenantCall_DeleteGroup struct {
+	DeleteGroup *v1.DeleteGroupRequest `protobuf:"bytes,231,opt,name=delete_group,json=deleteGroup,proto3,oneof"`
+}
+
+type TenantCall_ListGroups struct {
+	ListGroups *v1.ListGroupsRequest `protobuf:"bytes,232,opt,name=list_groups,json=listGroups,proto3,oneof"`
+}
+
+type TenantCall_ListGroupMembers struct {
+	ListGroupMembers *v1.ListGroupMembersRequest `protobuf:"bytes,233,opt,name=list_group_members,json=listGroupMembers,proto3,oneof"`
+}
+
 type TenantCall_UnbindRole struct {
 	UnbindRole *v1.RemoveRoleBindingRequest `protobuf:"bytes,16,opt,name=unbind_role,json=unbindRole,proto3,oneof"`
 }
@@ -6031,6 +6577,14 @@ func (*TenantCall_RevokeKey) isTenantCall_Operation() {}
 
 func (*TenantCall_BindRole) isTenantCall_Operation() {}
 
+func (*TenantCall_ChangeGroup) isTenantCall_Operation() {}
+
+func (*TenantCall_DeleteGroup) isTenantCall_Operation() {}
+
+func (*TenantCall_ListGroups) isTenantCall_Operation() {}
+
+func (*TenantCall_ListGroupMembers) isTenantCall_Operation() {}
+
 func (*TenantCall_UnbindRole) isTenantCall_Operation() {}
 
 func (*TenantCall_ListRoles) isTenantCall_Operation() {}
@@ -6114,7 +6668,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6126,7 +6680,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6139,7 +6693,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -6177,7 +6731,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6189,7 +6743,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6202,7 +6756,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -6257,7 +6811,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6269,7 +6823,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6282,7 +6836,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -6348,7 +6902,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6360,7 +6914,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6373,7 +6927,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -6413,7 +6967,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6425,7 +6979,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6438,7 +6992,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -6472,7 +7026,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6484,7 +7038,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6497,7 +7051,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -6516,7 +7070,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6528,7 +7082,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6541,7 +7095,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -6569,7 +7123,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6581,7 +7135,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6594,7 +7148,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -6647,7 +7201,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6659,7 +7213,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6672,7 +7226,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -6723,6 +7277,9 @@ type TenantReply struct {
 	//	*TenantReply_Key
 	//	*TenantReply_Keys
 	//	*TenantReply_Roles
+	//	*TenantReply_Group
+	//	*TenantReply_Groups
+	//	*TenantReply_GroupMembers
 	//	*TenantReply_Workspace
 	//	*TenantReply_Workspaces
 	//	*TenantReply_Onboarded
@@ -6744,7 +7301,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6756,7 +7313,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6769,7 +7326,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -6855,6 +7412,33 @@ func (x *TenantReply) GetRoles() *v1.ListRoleBindingsResponse {
 	if x != nil {
 		if x, ok := x.Result.(*TenantReply_Roles); ok {
 			return x.Roles
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetGroup() *v1.Group {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_Group); ok {
+			return x.Group
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetGroups() *v1.ListGroupsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_Groups); ok {
+			return x.Groups
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetGroupMembers() *v1.ListGroupMembersResponse {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_GroupMembers); ok {
+			return x.GroupMembers
 		}
 	}
 	return nil
@@ -7026,6 +7610,18 @@ type TenantReply_Roles struct {
 	Roles *v1.ListRoleBindingsResponse `protobuf:"bytes,13,opt,name=roles,proto3,oneof"`
 }
 
+type TenantReply_Group struct {
+	Group *v1.Group `protobuf:"bytes,230,opt,name=group,proto3,oneof"`
+}
+
+type TenantReply_Groups struct {
+	Groups *v1.ListGroupsResponse `protobuf:"bytes,231,opt,name=groups,proto3,oneof"`
+}
+
+type TenantReply_GroupMembers struct {
+	GroupMembers *v1.ListGroupMembersResponse `protobuf:"bytes,232,opt,name=group_members,json=groupMembers,proto3,oneof"`
+}
+
 type TenantReply_Workspace struct {
 	Workspace *v1.Workspace `protobuf:"bytes,14,opt,name=workspace,proto3,oneof"`
 }
@@ -7102,6 +7698,12 @@ func (*TenantReply_Keys) isTenantReply_Result() {}
 
 func (*TenantReply_Roles) isTenantReply_Result() {}
 
+func (*TenantReply_Group) isTenantReply_Result() {}
+
+func (*TenantReply_Groups) isTenantReply_Result() {}
+
+func (*TenantReply_GroupMembers) isTenantReply_Result() {}
+
 func (*TenantReply_Workspace) isTenantReply_Result() {}
 
 func (*TenantReply_Workspaces) isTenantReply_Result() {}
@@ -7134,7 +7736,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xd6\x03\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -7150,7 +7752,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	" \x01(\tR\x06remote\x12\x1a\n" +
 	"\binternal\x18\v \x01(\bR\binternal\x12\x1a\n" +
 	"\bunproven\x18\f \x01(\bR\bunproven\x12B\n" +
-	"\rscoped_caller\x18( \x01(\v2\x1d.granary.node.v1.ScopedCallerR\fscopedCaller\"&\n" +
+	"\rscoped_caller\x18( \x01(\v2\x1d.granary.node.v1.ScopedCallerR\fscopedCaller\x12/\n" +
+	"\x06reader\x182 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\x120\n" +
+	"\aas_user\x184 \x01(\v2\x17.granary.node.v1.ReaderR\x06asUser\"&\n" +
 	"\fScopedCaller\x12\x16\n" +
 	"\x06filter\x18\x01 \x01(\tR\x06filter\"\xbf\x02\n" +
 	"\x11ScopedTokenClaims\x12\x0e\n" +
@@ -7162,11 +7766,27 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rparent_key_id\x18\x05 \x01(\tR\vparentKeyId\x12%\n" +
 	"\x0eparent_subject\x18\x06 \x01(\tR\rparentSubject\x12!\n" +
 	"\fparent_roles\x18\a \x03(\tR\vparentRoles\x12)\n" +
-	"\x10parent_workspace\x18\b \x01(\tR\x0fparentWorkspace\"`\n" +
+	"\x10parent_workspace\x18\b \x01(\tR\x0fparentWorkspace\"\x85\x01\n" +
 	"\x05Grant\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12%\n" +
-	"\x0eknowledge_base\x18\x03 \x01(\tR\rknowledgeBase\"\xc1\x02\n" +
+	"\x0eknowledge_base\x18\x03 \x01(\tR\rknowledgeBase\x12#\n" +
+	"\rall_documents\x18\x04 \x01(\bR\fallDocuments\"m\n" +
+	"\x06Reader\x12\x1e\n" +
+	"\n" +
+	"principals\x18\x01 \x03(\tR\n" +
+	"principals\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\x12+\n" +
+	"\x11groups_incomplete\x18\x03 \x01(\bR\x10groupsIncomplete\"g\n" +
+	"\vChangeGroup\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
+	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
+	"\x06remove\x18\x03 \x03(\tR\x06remove\x12\x18\n" +
+	"\areplace\x18\x04 \x01(\bR\areplace\"1\n" +
+	"\fCheckVisible\x12!\n" +
+	"\fdocument_ids\x18\x01 \x03(\tR\vdocumentIds\",\n" +
+	"\aVisible\x12!\n" +
+	"\fdocument_ids\x18\x01 \x03(\tR\vdocumentIds\"\xc1\x02\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
@@ -7230,14 +7850,15 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04wait\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\x05R\x05limit\x120\n" +
 	"\x05since\x18Z \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12+\n" +
-	"\x11include_documents\x18[ \x01(\bR\x10includeDocuments\"\xea\x02\n" +
+	"\x11include_documents\x18[ \x01(\bR\x10includeDocuments\"\x95\x03\n" +
 	"\x10ReadEventsResult\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.granary.v1.EventR\x06events\x120\n" +
 	"\bprogress\x18\x02 \x03(\v2\x14.granary.v1.ProgressR\bprogress\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\x12'\n" +
 	"\x0fprogress_cursor\x18\x04 \x01(\tR\x0eprogressCursor\x12\x10\n" +
 	"\x03uid\x18\x05 \x01(\tR\x03uid\x12N\n" +
-	"\tdocuments\x18Z \x03(\v20.granary.node.v1.ReadEventsResult.DocumentsEntryR\tdocuments\x1aR\n" +
+	"\tdocuments\x18Z \x03(\v20.granary.node.v1.ReadEventsResult.DocumentsEntryR\tdocuments\x12)\n" +
+	"\x10scanned_revision\x182 \x01(\x03R\x0fscannedRevision\x1aR\n" +
 	"\x0eDocumentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
 	"\x05value\x18\x02 \x01(\v2\x14.granary.v1.DocumentR\x05value:\x028\x01\"\r\n" +
@@ -7249,14 +7870,15 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06export\x18\x01 \x01(\tR\x06export\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x03R\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x05R\x05limit\x12\x10\n" +
-	"\x03end\x18\x04 \x01(\bR\x03end\"\xd5\x01\n" +
+	"\x03end\x18\x04 \x01(\bR\x03end\"\xff\x01\n" +
 	"\n" +
 	"ExportPage\x12\x16\n" +
 	"\x06export\x18\x01 \x01(\tR\x06export\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12@\n" +
 	"\x0eknowledge_base\x18\x03 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\x12=\n" +
 	"\tdocuments\x18\x04 \x03(\v2\x1f.granary.node.v1.ExportDocumentR\tdocuments\x12\x12\n" +
-	"\x04last\x18\x05 \x01(\bR\x04last\"\xcf\x01\n" +
+	"\x04last\x18\x05 \x01(\bR\x04last\x12(\n" +
+	"\x10has_access_rules\x182 \x01(\bR\x0ehasAccessRules\"\xcf\x01\n" +
 	"\x0eExportDocument\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.granary.v1.DocumentSpecR\x04spec\x122\n" +
 	"\x06source\x18\x02 \x01(\v2\x1a.granary.node.v1.SourceRefR\x06source\x120\n" +
@@ -7276,7 +7898,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xf6%\n" +
+	"\x04Done\"\xcc)\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12@\n" +
@@ -7297,7 +7919,13 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vfind_source\x18\x8c\x01 \x01(\v2#.granary.v1.DownloadDocumentRequestH\x00R\n" +
 	"findSource\x12Z\n" +
 	"\x14list_document_events\x18\x8d\x01 \x01(\v2%.granary.v1.ListDocumentEventsRequestH\x00R\x12listDocumentEvents\x123\n" +
-	"\x06search\x18\x0e \x01(\v2\x19.granary.v1.SearchRequestH\x00R\x06search\x12>\n" +
+	"\x06search\x18\x0e \x01(\v2\x19.granary.v1.SearchRequestH\x00R\x06search\x12K\n" +
+	"\x0fset_access_rule\x18\xe6\x01 \x01(\v2 .granary.v1.SetAccessRuleRequestH\x00R\rsetAccessRule\x12K\n" +
+	"\x0fget_access_rule\x18\xe7\x01 \x01(\v2 .granary.v1.GetAccessRuleRequestH\x00R\rgetAccessRule\x12Q\n" +
+	"\x11list_access_rules\x18\xe8\x01 \x01(\v2\".granary.v1.ListAccessRulesRequestH\x00R\x0flistAccessRules\x12T\n" +
+	"\x12delete_access_rule\x18\xe9\x01 \x01(\v2#.granary.v1.DeleteAccessRuleRequestH\x00R\x10deleteAccessRule\x12J\n" +
+	"\x0eexplain_access\x18\xea\x01 \x01(\v2 .granary.v1.ExplainAccessRequestH\x00R\rexplainAccess\x12E\n" +
+	"\rcheck_visible\x18\xeb\x01 \x01(\v2\x1d.granary.node.v1.CheckVisibleH\x00R\fcheckVisible\x12>\n" +
 	"\vread_events\x18\x0f \x01(\v2\x1b.granary.node.v1.ReadEventsH\x00R\n" +
 	"readEvents\x12+\n" +
 	"\x04wake\x18\x10 \x01(\v2\x15.granary.node.v1.WakeH\x00R\x04wake\x12H\n" +
@@ -7373,9 +8001,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vStorageHeld\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\x12\x12\n" +
-	"\x04used\x18\x03 \x01(\x03R\x04used\"\"\n" +
+	"\x04used\x18\x03 \x01(\x03R\x04used\"S\n" +
 	"\x06GetUse\x12\x18\n" +
-	"\arecount\x18\x01 \x01(\bR\arecount\"\xac\x02\n" +
+	"\arecount\x18\x01 \x01(\bR\arecount\x12/\n" +
+	"\x06caller\x182 \x01(\v2\x17.granary.node.v1.HeaderR\x06caller\"\xfa\x02\n" +
 	"\x03Use\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\tR\x03uid\x12\x1c\n" +
 	"\tdocuments\x18\x02 \x01(\x03R\tdocuments\x12!\n" +
@@ -7385,7 +8014,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x11documents_counted\x18\x06 \x01(\x03R\x10documentsCounted\x120\n" +
 	"\x14source_bytes_counted\x18\a \x01(\x03R\x12sourceBytesCounted\x12#\n" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
-	"\bdeleting\x18\t \x01(\bR\bdeleting\"\x9f\x14\n" +
+	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
+	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xe1\x16\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12B\n" +
@@ -7397,7 +8028,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04text\x18\b \x01(\v2#.granary.v1.GetDocumentTextResponseH\x00R\x04text\x127\n" +
 	"\x06source\x18\x8c\x01 \x01(\v2\x1c.granary.node.v1.FoundSourceH\x00R\x06source\x12R\n" +
 	"\x0fdocument_events\x18\x8d\x01 \x01(\v2&.granary.v1.ListDocumentEventsResponseH\x00R\x0edocumentEvents\x124\n" +
-	"\x06search\x18\t \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x06search\x12;\n" +
+	"\x06search\x18\t \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x06search\x12:\n" +
+	"\vaccess_rule\x18\xe6\x01 \x01(\v2\x16.granary.v1.AccessRuleH\x00R\n" +
+	"accessRule\x12I\n" +
+	"\faccess_rules\x18\xe7\x01 \x01(\v2#.granary.v1.ListAccessRulesResponseH\x00R\vaccessRules\x12S\n" +
+	"\x12access_explanation\x18\xe8\x01 \x01(\v2!.granary.v1.ExplainAccessResponseH\x00R\x11accessExplanation\x125\n" +
+	"\avisible\x18\xe9\x01 \x01(\v2\x18.granary.node.v1.VisibleH\x00R\avisible\x12;\n" +
 	"\x06events\x18\n" +
 	" \x01(\v2!.granary.node.v1.ReadEventsResultH\x00R\x06events\x12+\n" +
 	"\x04done\x18\v \x01(\v2\x15.granary.node.v1.DoneH\x00R\x04done\x12D\n" +
@@ -7431,7 +8067,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05added\x18P \x01(\v2(.granary.v1.BatchCreateDocumentsResponseH\x00R\x05added\x12H\n" +
 	"\tcancelled\x18Q \x01(\v2(.granary.v1.BatchCancelDocumentsResponseH\x00R\tcancelled\x12B\n" +
 	"\trevisions\x18\x96\x01 \x01(\v2!.granary.v1.ListRevisionsResponseH\x00R\trevisions\x12G\n" +
-	"\brestored\x18\x97\x01 \x01(\v2(.granary.v1.RestoreKnowledgeBaseResponseH\x00R\brestoredB\b\n" +
+	"\brestored\x18\x97\x01 \x01(\v2(.granary.v1.RestoreKnowledgeBaseResponseH\x00R\brestored\x12-\n" +
+	"\x12used_all_documents\x18\xef\x01 \x01(\bR\x10usedAllDocumentsB\b\n" +
 	"\x06result\"\x9c\x02\n" +
 	"\x0eTenantSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x129\n" +
@@ -7457,16 +8094,22 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\"R\n" +
 	"\rWebhookRecord\x12-\n" +
 	"\awebhook\x18\x01 \x01(\v2\x13.granary.v1.WebhookR\awebhook\x12\x12\n" +
-	"\x04salt\x18\x02 \x01(\fR\x04salt\"<\n" +
+	"\x04salt\x18\x02 \x01(\fR\x04salt\"\\\n" +
 	"\tGetAccess\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x18\n" +
-	"\asubject\x18\x02 \x01(\tR\asubject\"\xee\x01\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1e\n" +
+	"\n" +
+	"principals\x182 \x03(\tR\n" +
+	"principals\"\xbe\x02\n" +
 	"\x06Access\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.granary.v1.TenantStateR\x05state\x12%\n" +
 	"\x0eunknown_tenant\x18\x02 \x01(\bR\runknownTenant\x12.\n" +
 	"\x06grants\x18\x03 \x03(\v2\x16.granary.node.v1.GrantR\x06grants\x120\n" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12,\n" +
-	"\x03key\x18\x04 \x01(\v2\x1a.granary.node.v1.KeyRecordR\x03key\"\xe0\x01\n" +
+	"\x03key\x18\x04 \x01(\v2\x1a.granary.node.v1.KeyRecordR\x03key\x12\x1d\n" +
+	"\n" +
+	"has_groups\x182 \x01(\bR\thasGroups\x12/\n" +
+	"\x06reader\x183 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\"\xe0\x01\n" +
 	"\tKeyRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03mac\x18\x02 \x01(\fR\x03mac\x12\x18\n" +
@@ -7529,7 +8172,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xce\x1b\n" +
+	"retryAfter\"\xf1\x1d\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -7552,7 +8195,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tlist_keys\x18\r \x01(\v2\x1e.granary.v1.ListApiKeysRequestH\x00R\blistKeys\x12@\n" +
 	"\n" +
 	"revoke_key\x18\x0e \x01(\v2\x1f.granary.v1.RevokeApiKeyRequestH\x00R\trevokeKey\x126\n" +
-	"\tbind_role\x18\x0f \x01(\v2\x17.granary.v1.RoleBindingH\x00R\bbindRole\x12G\n" +
+	"\tbind_role\x18\x0f \x01(\v2\x17.granary.v1.RoleBindingH\x00R\bbindRole\x12B\n" +
+	"\fchange_group\x18\xe6\x01 \x01(\v2\x1c.granary.node.v1.ChangeGroupH\x00R\vchangeGroup\x12D\n" +
+	"\fdelete_group\x18\xe7\x01 \x01(\v2\x1e.granary.v1.DeleteGroupRequestH\x00R\vdeleteGroup\x12A\n" +
+	"\vlist_groups\x18\xe8\x01 \x01(\v2\x1d.granary.v1.ListGroupsRequestH\x00R\n" +
+	"listGroups\x12T\n" +
+	"\x12list_group_members\x18\xe9\x01 \x01(\v2#.granary.v1.ListGroupMembersRequestH\x00R\x10listGroupMembers\x12G\n" +
 	"\vunbind_role\x18\x10 \x01(\v2$.granary.v1.RemoveRoleBindingRequestH\x00R\n" +
 	"unbindRole\x12D\n" +
 	"\n" +
@@ -7639,8 +8287,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xd6\n" +
-	"\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\x8b\f\n" +
 	"\vTenantReply\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x12.granary.v1.TenantH\x00R\x06tenant\x12=\n" +
@@ -7650,7 +8297,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06access\x18\x06 \x01(\v2\x17.granary.node.v1.AccessH\x00R\x06access\x12&\n" +
 	"\x03key\x18\v \x01(\v2\x12.granary.v1.ApiKeyH\x00R\x03key\x125\n" +
 	"\x04keys\x18\f \x01(\v2\x1f.granary.v1.ListApiKeysResponseH\x00R\x04keys\x12<\n" +
-	"\x05roles\x18\r \x01(\v2$.granary.v1.ListRoleBindingsResponseH\x00R\x05roles\x125\n" +
+	"\x05roles\x18\r \x01(\v2$.granary.v1.ListRoleBindingsResponseH\x00R\x05roles\x12*\n" +
+	"\x05group\x18\xe6\x01 \x01(\v2\x11.granary.v1.GroupH\x00R\x05group\x129\n" +
+	"\x06groups\x18\xe7\x01 \x01(\v2\x1e.granary.v1.ListGroupsResponseH\x00R\x06groups\x12L\n" +
+	"\rgroup_members\x18\xe8\x01 \x01(\v2$.granary.v1.ListGroupMembersResponseH\x00R\fgroupMembers\x125\n" +
 	"\tworkspace\x18\x0e \x01(\v2\x15.granary.v1.WorkspaceH\x00R\tworkspace\x12D\n" +
 	"\n" +
 	"workspaces\x18\x0f \x01(\v2\".granary.v1.ListWorkspacesResponseH\x00R\n" +
@@ -7684,459 +8334,498 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_node_proto_rawDescData
 }
 
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(*Header)(nil),                              // 0: granary.node.v1.Header
 	(*ScopedCaller)(nil),                        // 1: granary.node.v1.ScopedCaller
 	(*ScopedTokenClaims)(nil),                   // 2: granary.node.v1.ScopedTokenClaims
 	(*Grant)(nil),                               // 3: granary.node.v1.Grant
-	(*Error)(nil),                               // 4: granary.node.v1.Error
-	(*FieldViolation)(nil),                      // 5: granary.node.v1.FieldViolation
-	(*SourceRef)(nil),                           // 6: granary.node.v1.SourceRef
-	(*AddDocument)(nil),                         // 7: granary.node.v1.AddDocument
-	(*AddDocuments)(nil),                        // 8: granary.node.v1.AddDocuments
-	(*DropFile)(nil),                            // 9: granary.node.v1.DropFile
-	(*MoveDocument)(nil),                        // 10: granary.node.v1.MoveDocument
-	(*AddDocumentResult)(nil),                   // 11: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                      // 12: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                          // 13: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                    // 14: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                         // 15: granary.node.v1.CheckErased
-	(*Wake)(nil),                                // 16: granary.node.v1.Wake
-	(*ReadExport)(nil),                          // 17: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                          // 18: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                      // 19: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                         // 20: granary.node.v1.BeginImport
-	(*EndImport)(nil),                           // 21: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                        // 22: granary.node.v1.GiveFeedback
-	(*SetTestQuestions)(nil),                    // 23: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 24: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 25: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 26: granary.node.v1.KnowledgeBaseCall
-	(*FoundSource)(nil),                         // 27: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 28: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 29: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 30: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 31: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 32: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 33: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 34: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 35: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 36: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 37: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 38: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 39: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 40: granary.node.v1.Access
-	(*KeyRecord)(nil),                           // 41: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 42: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 43: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                        // 44: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 45: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 46: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 47: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 48: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 49: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 50: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 51: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 52: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 53: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 54: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 55: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                           // 56: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 57: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 58: granary.node.v1.CheckStorage
-	(*LeasePlaces)(nil),                         // 59: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 60: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 61: granary.node.v1.TenantReply
-	nil,                                         // 62: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 63: granary.node.v1.ReadEventsResult.DocumentsEntry
-	(*durationpb.Duration)(nil),                 // 64: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 65: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 66: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 67: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 68: granary.v1.Document
-	(*v1.Event)(nil),                            // 69: granary.v1.Event
-	(*v1.Progress)(nil),                         // 70: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 71: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 72: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 73: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 74: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 75: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 76: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 77: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 78: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 79: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 80: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 81: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 82: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 83: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 84: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 85: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 86: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 87: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 88: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 89: granary.v1.SearchRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 90: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 91: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 92: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 93: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 94: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 95: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 96: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 97: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 98: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 99: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 100: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 101: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 102: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 103: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 104: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 105: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 106: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 107: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 108: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 109: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 110: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 111: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 112: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 113: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 114: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 115: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 116: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 117: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 118: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 119: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 120: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 121: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 122: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 123: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 124: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 125: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListDocumentsResponse)(nil),            // 126: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 127: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 128: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 129: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 130: granary.v1.SearchResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 131: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 132: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 133: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 134: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 135: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 136: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 137: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 138: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 139: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 140: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 141: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 142: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 143: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 144: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 145: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 146: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 147: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 148: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 149: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 150: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 151: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 152: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 153: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 154: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 155: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 156: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 157: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 158: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 159: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 160: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 161: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 162: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 163: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 164: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 165: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 166: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 167: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 168: granary.v1.RoleBinding
-	(*v1.RemoveRoleBindingRequest)(nil),         // 169: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 170: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 171: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 172: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 173: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 174: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 175: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 176: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 177: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 178: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 179: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 180: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 181: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 182: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 183: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 184: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 185: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 186: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 187: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 188: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 189: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 190: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 191: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 192: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 193: granary.v1.File
-	(*v1.Tenant)(nil),                           // 194: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 195: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 196: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 197: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 198: granary.v1.ListRoleBindingsResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 199: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 200: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 201: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 202: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 203: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 204: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 205: granary.v1.ListWebhookDeliveriesResponse
+	(*Reader)(nil),                              // 4: granary.node.v1.Reader
+	(*ChangeGroup)(nil),                         // 5: granary.node.v1.ChangeGroup
+	(*CheckVisible)(nil),                        // 6: granary.node.v1.CheckVisible
+	(*Visible)(nil),                             // 7: granary.node.v1.Visible
+	(*Error)(nil),                               // 8: granary.node.v1.Error
+	(*FieldViolation)(nil),                      // 9: granary.node.v1.FieldViolation
+	(*SourceRef)(nil),                           // 10: granary.node.v1.SourceRef
+	(*AddDocument)(nil),                         // 11: granary.node.v1.AddDocument
+	(*AddDocuments)(nil),                        // 12: granary.node.v1.AddDocuments
+	(*DropFile)(nil),                            // 13: granary.node.v1.DropFile
+	(*MoveDocument)(nil),                        // 14: granary.node.v1.MoveDocument
+	(*AddDocumentResult)(nil),                   // 15: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 16: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 17: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 18: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 19: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 20: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 21: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 22: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 23: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 24: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 25: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 26: granary.node.v1.GiveFeedback
+	(*SetTestQuestions)(nil),                    // 27: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 28: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 29: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 30: granary.node.v1.KnowledgeBaseCall
+	(*FoundSource)(nil),                         // 31: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 32: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 33: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 34: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 35: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 36: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 37: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 38: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 39: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 40: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 41: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 42: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 43: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 44: granary.node.v1.Access
+	(*KeyRecord)(nil),                           // 45: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 46: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 47: granary.node.v1.CreateKey
+	(*ReportKeyUse)(nil),                        // 48: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 49: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 50: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 51: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 52: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 53: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 54: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 55: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 56: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 57: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 58: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 59: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 60: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 61: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 62: granary.node.v1.CheckStorage
+	(*LeasePlaces)(nil),                         // 63: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 64: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 65: granary.node.v1.TenantReply
+	nil,                                         // 66: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 67: granary.node.v1.ReadEventsResult.DocumentsEntry
+	(*durationpb.Duration)(nil),                 // 68: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 69: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 70: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 71: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 72: granary.v1.Document
+	(*v1.Event)(nil),                            // 73: granary.v1.Event
+	(*v1.Progress)(nil),                         // 74: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 75: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 76: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 77: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 78: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 79: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 80: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 81: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 82: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 83: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 84: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 85: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 86: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 87: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 88: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 89: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 90: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 91: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 92: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 93: granary.v1.SearchRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 94: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 95: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 96: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 97: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 98: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 99: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 100: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 101: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 102: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 103: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 104: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 105: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 106: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 107: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 108: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 109: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 110: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 111: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 112: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 113: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 114: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 115: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 116: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 117: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 118: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 119: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 120: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 121: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 122: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 123: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 124: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 125: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 126: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 127: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 128: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 129: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 130: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 131: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 132: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 133: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 134: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListDocumentsResponse)(nil),            // 135: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 136: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 137: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 138: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 139: granary.v1.SearchResponse
+	(*v1.AccessRule)(nil),                       // 140: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 141: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 142: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 143: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 144: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 145: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 146: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 147: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 148: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 149: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 150: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 151: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 152: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 153: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 154: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 155: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 156: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 157: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 158: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 159: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 160: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 161: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 162: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 163: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 164: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 165: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 166: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 167: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 168: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 169: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 170: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 171: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 172: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 173: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 174: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 175: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 176: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 177: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 178: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 179: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 180: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 181: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 182: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 183: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 184: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 185: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 186: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 187: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 188: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 189: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 190: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 191: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 192: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 193: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 194: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 195: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 196: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 197: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 198: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 199: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 200: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 201: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 202: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 203: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 204: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 205: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 206: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 207: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 208: granary.v1.File
+	(*v1.Tenant)(nil),                           // 209: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 210: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 211: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 212: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 213: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 214: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 215: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 216: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 217: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 218: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 219: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 220: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 221: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 222: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 223: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	64,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	68,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	3,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	1,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
-	65,  // 3: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	66,  // 4: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	62,  // 5: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
-	5,   // 6: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	64,  // 7: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	67,  // 8: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
-	6,   // 9: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
-	7,   // 10: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	68,  // 11: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	67,  // 12: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	6,   // 13: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	64,  // 14: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	66,  // 15: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	69,  // 16: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	70,  // 17: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	63,  // 18: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	71,  // 19: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	19,  // 20: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	67,  // 21: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	6,   // 22: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	68,  // 23: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	72,  // 24: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	73,  // 25: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	74,  // 26: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	75,  // 27: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	76,  // 28: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	0,   // 29: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	72,  // 30: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	77,  // 31: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	78,  // 32: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	79,  // 33: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	7,   // 34: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	80,  // 35: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	81,  // 36: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	82,  // 37: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	83,  // 38: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	84,  // 39: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	85,  // 40: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	86,  // 41: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	87,  // 42: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	88,  // 43: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	89,  // 44: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	13,  // 45: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	16,  // 46: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	33,  // 47: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	17,  // 48: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	20,  // 49: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	21,  // 50: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	15,  // 51: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	90,  // 52: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	91,  // 53: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	92,  // 54: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	93,  // 55: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	94,  // 56: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	95,  // 57: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	96,  // 58: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	97,  // 59: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	98,  // 60: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	99,  // 61: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	100, // 62: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	10,  // 63: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	101, // 64: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	102, // 65: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	103, // 66: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	104, // 67: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	105, // 68: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	22,  // 69: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	106, // 70: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	107, // 71: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	108, // 72: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	109, // 73: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	110, // 74: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	111, // 75: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	23,  // 76: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	112, // 77: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	24,  // 78: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	113, // 79: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	114, // 80: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	28,  // 81: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	30,  // 82: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	115, // 83: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	116, // 84: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	117, // 85: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	12,  // 86: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	118, // 87: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	119, // 88: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	120, // 89: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	121, // 90: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	122, // 91: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	8,   // 92: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	123, // 93: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	9,   // 94: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	124, // 95: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	125, // 96: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	4,   // 97: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	71,  // 98: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	11,  // 99: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	68,  // 100: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	126, // 101: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	127, // 102: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	128, // 103: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	27,  // 104: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	129, // 105: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	130, // 106: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	14,  // 107: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	25,  // 108: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	131, // 109: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	132, // 110: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	133, // 111: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	134, // 112: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	135, // 113: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	136, // 114: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	137, // 115: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	138, // 116: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	73,  // 117: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	139, // 118: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	140, // 119: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	141, // 120: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	142, // 121: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	76,  // 122: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	143, // 123: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	18,  // 124: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	29,  // 125: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	31,  // 126: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	144, // 127: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	145, // 128: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	146, // 129: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	147, // 130: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	148, // 131: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	149, // 132: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	150, // 133: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	151, // 134: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	152, // 135: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	153, // 136: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	154, // 137: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	155, // 138: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	156, // 139: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	34,  // 140: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	157, // 141: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	158, // 142: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	159, // 143: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	156, // 144: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	3,   // 145: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	66,  // 146: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	41,  // 147: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	66,  // 148: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	160, // 149: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	161, // 150: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	45,  // 151: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	66,  // 152: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	66,  // 153: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	64,  // 154: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	64,  // 155: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 156: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	162, // 157: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	163, // 158: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	46,  // 159: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	47,  // 160: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	48,  // 161: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	164, // 162: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	16,  // 163: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	39,  // 164: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	44,  // 165: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	43,  // 166: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	165, // 167: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	166, // 168: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	167, // 169: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	168, // 170: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	169, // 171: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	170, // 172: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	171, // 173: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	172, // 174: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	173, // 175: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	174, // 176: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	160, // 177: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	175, // 178: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	176, // 179: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	177, // 180: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	178, // 181: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	179, // 182: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	180, // 183: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	42,  // 184: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	181, // 185: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	49,  // 186: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	182, // 187: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	54,  // 188: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	59,  // 189: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	183, // 190: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	58,  // 191: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	53,  // 192: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	56,  // 193: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	52,  // 194: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	184, // 195: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	36,  // 196: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	185, // 197: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	186, // 198: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	187, // 199: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	188, // 200: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	37,  // 201: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	189, // 202: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	190, // 203: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	191, // 204: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	35,  // 205: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	192, // 206: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	6,   // 207: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	193, // 208: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	154, // 209: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	173, // 210: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	168, // 211: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	4,   // 212: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	66,  // 213: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	64,  // 214: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	4,   // 215: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	194, // 216: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	33,  // 217: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	195, // 218: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	25,  // 219: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	40,  // 220: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	196, // 221: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	197, // 222: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	198, // 223: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	173, // 224: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	199, // 225: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	200, // 226: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	50,  // 227: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	201, // 228: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	55,  // 229: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	60,  // 230: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	202, // 231: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	57,  // 232: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	38,  // 233: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	203, // 234: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	204, // 235: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	205, // 236: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	68,  // 237: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	238, // [238:238] is the sub-list for method output_type
-	238, // [238:238] is the sub-list for method input_type
-	238, // [238:238] is the sub-list for extension type_name
-	238, // [238:238] is the sub-list for extension extendee
-	0,   // [0:238] is the sub-list for field type_name
+	4,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
+	4,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
+	69,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	70,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	66,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	9,   // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
+	68,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	71,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	10,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
+	11,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
+	72,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	71,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	10,  // 15: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	68,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	70,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	73,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	74,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	67,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	75,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	23,  // 22: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	71,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	10,  // 24: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	72,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	76,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	77,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	78,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	79,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	80,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	0,   // 31: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	76,  // 32: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	81,  // 33: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	82,  // 34: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	83,  // 35: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	11,  // 36: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	84,  // 37: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	85,  // 38: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	86,  // 39: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	87,  // 40: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	88,  // 41: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	89,  // 42: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	90,  // 43: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	91,  // 44: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	92,  // 45: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	93,  // 46: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	94,  // 47: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	95,  // 48: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	96,  // 49: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	97,  // 50: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	98,  // 51: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	6,   // 52: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	17,  // 53: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	20,  // 54: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	37,  // 55: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	21,  // 56: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	24,  // 57: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	25,  // 58: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	19,  // 59: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	99,  // 60: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	100, // 61: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	101, // 62: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	102, // 63: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	103, // 64: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	104, // 65: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	105, // 66: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	106, // 67: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	107, // 68: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	108, // 69: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	109, // 70: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	14,  // 71: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	110, // 72: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	111, // 73: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	112, // 74: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	113, // 75: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	114, // 76: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	26,  // 77: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	115, // 78: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	116, // 79: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	117, // 80: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	118, // 81: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	119, // 82: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	120, // 83: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	27,  // 84: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	121, // 85: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	28,  // 86: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	122, // 87: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	123, // 88: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	32,  // 89: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	34,  // 90: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	124, // 91: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	125, // 92: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	126, // 93: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	16,  // 94: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	127, // 95: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	128, // 96: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	129, // 97: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	130, // 98: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	131, // 99: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	12,  // 100: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	132, // 101: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	13,  // 102: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	133, // 103: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	134, // 104: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	0,   // 105: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	8,   // 106: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	75,  // 107: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	15,  // 108: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	72,  // 109: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	135, // 110: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	136, // 111: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	137, // 112: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	31,  // 113: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	138, // 114: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	139, // 115: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	140, // 116: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	141, // 117: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	142, // 118: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	7,   // 119: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	18,  // 120: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	29,  // 121: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	143, // 122: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	144, // 123: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	145, // 124: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	146, // 125: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	147, // 126: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	148, // 127: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	149, // 128: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	150, // 129: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	77,  // 130: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	151, // 131: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	152, // 132: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	153, // 133: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	154, // 134: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	80,  // 135: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	155, // 136: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	22,  // 137: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	33,  // 138: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	35,  // 139: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	156, // 140: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	157, // 141: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	158, // 142: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	159, // 143: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	160, // 144: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	161, // 145: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	162, // 146: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	163, // 147: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	164, // 148: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	165, // 149: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	166, // 150: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	167, // 151: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	168, // 152: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	38,  // 153: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	169, // 154: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	170, // 155: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	171, // 156: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	168, // 157: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	3,   // 158: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	70,  // 159: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	45,  // 160: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	4,   // 161: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	70,  // 162: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	172, // 163: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	173, // 164: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	49,  // 165: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	70,  // 166: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	70,  // 167: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	68,  // 168: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	68,  // 169: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	0,   // 170: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	174, // 171: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	175, // 172: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	50,  // 173: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	51,  // 174: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	52,  // 175: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	176, // 176: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	20,  // 177: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	43,  // 178: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	48,  // 179: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	47,  // 180: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	177, // 181: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	178, // 182: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	179, // 183: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	180, // 184: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	5,   // 185: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	181, // 186: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	182, // 187: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	183, // 188: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	184, // 189: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	185, // 190: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	186, // 191: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	187, // 192: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	188, // 193: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	189, // 194: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	172, // 195: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	190, // 196: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	191, // 197: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	192, // 198: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	193, // 199: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	194, // 200: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	195, // 201: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	46,  // 202: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	196, // 203: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	53,  // 204: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	197, // 205: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	58,  // 206: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	63,  // 207: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	198, // 208: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	62,  // 209: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	57,  // 210: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	60,  // 211: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	56,  // 212: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	199, // 213: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	40,  // 214: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	200, // 215: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	201, // 216: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	202, // 217: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	203, // 218: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	41,  // 219: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	204, // 220: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	205, // 221: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	206, // 222: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	39,  // 223: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	207, // 224: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	10,  // 225: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	208, // 226: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	166, // 227: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	188, // 228: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	180, // 229: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	8,   // 230: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	70,  // 231: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	68,  // 232: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	8,   // 233: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	209, // 234: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	37,  // 235: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	210, // 236: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	29,  // 237: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	44,  // 238: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	211, // 239: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	212, // 240: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	213, // 241: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	214, // 242: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	215, // 243: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	216, // 244: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	188, // 245: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	217, // 246: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	218, // 247: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	54,  // 248: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	219, // 249: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	59,  // 250: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	64,  // 251: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	220, // 252: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	61,  // 253: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	42,  // 254: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	221, // 255: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	222, // 256: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	223, // 257: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	72,  // 258: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	259, // [259:259] is the sub-list for method output_type
+	259, // [259:259] is the sub-list for method input_type
+	259, // [259:259] is the sub-list for extension type_name
+	259, // [259:259] is the sub-list for extension extendee
+	0,   // [0:259] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -8144,7 +8833,7 @@ func file_granary_node_v1_node_proto_init() {
 	if File_granary_node_v1_node_proto != nil {
 		return
 	}
-	file_granary_node_v1_node_proto_msgTypes[26].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[30].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -8160,6 +8849,12 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_FindSource)(nil),
 		(*KnowledgeBaseCall_ListDocumentEvents)(nil),
 		(*KnowledgeBaseCall_Search)(nil),
+		(*KnowledgeBaseCall_SetAccessRule)(nil),
+		(*KnowledgeBaseCall_GetAccessRule)(nil),
+		(*KnowledgeBaseCall_ListAccessRules)(nil),
+		(*KnowledgeBaseCall_DeleteAccessRule)(nil),
+		(*KnowledgeBaseCall_ExplainAccess)(nil),
+		(*KnowledgeBaseCall_CheckVisible)(nil),
 		(*KnowledgeBaseCall_ReadEvents)(nil),
 		(*KnowledgeBaseCall_Wake)(nil),
 		(*KnowledgeBaseCall_TenantChanged)(nil),
@@ -8213,7 +8908,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[32].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[36].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -8224,6 +8919,10 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Source)(nil),
 		(*KnowledgeBaseReply_DocumentEvents)(nil),
 		(*KnowledgeBaseReply_Search)(nil),
+		(*KnowledgeBaseReply_AccessRule)(nil),
+		(*KnowledgeBaseReply_AccessRules)(nil),
+		(*KnowledgeBaseReply_AccessExplanation)(nil),
+		(*KnowledgeBaseReply_Visible)(nil),
 		(*KnowledgeBaseReply_Events)(nil),
 		(*KnowledgeBaseReply_Done)(nil),
 		(*KnowledgeBaseReply_Deleted)(nil),
@@ -8255,7 +8954,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[51].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[55].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -8270,6 +8969,10 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ListKeys)(nil),
 		(*TenantCall_RevokeKey)(nil),
 		(*TenantCall_BindRole)(nil),
+		(*TenantCall_ChangeGroup)(nil),
+		(*TenantCall_DeleteGroup)(nil),
+		(*TenantCall_ListGroups)(nil),
+		(*TenantCall_ListGroupMembers)(nil),
 		(*TenantCall_UnbindRole)(nil),
 		(*TenantCall_ListRoles)(nil),
 		(*TenantCall_CreateWorkspace)(nil),
@@ -8306,7 +9009,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[61].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[65].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -8316,6 +9019,9 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_Key)(nil),
 		(*TenantReply_Keys)(nil),
 		(*TenantReply_Roles)(nil),
+		(*TenantReply_Group)(nil),
+		(*TenantReply_Groups)(nil),
+		(*TenantReply_GroupMembers)(nil),
 		(*TenantReply_Workspace)(nil),
 		(*TenantReply_Workspaces)(nil),
 		(*TenantReply_Onboarded)(nil),
@@ -8337,7 +9043,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   64,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -242,7 +242,8 @@ export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   code: string;
 
   /**
-   * The error reason.
+   * The error reason. For a successful call in a knowledge base with access rules: ALL_DOCUMENTS if
+   * the caller bypassed them, or AS_USER and the user if it searched as that user.
    *
    * @generated from field: string reason = 11;
    */

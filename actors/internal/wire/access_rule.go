@@ -1,0 +1,36 @@
+package wire
+
+import (
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// ReaderOf converts a reader. Of a missing one, nothing is known.
+func ReaderOf(r *nodev1.Reader) *kb.Reader {
+	return &kb.Reader{Principals: r.GetPrincipals(), Digest: r.GetDigest(), GroupsIncomplete: r == nil || r.GetGroupsIncomplete()}
+}
+
+// AccessRuleOf validates and converts the rule in a request's field. Nil stays nil.
+func AccessRuleOf(field string, r *granaryv1.AccessRule) (*kb.AccessRule, error) {
+	if r == nil {
+		return nil, nil
+	}
+	allow := make([][]string, len(r.GetAllow()))
+	for i, list := range r.GetAllow() {
+		allow[i] = list.GetPrincipals()
+	}
+	return kb.NewAccessRule(field, r.GetId(), allow, r.GetDeny())
+}
+
+// AccessRuleProto converts a rule with its lists. Nil stays nil.
+func AccessRuleProto(r *kb.AccessRule) *granaryv1.AccessRule {
+	if r == nil {
+		return nil
+	}
+	out := &granaryv1.AccessRule{Id: r.ID, Deny: r.Deny}
+	for _, list := range r.Allow {
+		out.Allow = append(out.Allow, &granaryv1.AllowList{Principals: list})
+	}
+	return out
+}

@@ -1,0 +1,111 @@
+package kbgrain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// maxRulePageBytes ends a page once its access rules are this long.
+const maxRulePageBytes = 1 << 20
+
+func (g *kbGrain) ruleProto(rule *kb.AccessRule) *granaryv1.AccessRule {
+	out := wire.AccessRuleProto(rule)
+	if out != nil {
+		out.DocumentCount = int64(g.kb.CountWithRule(rule.ID))
+	}
+	return out
+}
+
+func (g *kbGrain) ruleReply(id string) *nodev1.KnowledgeBaseReply {
+	rule, err := g.kb.AccessRule(id)
+	if err != nil {
+		return wire.ErrorReply(err)
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessRule{AccessRule: g.ruleProto(rule)}}
+}
+
+func (g *kbGrain) decideSetAccessRule(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetSetAccessRule().GetRule()
+	if r == nil {
+		r = &granaryv1.AccessRule{}
+	}
+	rule, err := wire.AccessRuleOf("rule", r)
+	if err != nil {
+		return decision{}, err
+	}
+	events, err := g.kb.SetAccessRule(rule)
+	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return g.ruleReply(rule.ID) }}, err
+}
+
+func (g *kbGrain) decideDeleteAccessRule(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	events, err := g.kb.DeleteAccessRule(m.GetDeleteAccessRule().GetId())
+	return decision{events: events, reply: wire.DoneReply}, err
+}
+
+func (g *kbGrain) getAccessRule(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	return g.ruleReply(m.GetGetAccessRule().GetId())
+}
+
+func (g *kbGrain) listAccessRules(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	r := m.GetListAccessRules()
+	after, ok := wire.ParseNameToken(r.GetPageToken())
+	if !ok && r.GetPageToken() != "" {
+		return wire.ErrorReply(wire.PageTokenError())
+	}
+	out, size, bytes := &granaryv1.ListAccessRulesResponse{}, wire.PageSize(r.GetPageSize(), 1000), 0
+	for _, rule := range g.kb.NamedRules(after) {
+		if len(out.GetRules()) == size || bytes > maxRulePageBytes {
+			out.NextPageToken = wire.FormatNameToken(after)
+			break
+		}
+		out.Rules, after, bytes = append(out.Rules, g.ruleProto(rule)), rule.ID, bytes+rule.Size()
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessRules{AccessRules: out}}
+}
+
+// explainAccess says why a document's rule shows it to a user or hides it. It does not read as that user.
+func (g *kbGrain) explainAccess(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	d, err := g.findDocument(wire.ResourceID(m.GetExplainAccess().GetDocument()))
+	if err != nil {
+		g.reply(c, wire.ErrorReply(err))
+		return
+	}
+	reader, policy := wire.ReaderOf(m.GetHeader().GetAsUser()), g.kb.Policy()
+	rule := policy.Resolve(d.Access())
+	out := &granaryv1.ExplainAccessResponse{Visible: policy.Allows(reader, d.Access()), Rule: g.ruleProto(rule), Principals: reader.Principals}
+	if rule != nil {
+		out.DeniedBy = reader.Matches(rule.Deny)
+		for _, list := range rule.Allow {
+			out.AllowedBy = append(out.AllowedBy, &granaryv1.AllowList{Principals: reader.Matches(list)})
+		}
+	}
+	out.Explanation = describeDecision(out)
+	g.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
+}
+
+func describeDecision(e *granaryv1.ExplainAccessResponse) string {
+	lists := e.GetAllowedBy()
+	failed := slices.IndexFunc(lists, func(l *granaryv1.AllowList) bool { return len(l.GetPrincipals()) == 0 })
+	switch {
+	case e.GetRule() == nil:
+		return "The document has no access rule, so everyone who may view the knowledge base sees it."
+	case len(e.GetDeniedBy()) > 0:
+		return fmt.Sprintf("The deny list contains %s, which overrides the allow lists.", e.GetDeniedBy()[0])
+	case failed >= 0 && len(lists) == 1:
+		return "Neither the user nor any of their groups is in the allow list."
+	case failed >= 0:
+		return fmt.Sprintf("Neither the user nor any of their groups is in allow list %d of %d. All lists must match.", failed+1, len(lists))
+	}
+	var matches []string
+	for _, l := range lists {
+		matches = append(matches, l.GetPrincipals()[0])
+	}
+	return fmt.Sprintf("The user is allowed as %s, and is not in the deny list.", strings.Join(matches, " and "))
+}

@@ -1,0 +1,197 @@
+package kbgrain
+
+import (
+	"reflect"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// A caller is restricted if it lacks the permission to see all documents. This file is where access rules are
+// enforced for every operation: once a knowledge base uses rules, restricted callers are refused unless the
+// operation has an entry in forRestricted.
+
+// restriction declares how an operation treats a restricted caller. It returns the error to refuse the call with,
+// or nil. It runs as that caller, see [kb.KB.As].
+type restriction func(*kbGrain, *nodev1.KnowledgeBaseCall) error
+
+// forRestricted lists the operations that restricted callers may use.
+var forRestricted = map[reflect.Type]restriction{
+	// These read or decide as the caller, through fromState and decided.
+	key[nodev1.KnowledgeBaseCall_Get]():               filtersItself,
+	key[nodev1.KnowledgeBaseCall_GetDocument]():       filtersItself,
+	key[nodev1.KnowledgeBaseCall_ListDocuments]():     filtersItself,
+	key[nodev1.KnowledgeBaseCall_FindSource]():        filtersItself,
+	key[nodev1.KnowledgeBaseCall_ReadExport]():        filtersItself,
+	key[nodev1.KnowledgeBaseCall_GetSite]():           filtersItself,
+	key[nodev1.KnowledgeBaseCall_ListSites]():         filtersItself,
+	key[nodev1.KnowledgeBaseCall_ListSiteRuns]():      filtersItself,
+	key[nodev1.KnowledgeBaseCall_CheckVisible]():      filtersItself,
+	key[nodev1.KnowledgeBaseCall_AddDocument]():       filtersItself,
+	key[nodev1.KnowledgeBaseCall_AddDocuments]():      filtersItself,
+	key[nodev1.KnowledgeBaseCall_UpdateDocument]():    filtersItself,
+	key[nodev1.KnowledgeBaseCall_ReprocessDocument](): filtersItself,
+	key[nodev1.KnowledgeBaseCall_CancelDocument]():    filtersItself,
+	key[nodev1.KnowledgeBaseCall_DeleteDocument]():    filtersItself,
+	key[nodev1.KnowledgeBaseCall_BatchChange]():       filtersItself,
+	key[nodev1.KnowledgeBaseCall_BatchCancel]():       filtersItself,
+	key[nodev1.KnowledgeBaseCall_BatchDelete]():       filtersItself,
+	key[nodev1.KnowledgeBaseCall_GiveFeedback]():      filtersItself,
+	key[nodev1.KnowledgeBaseCall_EndImport]():         filtersItself,
+
+	// These take the caller's reader along off the mailbox.
+	key[nodev1.KnowledgeBaseCall_Search]():       filtersItself,
+	key[nodev1.KnowledgeBaseCall_ReadEvents]():   filtersItself,
+	key[nodev1.KnowledgeBaseCall_GetAnalytics](): filtersItself,
+
+	// These are about one document.
+	key[nodev1.KnowledgeBaseCall_ListChunks]():         about(func(m *nodev1.KnowledgeBaseCall) string { return m.GetListChunks().GetParent() }),
+	key[nodev1.KnowledgeBaseCall_GetText]():            about(func(m *nodev1.KnowledgeBaseCall) string { return m.GetGetText().GetName() }),
+	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): about(func(m *nodev1.KnowledgeBaseCall) string { return m.GetListDocumentEvents().GetName() }),
+	key[nodev1.KnowledgeBaseCall_ListRevisions]():      about(func(m *nodev1.KnowledgeBaseCall) string { return m.GetListRevisions().GetDocumentId() }),
+
+	// These show no document. A restricted caller deletes a knowledge base only to undo its own import.
+	key[nodev1.KnowledgeBaseCall_Create]():           showsNoDocument,
+	key[nodev1.KnowledgeBaseCall_BeginImport]():      showsNoDocument,
+	key[nodev1.KnowledgeBaseCall_Delete]():           showsNoDocument,
+	key[nodev1.KnowledgeBaseCall_Storage]():          showsNoDocument,
+	key[nodev1.KnowledgeBaseCall_SetTestQuestions](): onlyInImport,
+}
+
+func filtersItself(*kbGrain, *nodev1.KnowledgeBaseCall) error   { return nil }
+func showsNoDocument(*kbGrain, *nodev1.KnowledgeBaseCall) error { return nil }
+
+// about answers an operation on a hidden document as one on a missing document.
+func about(name func(*nodev1.KnowledgeBaseCall) string) restriction {
+	return func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (err error) {
+		if id := wire.ResourceID(name(m)); g.kb.Hides(g.kb.Document(id)) {
+			_, err = g.kb.Find(id)
+		}
+		return err
+	}
+}
+
+func onlyInImport(_ *kbGrain, m *nodev1.KnowledgeBaseCall) error {
+	if m.GetSetTestQuestions().GetArchived() {
+		return nil
+	}
+	return wholeKnowledgeBaseError()
+}
+
+func wholeKnowledgeBaseError() error {
+	return kb.AllDocumentsError("this knowledge base uses access rules, and the request covers all its documents")
+}
+
+// seesAll reports whether a caller has the permission to see all documents. A scoped token never has it.
+func (b *base) seesAll(h *nodev1.Header) bool {
+	return h.GetInternal() || h.GetScopedCaller() == nil && kb.SeesAllDocuments(wire.GrantsOf(h), b.kb.Workspace(), b.ID().ID)
+}
+
+// readerOf returns the identity that access rules are checked against, or nil if they do not apply to the call.
+func (b *base) readerOf(h *nodev1.Header) *kb.Reader {
+	switch {
+	case !b.seesAll(h):
+		return wire.ReaderOf(h.GetReader())
+	case h.GetAsUser() != nil:
+		return wire.ReaderOf(h.GetAsUser())
+	}
+	return nil
+}
+
+// asCaller calls f with the state as the caller sees it. See [kb.KB.As] for what f may do.
+func (b *base) asCaller(m *nodev1.KnowledgeBaseCall, f func()) { b.kb.As(b.readerOf(m.GetHeader()), f) }
+
+// checkRestricted refuses a call that access rules do not allow.
+func (g *kbGrain) checkRestricted(m *nodev1.KnowledgeBaseCall) (err error) {
+	h := m.GetHeader()
+	switch {
+	case h.GetAsUser() == nil && !g.kb.UsesAccessRules(), g.seesAll(h):
+		return nil
+	case h.GetAsUser() != nil:
+		return kb.AllDocumentsError("you may not act as another user")
+	}
+	declared := forRestricted[reflect.TypeOf(m.GetOperation())]
+	if declared == nil {
+		return wholeKnowledgeBaseError()
+	}
+	g.asCaller(m, func() { err = declared(g, m) })
+	return err
+}
+
+// decideAsCaller decides a write on the state that the caller sees. It checks the restriction again, because the
+// first rule may have been set while the call waited. No decision may change a hidden document.
+func (g *kbGrain) decideAsCaller(m *nodev1.KnowledgeBaseCall, decide decider) (d decision, err error) {
+	reader := g.readerOf(m.GetHeader())
+	if reader == nil {
+		return decide(g, m)
+	}
+	if err := g.checkRestricted(m); err != nil {
+		return decision{}, err
+	}
+	g.kb.As(reader, func() {
+		d, err = decide(g, m)
+		for _, e := range d.events {
+			if g.kb.Hides(g.kb.Document(kb.Subject(e))) {
+				d, err = decision{}, wholeKnowledgeBaseError()
+			}
+		}
+	})
+	reply := d.reply
+	d.reply = func() (r *nodev1.KnowledgeBaseReply) {
+		g.kb.As(reader, func() { r = reply() })
+		return r
+	}
+	return d, err
+}
+
+// markBypass makes the reply say that the caller bypasses access rules, for the audit log.
+func (g *kbGrain) markBypass(c grain.Call, h *nodev1.Header) grain.Call {
+	if !g.kb.UsesAccessRules() || h.GetInternal() || !g.seesAll(h) {
+		return c
+	}
+	return &bypassCall{c}
+}
+
+type bypassCall struct{ grain.Call }
+
+// Reply implements [grain.Call].
+func (c *bypassCall) Reply(m proto.Message, err error) {
+	if r, ok := m.(*nodev1.KnowledgeBaseReply); ok && r != nil {
+		m = &nodev1.KnowledgeBaseReply{Revision: r.GetRevision(), Result: r.GetResult(), UsedAllDocuments: true}
+	}
+	c.Call.Reply(m, err)
+}
+
+// policyHistory finds the committed policy while changes to it are uncommitted. Searches see only committed
+// state, and do not wait for commits.
+type policyHistory struct{ replaced []replacedPolicy }
+
+type replacedPolicy struct {
+	policy kb.Policy
+	by     int64 // revision of the policy that replaced it
+}
+
+// track records that a decision turned one policy into another.
+func (h *policyHistory) track(before, after kb.Policy, committed int64) {
+	h.prune(committed)
+	if before.Revision != after.Revision {
+		h.replaced = append(h.replaced, replacedPolicy{before, after.Revision})
+	}
+}
+
+func (h *policyHistory) prune(committed int64) {
+	for len(h.replaced) > 0 && h.replaced[0].by <= committed {
+		h.replaced[0], h.replaced = replacedPolicy{}, h.replaced[1:]
+	}
+}
+
+func (h *policyHistory) committed(decided kb.Policy, revision int64) kb.Policy {
+	if h.prune(revision); len(h.replaced) > 0 {
+		return h.replaced[0].policy
+	}
+	return decided
+}

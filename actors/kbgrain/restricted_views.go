@@ -1,0 +1,143 @@
+package kbgrain
+
+import (
+	"slices"
+	"strings"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// The functions here derive what a restricted caller gets in place of totals and journal events.
+
+// searchAccess returns what a search may show.
+func (g *kbGrain) searchAccess(h *nodev1.Header) retrieval.Access {
+	reader := g.readerOf(h)
+	if reader == nil {
+		return retrieval.Access{}
+	}
+	// A committed document may have a rule that the decided state has dropped.
+	policy := g.work.policies.committed(g.kb.Policy(), g.Committed())
+	return retrieval.Access{Reader: reader, Policy: policy, Restricted: g.kb.UsesAccessRules() || policy.Revision != g.kb.Policy().Revision}
+}
+
+// countVisibleStale counts the documents that a search may show, and whose vectors are not from the serving model.
+func (b *base) countVisibleStale(access *retrieval.Access) (n int) {
+	model, vectors := b.servingModel(), b.kb.Serving().Vectors
+	for d := range b.kb.All {
+		if d.HasStaleVectors(model, vectors) && access.Allows(d) {
+			n++
+		}
+	}
+	return n
+}
+
+// restrictTotals replaces the totals of a knowledge base by those of the documents that the caller sees.
+func (b *base) restrictTotals(out *granaryv1.KnowledgeBase) {
+	var states [kb.StateDeleting + 1]int64
+	var searchable, stale, built int64
+	model, vectors, changed := b.servingModel(), b.kb.Serving().Vectors, b.kb.UpdatedAt()
+	out.ChunkCount, out.SourceBytes = 0, 0
+	for d := range b.kb.Visible {
+		states[d.State]++
+		out.SourceBytes += d.Source.Size
+		if d.Updated.After(changed) {
+			changed = d.Updated
+		}
+		if d.Live == nil || d.State == kb.StateDeleting {
+			continue
+		}
+		out.ChunkCount += int64(d.Live.Chunks)
+		searchable += countIf(d.Live.Embedded && d.Live.Chunks > 0)
+		stale += countIf(d.HasStaleVectors(model, vectors))
+		built += countIf(d.Next != nil)
+	}
+	out.ChangeTime, out.DocumentCounts = wire.Timestamp(changed), make(map[string]int64)
+	for state, n := range states {
+		if n > 0 {
+			out.DocumentCounts[kb.DocumentState(state).String()] = n
+		}
+	}
+	for _, gen := range out.GetGenerations() {
+		gen.Kept = slices.DeleteFunc(gen.Kept, func(k *granaryv1.KeptChunks) bool {
+			_, err := b.kb.Find(wire.ResourceID(k.GetDocument()))
+			return err != nil
+		})
+		gen.KeptCount = int64(len(gen.GetKept()))
+		switch gen.GetState() {
+		case granaryv1.GenerationState_GENERATION_STATE_SERVING:
+			gen.DocumentCount, gen.BuiltCount = searchable, searchable-stale
+		case granaryv1.GenerationState_GENERATION_STATE_FORMER:
+		default:
+			gen.DocumentCount, gen.BuiltCount = searchable, built
+		}
+	}
+}
+
+func countIf(condition bool) int64 {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+// visibleHistory counts the previous versions of the documents that the caller sees.
+func visibleHistory(k *kb.KB) *granaryv1.History {
+	out := &granaryv1.History{OldestRevision: k.OldestRevision()}
+	for d := range k.Visible {
+		if d.Past != nil {
+			out.FormerVersions += int64(len(d.Past.Versions))
+			out.FormerBytes += d.Stored() - d.Source.Stored()
+		}
+	}
+	return out
+}
+
+// countHidden adds to a knowledge base's usage how much of it a caller of the tenant may not see.
+func (b *base) countHidden(caller *nodev1.Header, u *nodev1.Use) {
+	if caller == nil || !b.kb.UsesAccessRules() {
+		return
+	}
+	b.kb.As(b.readerOf(caller), func() {
+		for d := range b.kb.All {
+			if b.kb.Hides(d) {
+				u.HiddenDocuments++
+				u.HiddenBytes += d.Stored()
+			}
+		}
+	})
+}
+
+// visibleEvents removes the events that a reader may not see. Of the events without a document, only those about
+// the knowledge base's settings and index generations remain: the others can follow from hidden documents.
+func (b *base) visibleEvents(reader *kb.Reader, events []*granaryv1.Event) []*granaryv1.Event {
+	b.kb.As(reader, func() {
+		visible := b.kb.HistoryFilter()
+		events = slices.DeleteFunc(events, func(e *granaryv1.Event) bool {
+			if e.GetDocument() != "" {
+				return !visible(wire.ResourceID(e.GetDocument()), e.GetRevision())
+			}
+			return e.GetType() == (*kb.VersionsExpired)(nil).Type() || !strings.HasPrefix(e.GetType(), "kb.") && !strings.HasPrefix(e.GetType(), "generation.")
+		})
+	})
+	return events
+}
+
+// visibleProgress returns the progress since a cursor that a watcher may see.
+func (w *watchers) visibleProgress(wt *watcher) []*granaryv1.Progress {
+	list := w.progress.since(w.base, wt.req.GetProgressCursor())
+	w.kb.As(wt.reader, func() {
+		list = slices.DeleteFunc(list, func(p *granaryv1.Progress) bool { return w.kb.Hides(w.kb.Document(wire.ResourceID(p.GetDocument()))) })
+	})
+	return list
+}
+
+// checkVisible returns those of some documents, which may be erased, whose events the caller may see.
+func (g *kbGrain) checkVisible(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	visible := g.kb.HistoryFilter()
+	ids := slices.DeleteFunc(slices.Clone(m.GetCheckVisible().GetDocumentIds()), func(id string) bool { return !visible(id, 0) })
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Visible{Visible: &nodev1.Visible{DocumentIds: ids}}}
+}

@@ -1,0 +1,114 @@
+package retrieval
+
+import (
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Access says which documents a search may return. The zero value allows all.
+type Access struct {
+	Reader *kb.Reader // nil: the caller sees all documents
+	Policy kb.Policy  // as committed
+	// Restricted reports that the knowledge base used access rules when the search began, so the index is masked
+	// before ranking. Hits are checked in any case, because the first rule may be committed during the search.
+	Restricted bool
+}
+
+// Allows reports whether the search may return a document.
+func (a *Access) Allows(d *kb.Document) bool {
+	return a.Reader == nil || a.Policy.Allows(a.Reader, d.Access())
+}
+
+// cacheKey distinguishes the cached results of readers. The state that they belong to includes the policy.
+func (a *Access) cacheKey() string {
+	if !a.Restricted {
+		return ""
+	}
+	return a.Reader.CacheKey()
+}
+
+// accessMasks are the masks of an index under one policy.
+type accessMasks struct {
+	revision int64
+	search.AccessCache
+}
+
+// masksFor returns the cache for a policy. A search that began under an older policy gets one of its own.
+func (ix *Index) masksFor(p kb.Policy) *search.AccessCache {
+	for {
+		current := ix.masks.Load()
+		if current != nil && current.revision == p.Revision {
+			return &current.AccessCache
+		}
+		next := &accessMasks{revision: p.Revision}
+		if current != nil && current.revision > p.Revision || ix.masks.CompareAndSwap(current, next) {
+			return &next.AccessCache
+		}
+	}
+}
+
+// view returns the newest view of the index, as the caller may see it. It is the only way to the index.
+func (q *Query) view() *search.View {
+	v := q.wholeView()
+	if !q.access.Restricted {
+		return v
+	}
+	if q.restrictedFrom != v {
+		q.restrictedFrom, q.restricted = v, q.restrict(v, q.index.masksFor(q.access.Policy))
+	}
+	return q.restricted
+}
+
+func (q *Query) restrict(v *search.View, masks *search.AccessCache) *search.View {
+	if !q.access.Restricted {
+		return v
+	}
+	return v.Restrict(masks, search.Reader{Key: q.access.cacheKey(), RuleOf: q.ruleOf,
+		Allows: func(rule *kb.AccessRule) bool { return q.access.Policy.Allows(q.access.Reader, rule) }})
+}
+
+// ruleOf returns the current rule of a document, which also guards its previous versions.
+func (q *Query) ruleOf(id string) (rule *kb.AccessRule, known bool) {
+	serving := q.index
+	if q.overlay != nil {
+		serving = q.overlay.Serving
+	}
+	if d, ok := serving.Docs.Load(id); ok {
+		return d.(*kb.Document).Access(), true
+	}
+	if q.overlay != nil && q.overlay.Docs[id] != nil { // its newest version has no text
+		return q.overlay.Docs[id].Access(), true
+	}
+	return nil, false
+}
+
+// isVisible checks a hit's document against its current rule.
+func (q *Query) isVisible(d *kb.Document) bool {
+	if q.access.Reader == nil || q.overlay == nil {
+		return q.access.Allows(d)
+	}
+	rule, known := q.ruleOf(d.ID)
+	return known && q.access.Policy.Allows(q.access.Reader, rule)
+}
+
+// keywordOnlyInOverlay counts the visible documents of an overlay that were embedded by another model.
+func (q *Query) keywordOnlyInOverlay() (n int) {
+	for _, d := range q.overlay.KeywordOnly {
+		if q.isVisible(d) {
+			n++
+		}
+	}
+	return n
+}
+
+// redactExplain removes the texts of a plan that count vectors and postings of the whole index.
+func redactExplain(e *granaryv1.Explain, reason string) {
+	e.Reason = reason
+	for _, s := range e.GetSteps() {
+		switch s.GetName() {
+		case "keywords", "vectors", "history":
+			s.Detail = ""
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package tenantgrain
+
+import (
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func (g *tenantGrain) groupProto(id string) *granaryv1.Group {
+	return &granaryv1.Group{Id: id, MemberCount: int32(g.tenant.CountMembers(id))}
+}
+
+func (g *tenantGrain) changeGroup(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_ChangeGroup) {
+	r := op.ChangeGroup
+	g.execute(c, h, command{
+		rule: func() ([]kb.Event, error) {
+			return g.tenant.ChangeGroup(r.GetGroup(), r.GetAdd(), r.GetRemove(), r.GetReplace())
+		},
+		reply: func() *nodev1.TenantReply {
+			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Group{Group: g.groupProto(r.GetGroup())}}
+		},
+	})
+}
+
+func (g *tenantGrain) deleteGroup(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteGroup) {
+	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.DeleteGroup(op.DeleteGroup.GetGroup()), nil }})
+}
+
+func (g *tenantGrain) listGroups(_ *nodev1.Header, op *nodev1.TenantCall_ListGroups) *nodev1.TenantReply {
+	after, ok := parsePageToken(op.ListGroups.GetPageToken())
+	if !ok {
+		return errorReply(wire.PageTokenError())
+	}
+	ids, more := g.tenant.GroupIDs(after, wire.PageSize(op.ListGroups.GetPageSize(), 1000))
+	out := &granaryv1.ListGroupsResponse{NextPageToken: tokenAfter(ids, more)}
+	for _, id := range ids {
+		out.Groups = append(out.Groups, g.groupProto(id))
+	}
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Groups{Groups: out}}
+}
+
+func (g *tenantGrain) listGroupMembers(_ *nodev1.Header, op *nodev1.TenantCall_ListGroupMembers) *nodev1.TenantReply {
+	r := op.ListGroupMembers
+	after, ok := parsePageToken(r.GetPageToken())
+	if !ok {
+		return errorReply(wire.PageTokenError())
+	}
+	members, more, err := g.tenant.GroupMembers(r.GetGroup(), after, wire.PageSize(r.GetPageSize(), 1000))
+	if err != nil {
+		return errorReply(err)
+	}
+	out := &granaryv1.ListGroupMembersResponse{Members: members, NextPageToken: tokenAfter(members, more)}
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_GroupMembers{GroupMembers: out}}
+}
+
+// tokenAfter returns the token of the page that follows, or "" if none does.
+func tokenAfter(page []string, more bool) string {
+	if !more {
+		return ""
+	}
+	return wire.FormatNameToken(page[len(page)-1])
+}

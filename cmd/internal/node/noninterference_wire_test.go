@@ -1,0 +1,174 @@
+package node_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// send makes a request, and returns the status and the JSON values of the response. It reads a Connect stream
+// until its end, or until the last event of the history.
+func (w *world) send(method, path, contentType string, body []byte, authorization string) (values []any) {
+	w.Helper()
+	req := ok(http.NewRequestWithContext(w.Context(), method, w.w.base+path, bytes.NewReader(body)))(w.T)
+	req.Header = http.Header{"Content-Type": {contentType}, "Authorization": {authorization}, "X-Request-Id": {"matrix"},
+		"Accept": {"application/json, text/event-stream"}, "Accept-Encoding": {"identity"}}
+	res := ok(w.w.http1.Do(req))(w.T)
+	defer func() { _ = res.Body.Close() }()
+	values = []any{res.Status}
+	if res.Header.Get("Content-Type") != "application/connect+json" {
+		for line := range strings.Lines(compactJSON(ok(io.ReadAll(res.Body))(w.T))) {
+			values = append(values, parseJSON([]byte(strings.TrimPrefix(line, "data: "))))
+		}
+		return values
+	}
+	for head := make([]byte, 5); ; {
+		if _, err := io.ReadFull(res.Body, head); err != nil {
+			return values
+		}
+		frame := ok(io.ReadAll(io.LimitReader(res.Body, int64(binary.BigEndian.Uint32(head[1:])))))(w.T)
+		if message, _ := parseJSON(frame).(map[string]any); message["heartbeat"] == nil { // heartbeats depend on timing
+			values = append(values, message)
+		}
+		if strings.HasSuffix(path, "/WatchEvents") && bytes.Contains(frame, []byte("/documents/last")) {
+			return values
+		}
+	}
+}
+
+func compactJSON(text []byte) string {
+	var b bytes.Buffer
+	if json.Compact(&b, text) != nil {
+		return string(text)
+	}
+	return b.String()
+}
+
+func parseJSON(text []byte) (v any) {
+	if json.Unmarshal(text, &v) != nil {
+		return string(text)
+	}
+	return v
+}
+
+// callJSON calls a method over Connect with JSON. It unpacks the archive of a knowledge base.
+func (w *world) callJSON(rpc protoreflect.MethodDescriptor, authorization string, messages []proto.Message) []any {
+	w.Helper()
+	contentType, body := "application/json", ok(protojson.Marshal(messages[0]))(w.T)
+	if rpc.IsStreamingClient() || rpc.IsStreamingServer() {
+		contentType, body = "application/connect+json", nil
+		for _, m := range messages {
+			text := ok(protojson.Marshal(m))(w.T)
+			body = append(binary.BigEndian.AppendUint32(append(body, 0), uint32(len(text))), text...)
+		}
+	}
+	values := w.send(http.MethodPost, fmt.Sprintf("/%s/%s", rpc.Parent().FullName(), rpc.Name()), contentType, body, authorization)
+	var data []byte
+	values = slices.DeleteFunc(values, func(v any) bool {
+		message, _ := v.(map[string]any)
+		piece, isData := message["data"].(string)
+		data = append(data, ok(base64.StdEncoding.DecodeString(piece))(w.T)...)
+		return isData
+	})
+	if rpc.Name() == "ExportKnowledgeBase" && len(data) > 0 {
+		return append(values, w.unpack(data)...)
+	}
+	return append(values, string(data))
+}
+
+func (w *world) unpack(archive []byte) (values []any) {
+	w.Helper()
+	z := ok(zstd.NewReader(bytes.NewReader(archive), zstd.WithDecoderConcurrency(1)))(w.T)
+	defer z.Close()
+	for files := tar.NewReader(z); ; {
+		h, err := files.Next()
+		if err == io.EOF {
+			return values
+		}
+		values = append(values, ok(h, err)(w.T).Name)
+		for line := range strings.Lines(compactJSON(ok(io.ReadAll(files))(w.T))) {
+			values = append(values, parseJSON([]byte(line)))
+		}
+	}
+}
+
+var (
+	// incomparable matches the fields that differ between any two tenants, or that docs/concepts/permissions.md lists
+	// as inferable: times, random ids, revisions, timings, and hashes over them.
+	incomparable = regexp.MustCompile(`(?i)^(.*time|.*_at|created|.*revision|uid|etag|requestId|resumeToken|uploadToken|took|.*duration|meanLatency|` +
+		`entries|waitReason|hours|days)$`)
+	randomID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|(file|chatcmpl)-\w+|webhooks/[\w/-]+|erasureReceipts/\w+|upload_[\w.-]{20,}|part_[\w.-]{20,}|\d{4}-\d\d-\d\dT[\d:.]+Z|vs_[0-9a-z-]{20,}`)
+)
+
+// comparable returns what must be equal in both worlds.
+func (w *world) comparable(v any) any {
+	switch v := v.(type) {
+	case string:
+		if inner, isObject := parseJSON([]byte(v)).(map[string]any); isObject { // the text of an MCP result
+			return w.comparable(inner)
+		}
+		return randomID.ReplaceAllString(strings.ReplaceAll(v, w.tenant, "TENANT"), "ID")
+	case []any:
+		var out []any
+		for _, item := range v {
+			if !isSharedQuota(item) {
+				out = append(out, w.comparable(item))
+			}
+		}
+		return out
+	case map[string]any:
+		return w.comparableFields(v)
+	}
+	return v
+}
+
+func (w *world) comparableFields(fields map[string]any) map[string]any {
+	out := make(map[string]any)
+	for name, value := range fields {
+		switch {
+		case name == "nextPageToken":
+			out[name] = "TOKEN"
+		case name == "envelope":
+			out[name] = "SIGNED"
+		case name == "steps": // whether a query's embedding was cached depends on timing
+			out[name] = slices.DeleteFunc(w.comparable(value).([]any), func(s any) bool { return s.(map[string]any)["name"] == "embed" })
+		case !incomparable.MatchString(name):
+			out[name] = w.comparable(value)
+		}
+	}
+	return out
+}
+
+// isSharedQuota reports whether a line of a usage report is a total of the tenant.
+func isSharedQuota(v any) bool {
+	line, _ := v.(map[string]any)
+	return line["metric"] != nil && line["knowledgeBase"] == nil
+}
+
+// firstDifference shows where the JSON forms of two values begin to differ. It returns "" if they do not.
+func firstDifference(a, b any) string {
+	left, _ := json.Marshal(a)
+	right, _ := json.Marshal(b)
+	if bytes.Equal(left, right) {
+		return ""
+	}
+	at := 0
+	for at < min(len(left), len(right)) && left[at] == right[at] {
+		at++
+	}
+	from := max(0, at-120)
+	return fmt.Sprintf("- %.300s\n+ %.300s", left[from:], right[from:])
+}

@@ -1,0 +1,190 @@
+package node_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"granary.dev/granary/cmd/internal/nodetest"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// ok returns a function that fails a test on err, and otherwise returns the value.
+func ok[T any](v T, err error) func(testing.TB) T {
+	return func(t testing.TB) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+}
+
+// await polls until a condition holds. Only the test's own timeout ends it.
+func await(condition func() bool) {
+	for !condition() {
+		time.Sleep(3 * time.Millisecond)
+	}
+}
+
+func namedRule(id string, allow ...string) *granaryv1.AccessRule {
+	return &granaryv1.AccessRule{Id: id, Allow: []*granaryv1.AllowList{{Principals: allow}}}
+}
+
+func inlineRule(deny []string, allow ...[]string) *granaryv1.AccessRule {
+	rule := &granaryv1.AccessRule{Deny: deny}
+	for _, list := range allow {
+		rule.Allow = append(rule.Allow, &granaryv1.AllowList{Principals: list})
+	}
+	return rule
+}
+
+// secretWord is in the text, name and metadata of hidden documents only.
+const secretWord = "zanzibar"
+
+// The restricted user ada is in the group team, and through it in staff.
+var (
+	rulesThatShow = []*granaryv1.AccessRule{nil, {Id: "staff"}, inlineRule(nil, []string{"user:ada"}),
+		inlineRule([]string{"user:bob"}, []string{"group:staff", "user:eve"}, []string{"everyone"})}
+	rulesThatHide = []*granaryv1.AccessRule{{Id: "board"}, inlineRule(nil, []string{"user:bob"}), inlineRule([]string{"group:staff"}, []string{"user:ada"}),
+		inlineRule(nil, []string{"group:team"}, []string{"group:board"}), inlineRule(nil, nil)}
+)
+
+// world is one of two tenants with the same history, except that only one has the hidden documents.
+type world struct {
+	matrix
+	tenant     string
+	withHidden bool
+	admin      *nodetest.Clients
+	viewer     *nodetest.Clients // see user
+	revision   int64             // before the last changes, for point-in-time searches
+}
+
+func randomText(random *rand.Rand, sentences int, extra string) string {
+	words := strings.Fields("road map signing key rotation budget travel office contract release customer planned quarter salary review " + extra)
+	var b strings.Builder
+	for range sentences {
+		pick := func() string { return words[random.IntN(len(words))] }
+		fmt.Fprintf(&b, "The %s of the %s is with the %s and the %s. ", pick(), pick(), pick(), pick())
+	}
+	return b.String() + extra
+}
+
+// twinText is the content of a hidden document that the restricted user adds too.
+const twinText = "The same text was added twice."
+
+// build plays the seeded history. It draws the same random numbers in both worlds.
+func (w *world) build(seed uint64, stalled string) {
+	w.prepare()
+	random := rand.New(rand.NewPCG(seed, 31))
+	for i := range 10 {
+		hidden := i%2 == 1 || i > 3 && random.IntN(3) == 0
+		id, rule, extra := fmt.Sprint("doc", i), rulesThatShow[(i/2+int(seed))%len(rulesThatShow)], ""
+		if hidden {
+			rule, extra = rulesThatHide[random.IntN(len(rulesThatHide))], secretWord
+		}
+		if i == 7 {
+			w.revision = ok(w.admin.KBs.GetKnowledgeBase(w.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}))(w.T).GetKnowledgeBase().GetRevision()
+		}
+		first, second, later := randomText(random, 1+random.IntN(30), extra), randomText(random, 3, extra), random.IntN(2) == 0
+		if hidden && !w.withHidden {
+			continue
+		}
+		w.playDocument(id, extra, rule, hidden && later, first, second)
+	}
+	w.add("doc0", "doc0.txt", randomText(random, 4, ""), nil)
+	w.add("gone", "gone.txt", "It is deleted.", rulesThatShow[2])
+	w.delete("gone")
+	if w.withHidden {
+		w.add("doc1", secretWord+".txt", randomText(random, 4, secretWord), nil) // keeps its rule
+		w.add("twin", "twin.txt", twinText, rulesThatHide[0])
+		w.add("erased", secretWord+".txt", secretWord, nil)
+		w.setAccess("erased", rulesThatHide[1])
+		w.giveFeedback("erased", secretWord)
+		w.delete("erased")
+	}
+	w.add("last", "last.txt", "The road map is done.", nil)
+	await(func() bool {
+		list := ok(w.admin.Webhooks.ListWebhookDeliveries(w.Context(), &granaryv1.ListWebhookDeliveriesRequest{Parent: w.webhook}))(w.T).GetDeliveries()
+		return slices.ContainsFunc(list, func(d *granaryv1.WebhookDelivery) bool { return strings.HasSuffix(d.GetSubject(), "/last") })
+	})
+	if w.withHidden { // stays pending
+		ok(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Url{Url: stalled + "/" + secretWord},
+			Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: "pending", Batch: "none", Access: rulesThatHide[0]}}))(w.T)
+	}
+}
+
+// prepare creates the groups, the knowledge base, its named rules, and a webhook.
+func (w *world) prepare() {
+	ctx, c := w.Context(), w.admin
+	ok(c.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "team", Members: []string{"user:ada", "group:staff"}}))(w.T)
+	ok(c.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "staff", Members: []string{"group:team"}}))(w.T)
+	ok(c.KBs.CreateKnowledgeBase(ctx, &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(time.Hour)}))(w.T)
+	for _, id := range []string{"staff", "board"} {
+		ok(c.Rules.SetAccessRule(ctx, &granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb, Rule: namedRule(id, "group:"+id)}))(w.T)
+	}
+	w.webhook = ok(c.Webhooks.CreateWebhook(ctx, &granaryv1.CreateWebhookRequest{
+		Webhook: &granaryv1.Webhook{Url: w.hooks.URL, EventTypes: []string{"document.added"}}}))(w.T).GetWebhook().GetName()
+}
+
+// playDocument adds a document and gives feedback on it. With later, it is open for its first version.
+func (w *world) playDocument(id, extra string, rule *granaryv1.AccessRule, later bool, first, second string) {
+	if later {
+		w.add(id, id+extra+".txt", first, nil)
+		w.add(id, id+extra+".txt", second, rule)
+	} else {
+		w.add(id, id+extra+".txt", first, rule)
+	}
+	w.giveFeedback(id, "road map "+extra)
+}
+
+func (w *world) add(id, name, text string, rule *granaryv1.AccessRule) {
+	w.Helper()
+	ok(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
+		Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: id, DisplayName: name, Batch: "none", Access: rule, Metadata: map[string]string{"name": name}}}))(w.T)
+	awaitIdle(w.T, w.admin, w.kb)
+}
+
+func (w *world) setAccess(id string, rule *granaryv1.AccessRule) {
+	w.Helper()
+	ok(w.admin.Documents.UpdateDocument(w.Context(), &granaryv1.UpdateDocumentRequest{
+		Document: &granaryv1.Document{Name: w.name() + "/documents/" + id, Access: rule}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}}}))(w.T)
+}
+
+func (w *world) giveFeedback(id, query string) {
+	w.Helper()
+	ok(w.admin.Search.GiveFeedback(w.Context(), &granaryv1.GiveFeedbackRequest{KnowledgeBase: w.kb, Feedback: &granaryv1.Feedback{Rating: 4, Document: id, Query: query}}))(w.T)
+}
+
+func (w *world) delete(id string) {
+	w.Helper()
+	ok(w.admin.Documents.DeleteDocument(w.Context(), &granaryv1.DeleteDocumentRequest{Name: w.name() + "/documents/" + id}))(w.T)
+	awaitIdle(w.T, w.admin, w.kb)
+}
+
+// awaitIdle waits until no document that the client sees is being processed or erased.
+func awaitIdle(t testing.TB, c *nodetest.Clients, kb string) {
+	t.Helper()
+	await(func() bool {
+		counts := ok(c.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: kb}))(t).GetKnowledgeBase().GetDocumentCounts()
+		for _, state := range []string{"READY", "READY_EMPTY", "FAILED", "CANCELLED"} {
+			delete(counts, state)
+		}
+		return len(counts) == 0
+	})
+}
+
+// stalledServer accepts requests and never answers them.
+func stalledServer(t *testing.T) *httptest.Server {
+	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	t.Cleanup(s.Close)
+	return s
+}

@@ -1,0 +1,153 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// The gateway says who reads, and the knowledge base enforces its access rules. See actors/kbgrain/restricted.go.
+
+// Reasons of successful calls in the audit log.
+const (
+	auditAllDocuments = "ALL_DOCUMENTS"
+	auditAsUser       = "AS_USER"
+)
+
+// principalSeparator joins principals in a [callerID]. No principal contains a control character.
+const principalSeparator = "\x00"
+
+// principalsOf lists what a credential or a request states about a user.
+func principalsOf(user string, groups []string) []string {
+	out := make([]string, 0, 1+len(groups))
+	if user != "" {
+		out = append(out, kb.UserPrefix+user)
+	}
+	for _, group := range groups {
+		out = append(out, kb.GroupPrefix+group)
+	}
+	return out
+}
+
+// principals returns what the credential itself matches in access rules. A scoped token never acts as its key.
+func (p Principal) principals() []string {
+	switch {
+	case p.Scoped || p.User != "":
+		return principalsOf(p.User, p.Groups)
+	case p.KeyID != "":
+		return []string{kb.KeyPrefix + p.KeyID}
+	}
+	return principalsOf(p.Subject, p.Groups)
+}
+
+// seesAllDocuments reports whether the principal bypasses the access rules of every knowledge base.
+func (p Principal) seesAllDocuments() bool { return !p.Scoped && kb.SeesAllDocuments(p.Grants, "", "") }
+
+// expand adds the groups of the tenant's directory to a credential's principals. It also returns the tenant's answer, which
+// has the roles that are bound to the groups, or nil if the tenant has no groups.
+func (g *Gateway) expand(ctx context.Context, p *Principal) (*nodev1.Reader, *nodev1.Access, error) {
+	// An id with a control character could pass for two, and no rule can name it.
+	principals := slices.DeleteFunc(p.principals(), func(s string) bool { return strings.Contains(s, principalSeparator) })
+	if !p.hasGroups || p.unproven || len(principals) == 0 {
+		r := kb.NewReader(principals)
+		return &nodev1.Reader{Principals: r.Principals, Digest: r.Digest, GroupsIncomplete: p.unproven}, nil, nil
+	}
+	t, err := g.standing(ctx, callerID{tenant: p.Tenant, principals: strings.Join(principals, principalSeparator)})
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, nil, ctx.Err()
+	case !t.fresh || t.access.GetReader() == nil:
+		return nil, nil, unreachable()
+	}
+	if t.asked.Before(p.asked) { // the older answer decides when to ask again
+		p.asked = t.asked
+	}
+	return t.access.GetReader(), t.access, nil
+}
+
+// resolveGroups completes a principal with its groups, and with the roles that they give to a token's subject.
+func (g *Gateway) resolveGroups(ctx context.Context, p *Principal) error {
+	reader, access, err := g.expand(ctx, p)
+	if err != nil {
+		return err
+	}
+	if p.reader = reader; p.GroupsIncomplete {
+		p.reader = &nodev1.Reader{Principals: reader.GetPrincipals(), Digest: reader.GetDigest(), GroupsIncomplete: true}
+	}
+	if p.KeyID == "" && !p.Scoped && len(access.GetGrants()) > 0 {
+		p.Grants = slices.Concat(p.Grants, boundGrants(*p, access))
+	}
+	return nil
+}
+
+// prepareAccess completes the header of a call that names another user. It refuses a call that involves access
+// rules while the knowledge base may be on a node of the previous release, which would ignore them.
+func (g *Gateway) prepareAccess(ctx context.Context, msg *nodev1.KnowledgeBaseCall, h *nodev1.Header) error {
+	user := asUserOf(msg)
+	hasRule := msg.GetAddDocument().GetSpec().GetAccess() != nil || msg.GetAddDraftSource().GetSpec().GetAccess() != nil
+	if (hasRule || user != nil) && !g.cfg.Upgraded() {
+		return kb.UpgradeUnfinished()
+	}
+	if user == nil {
+		return nil
+	}
+	principals := principalsOf(user.GetUser(), user.GetGroups())
+	if len(principals) == 0 {
+		h.AsUser = &nodev1.Reader{}
+		return nil
+	}
+	// The answer is not cached: the caller chooses the user, and may just have changed their groups.
+	a, err := g.readStanding(ctx, callerID{tenant: h.GetTenant(), principals: strings.Join(principals, principalSeparator)})
+	if h.AsUser = a.GetReader(); err == nil && h.GetAsUser() == nil {
+		return errReply
+	}
+	return err
+}
+
+func asUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
+	if user := msg.GetSearch().GetAsUser(); user != nil {
+		return user
+	}
+	return msg.GetExplainAccess().GetAsUser()
+}
+
+// noteBypass records for the audit log that a call used the permission to see all documents.
+func (c *call) noteBypass(msg *nodev1.KnowledgeBaseCall, reply *nodev1.KnowledgeBaseReply) {
+	switch user := msg.GetSearch().GetAsUser(); {
+	case user != nil:
+		c.bypass = strings.TrimSpace(auditAsUser + " " + user.GetUser())
+	case reply.GetUsedAllDocuments():
+		c.bypass = auditAllDocuments
+	}
+}
+
+// visibleDeliveries removes the webhook deliveries about documents that the caller may not see. Those of a
+// deleted knowledge base go too, because its rules are no longer known.
+func (g *Gateway) visibleDeliveries(ctx context.Context, list []*v1.WebhookDelivery) ([]*v1.WebhookDelivery, error) {
+	if callOf(ctx).principal.seesAllDocuments() || !g.cfg.Upgraded() {
+		return list, nil
+	}
+	documents, visible := make(map[string][]string), make(map[string]bool)
+	for _, d := range list {
+		if owner, id, ok := strings.Cut(d.GetSubject(), documentsInfix); ok {
+			documents[owner] = append(documents[owner], id)
+		}
+	}
+	for owner, ids := range documents {
+		reply, err := g.askKnowledgeBase(ctx, strings.TrimPrefix(owner, knowledgeBasesPrefix), &nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_CheckVisible{CheckVisible: &nodev1.CheckVisible{DocumentIds: ids}}}, "")
+		if err != nil && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+			return nil, err
+		}
+		for _, id := range reply.GetVisible().GetDocumentIds() {
+			visible[owner+documentsInfix+id] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(d *v1.WebhookDelivery) bool {
+		return strings.Contains(d.GetSubject(), documentsInfix) && !visible[d.GetSubject()]
+	}), nil
+}

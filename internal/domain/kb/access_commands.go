@@ -1,0 +1,163 @@
+package kb
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+)
+
+// AccessRule returns the lists of a named rule, or of an inline rule that a document has.
+func (k *KB) AccessRule(id string) (*AccessRule, error) {
+	if rule := k.Policy().named[id]; rule != nil {
+		return rule, nil
+	}
+	if k.CountWithRule(id) > 0 && k.access.inUse[id].rule.IsInline() {
+		return k.access.inUse[id].rule, nil
+	}
+	return nil, Errorf(CodeNotFound, ReasonAccessRuleNotFound, "access rule %q does not exist in knowledge base %q", id, k.id).With("access_rule", id)
+}
+
+// NamedRules returns the named rules whose id sorts after the given one, in order.
+func (k *KB) NamedRules(after string) []*AccessRule {
+	rules := slices.DeleteFunc(slices.Collect(maps.Values(k.Policy().named)), func(r *AccessRule) bool { return r.ID <= after })
+	slices.SortFunc(rules, compareRules)
+	return rules
+}
+
+// CountWithRule counts the documents that have a rule, including those that are being deleted.
+func (k *KB) CountWithRule(id string) int {
+	if k.access == nil || k.access.inUse[id] == nil {
+		return 0
+	}
+	return k.access.inUse[id].documents
+}
+
+// SetAccessRule decides to create or replace a named rule. It returns no events if nothing changes.
+func (k *KB) SetAccessRule(rule *AccessRule) ([]Event, error) {
+	if err := k.Exists(); err != nil {
+		return nil, err
+	}
+	named := k.Policy().named
+	switch old := named[rule.ID]; {
+	case rule.IsInline():
+		return nil, invalidField("rule.id", "is required, and must not start with "+strconv.Quote(inlinePrefix))
+	case rule.isReference():
+		return nil, invalidField("rule.allow", "must have at least one list")
+	case old == nil && len(named) >= MaxNamedRules:
+		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a knowledge base can have at most %d named access rules; inline rules have no such limit", MaxNamedRules)
+	case old != nil && old.derivedID() == rule.derivedID():
+		return nil, nil
+	}
+	return []Event{&AccessRuleSet{Rule: rule}}, nil
+}
+
+// DeleteAccessRule decides to delete a named rule. It returns no events for an unknown one.
+func (k *KB) DeleteAccessRule(id string) ([]Event, error) {
+	if err := k.Exists(); err != nil || k.Policy().named[id] == nil {
+		return nil, err
+	}
+	if n := k.CountWithRule(id); n > 0 {
+		return nil, Errorf(CodeFailedPrecondition, ReasonAccessRuleInUse, "%d documents have the access rule %q; give them another rule or delete them first", n, id).
+			With("access_rule", id)
+	}
+	return []Event{&AccessRuleDeleted{ID: id}}, nil
+}
+
+// resolveAccess checks a rule that a request gives to a document, and returns what the document stores.
+func (k *KB) resolveAccess(rule *AccessRule) (*AccessRule, error) {
+	if rule == nil {
+		return nil, nil
+	}
+	lists, err := rule, error(nil)
+	switch {
+	case rule.isReference():
+		lists, err = k.AccessRule(rule.ID)
+	case !rule.IsInline():
+		return nil, invalidField("access", "must have either the id of a named rule or lists, not both")
+	}
+	if err := k.checkNoLockout(lists); err != nil { // first, so that a restricted caller cannot probe for rules
+		return nil, err
+	}
+	if err != nil || !lists.IsInline() {
+		return rule, err
+	}
+	return lists, nil
+}
+
+// checkNoLockout keeps a restricted caller from storing a document that it could not update or delete afterwards.
+func (k *KB) checkNoLockout(lists *AccessRule) error {
+	if k.viewer != nil && !k.viewer.reader.Passes(lists) {
+		return AllDocumentsError("the access rule does not let you see the document")
+	}
+	return nil
+}
+
+// AllDocumentsError refuses a caller who lacks the permission to see all documents.
+func AllDocumentsError(why string) *Error {
+	return Errorf(CodePermissionDenied, ReasonAllDocumentsRequired,
+		"%s; use the admin role, or a key or role binding with the permission to see all documents (--all-documents)", why)
+}
+
+func fileAccessError() error {
+	return invalidField("access", "cannot apply to a document that is created from a file, because all viewers of the tenant can download the file; "+
+		"upload the content as a document instead")
+}
+
+// Add decides the outcome of adding a document: a new document, a new version, or a metadata update.
+// [KB.resolveTarget] determines which document the request refers to. An existing document keeps its access
+// rule unless the request has one.
+func (k *KB) Add(r AddRequest) (Addition, error) {
+	if err := k.Exists(); err != nil {
+		return Addition{}, err
+	}
+	imported, err := k.importRule(&r)
+	if err != nil {
+		return Addition{}, err
+	}
+	if imported == nil {
+		if r.Access, err = k.resolveAccess(r.Access); err != nil {
+			return Addition{}, err
+		}
+	}
+	a, err := k.addContent(r)
+	if err != nil {
+		return Addition{}, err
+	}
+	d := k.Document(a.ID)
+	if d != nil && r.Access != nil && d.Source.File != "" || r.Source.File != "" && (r.Access != nil || d.Access() != nil) {
+		return Addition{}, fileAccessError()
+	}
+	if d != nil && r.Access != nil && r.Access.ID != d.Rule {
+		a.Events, a.Updated = slices.Insert(a.Events, 0, Event(&DocumentAccessChanged{ID: d.ID, Access: r.Access})), a.Exists
+	}
+	a.Events = append(imported, a.Events...)
+	return a, nil
+}
+
+// importRule handles a named rule that comes from an archive, with its lists. It turns the request's rule into a
+// reference, and returns the event that creates the rule if this is its first document.
+func (k *KB) importRule(r *AddRequest) ([]Event, error) {
+	rule := r.Access
+	if !r.Distinct || rule == nil || rule.IsInline() || rule.isReference() {
+		return nil, nil
+	}
+	if r.Access = (&AccessRule{ID: rule.ID}); k.Policy().named[rule.ID] != nil {
+		return nil, nil
+	}
+	if err := k.checkNoLockout(rule); err != nil {
+		return nil, err
+	}
+	return k.SetAccessRule(rule)
+}
+
+// changeAccess decides another rule for a document. nil removes its rule.
+func (k *KB) changeAccess(d *Document, rule *AccessRule) ([]Event, error) {
+	rule, err := k.resolveAccess(rule)
+	switch {
+	case err != nil || rule.id() == d.Rule:
+		return nil, err
+	case d.Source.File != "":
+		return nil, fileAccessError()
+	}
+	return []Event{&DocumentAccessChanged{ID: d.ID, Access: rule}}, nil
+}

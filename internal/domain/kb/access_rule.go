@@ -1,0 +1,214 @@
+package kb
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Limits of access rules. A rule that exceeds one is refused, never truncated.
+const (
+	MaxRulePrincipals = 5000
+	MaxRuleBytes      = 256 << 10
+	MaxAllowLists     = 16
+	MaxNamedRules     = 10_000 // per knowledge base
+	maxPrincipalID    = 256    // bytes, without the prefix
+)
+
+// A principal is one of these prefixes followed by an opaque id, or [Everyone].
+const (
+	UserPrefix  = "user:"
+	GroupPrefix = "group:"
+	KeyPrefix   = "key:"
+	Everyone    = "everyone"
+)
+
+// inlinePrefix starts the id of an inline rule, which is derived from its lists.
+const inlinePrefix = "inline-"
+
+// AccessRule decides who may see a document. A reader must match every allow list and must not match
+// the deny list. A rule without lists refers to the named rule with its id. Values are immutable, and
+// their lists are sorted.
+type AccessRule struct {
+	ID    string     `json:"id"`
+	Allow [][]string `json:"allow,omitempty"`
+	Deny  []string   `json:"deny,omitempty"`
+}
+
+// NewAccessRule validates and normalizes a rule. Without an id it is an inline rule, and without lists
+// a reference. field is the rule's path in the request.
+func NewAccessRule(field, id string, allow [][]string, deny []string) (*AccessRule, error) {
+	if id != "" && !ValidDocumentID(id) {
+		return nil, invalidField(field+".id", "is not a valid rule id")
+	}
+	if id != "" && len(allow)+len(deny) == 0 {
+		return &AccessRule{ID: id}, nil
+	}
+	if len(allow) == 0 || len(allow) > MaxAllowLists {
+		return nil, invalidField(field+".allow", fmt.Sprintf("must have 1 to %d lists; to deny only, allow %q", MaxAllowLists, Everyone))
+	}
+	r := &AccessRule{ID: id, Deny: sortedSet(deny)}
+	for _, list := range allow {
+		r.Allow = append(r.Allow, sortedSet(list))
+	}
+	if err := r.validate(field); err != nil {
+		return nil, err
+	}
+	if id == "" || r.IsInline() {
+		r.ID = r.derivedID()
+	}
+	return r, nil
+}
+
+func (r *AccessRule) validate(field string) error {
+	all := append(slices.Concat(r.Allow...), r.Deny...)
+	if len(all) > MaxRulePrincipals || r.Size() > MaxRuleBytes {
+		return invalidField(field, fmt.Sprintf("has %d principals of %d bytes, but a rule holds at most %d principals and %d bytes; use groups",
+			len(all), r.Size(), MaxRulePrincipals, MaxRuleBytes))
+	}
+	return checkPrincipals(field, slices.DeleteFunc(all, func(p string) bool { return p == Everyone }))
+}
+
+// Size returns the total length of the rule's principals. It accepts nil.
+func (r *AccessRule) Size() (bytes int) {
+	if r == nil {
+		return 0
+	}
+	for _, list := range append(slices.Clip(r.Allow), r.Deny) {
+		for _, p := range list {
+			bytes += len(p)
+		}
+	}
+	return bytes
+}
+
+// derivedID hashes the lists. Principals contain no control characters, so the encoding is unambiguous.
+func (r *AccessRule) derivedID() string {
+	h := sha256.New()
+	for _, list := range append(slices.Clip(r.Allow), r.Deny) {
+		h.Write([]byte(strings.Join(list, "\x00") + "\x01"))
+	}
+	return inlinePrefix + hex.EncodeToString(h.Sum(nil)[:16])
+}
+
+// IsInline reports whether the rule's id is derived from its lists. Such a rule never changes.
+func (r *AccessRule) IsInline() bool { return strings.HasPrefix(r.ID, inlinePrefix) }
+
+func (r *AccessRule) isReference() bool { return len(r.Allow) == 0 }
+
+func (r *AccessRule) id() string {
+	if r == nil {
+		return ""
+	}
+	return r.ID
+}
+
+func sortedSet(list []string) []string {
+	if len(list) == 0 {
+		return nil
+	}
+	return slices.Compact(slices.Sorted(slices.Values(list)))
+}
+
+// ValidPrincipalID reports whether id may follow the prefix of a principal.
+func ValidPrincipalID(id string) bool {
+	return id != "" && len(id) <= maxPrincipalID && utf8.ValidString(id) && !strings.ContainsFunc(id, unicode.IsControl)
+}
+
+func checkPrincipals(field string, principals []string) error {
+	for _, p := range principals {
+		kind, id, _ := strings.Cut(p, ":")
+		if kind += ":"; kind != UserPrefix && kind != GroupPrefix && kind != KeyPrefix || !ValidPrincipalID(id) {
+			return invalidField(field, fmt.Sprintf("contains %.80q, which is not user:ID, group:ID or key:ID with an id of 1 to %d bytes", p, maxPrincipalID))
+		}
+	}
+	return nil
+}
+
+// Reader is the identity that access rules are checked against. The zero value sees only documents
+// without a rule, and those that are open to everyone. Values are immutable.
+type Reader struct {
+	Principals []string // sorted, without duplicates
+	Digest     []byte   // identifies Principals in cache keys
+	// GroupsIncomplete means that the reader may be in groups that are not listed. It then matches
+	// every denied group, but only the listed allowed ones.
+	GroupsIncomplete bool
+}
+
+// NewReader returns the reader with these principals.
+func NewReader(principals []string) Reader {
+	r := Reader{Principals: sortedSet(principals)}
+	sum := sha256.Sum256([]byte(strings.Join(r.Principals, "\x00")))
+	r.Digest = sum[:]
+	return r
+}
+
+// CacheKey is equal for readers that see the same documents under any rules.
+func (r *Reader) CacheKey() string {
+	if r.GroupsIncomplete {
+		return "?" + string(r.Digest)
+	}
+	return "=" + string(r.Digest)
+}
+
+// Matches returns the entries of a list that the reader is.
+func (r *Reader) Matches(list []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(p string) bool { return p != Everyone && !contains(r.Principals, p) })
+}
+
+func (r *Reader) matchesAny(list []string) bool {
+	short, long := list, r.Principals
+	if len(short) > len(long) {
+		short, long = long, short
+	}
+	return contains(list, Everyone) || slices.ContainsFunc(short, func(p string) bool { return contains(long, p) })
+}
+
+func contains(sorted []string, s string) bool {
+	_, found := slices.BinarySearch(sorted, s)
+	return found
+}
+
+// Passes reports whether a rule lets the reader see its documents. Nobody passes an unresolved reference.
+func (r *Reader) Passes(rule *AccessRule) bool {
+	if rule == nil || rule.isReference() || r.matchesAny(rule.Deny) {
+		return false
+	}
+	if r.GroupsIncomplete && slices.ContainsFunc(rule.Deny, func(p string) bool { return strings.HasPrefix(p, GroupPrefix) }) {
+		return false
+	}
+	return !slices.ContainsFunc(rule.Allow, func(list []string) bool { return !r.matchesAny(list) })
+}
+
+// Policy is the named rules of a knowledge base at one revision. It is immutable.
+type Policy struct {
+	// Revision is that of the last event that changed a named rule, or the rule of an existing document.
+	Revision int64
+	named    map[string]*AccessRule
+}
+
+// Resolve returns the lists of a document's rule. It returns nil for nil, and for an unknown reference.
+func (p Policy) Resolve(rule *AccessRule) *AccessRule {
+	if rule == nil || !rule.isReference() {
+		return rule
+	}
+	return p.named[rule.ID]
+}
+
+// Allows reports whether a reader may see the documents that have a rule. A nil rule allows everyone.
+func (p Policy) Allows(r *Reader, rule *AccessRule) bool {
+	return rule == nil || r.Passes(p.Resolve(rule))
+}
+
+// Access returns the document's inline rule or its reference to a named rule, or nil if it has none.
+// Documents with the same rule share the pointer. It accepts nil.
+func (d *Document) Access() *AccessRule {
+	if d == nil {
+		return nil
+	}
+	return d.access
+}

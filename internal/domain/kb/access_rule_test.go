@@ -1,0 +1,209 @@
+package kb
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func mustRule(t *testing.T, id string, deny []string, allow ...[]string) *AccessRule {
+	t.Helper()
+	rule, err := NewAccessRule("rule", id, allow, deny)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rule
+}
+
+func TestEveryAllowListMustMatchAndDenyWins_M1(t *testing.T) {
+	rule := mustRule(t, "", []string{"user:u42", "group:interns"}, []string{"user:u17", "group:ops"}, []string{"group:staff"})
+	for principals, want := range map[string]bool{
+		"user:u17 group:staff": true, "user:u1 group:ops group:staff": true, "user:u17": false, "group:staff": false, "": false,
+		"user:u42 group:ops group:staff": false, "user:u17 group:staff group:interns": false,
+	} {
+		if r := NewReader(strings.Fields(principals)); r.Passes(rule) != want {
+			t.Errorf("%q passes: %v", principals, !want)
+		}
+	}
+}
+
+func TestIncompleteGroupsFailClosed_M1(t *testing.T) {
+	r := NewReader([]string{"user:u17"})
+	complete := r.CacheKey()
+	r.GroupsIncomplete = true
+	if r.Passes(mustRule(t, "", []string{"group:interns"}, []string{"user:u17"})) || r.Passes(mustRule(t, "", nil, []string{"group:ops"})) {
+		t.Error("an unknown group was assumed in the reader's favor")
+	}
+	if !r.Passes(mustRule(t, "", []string{"user:u42"}, []string{"user:u17"})) || r.CacheKey() == complete {
+		t.Error("a rule without groups must still apply, under another cache key")
+	}
+}
+
+func TestInvalidRulesAreRefusedWhole_M1(t *testing.T) {
+	many := func(n, width int) (list []string) {
+		for i := range n {
+			list = append(list, fmt.Sprintf("user:%0*d", width, i))
+		}
+		return list
+	}
+	if rule := mustRule(t, "", nil, many(MaxRulePrincipals, 40)); len(rule.Allow[0]) != MaxRulePrincipals {
+		t.Errorf("the list was cut to %d", len(rule.Allow[0]))
+	}
+	for name, lists := range map[string][][]string{
+		"too many": {many(MaxRulePrincipals, 4), {"group:a"}}, "too long": {many(2000, 200)}, "no list": nil, "too many lists": make([][]string, MaxAllowLists+1),
+		"no prefix": {{"u17"}}, "no id": {{"user:"}}, "unknown prefix": {{"role:a"}}, "control character": {{"user:a\x00user:b"}},
+	} {
+		if _, err := NewAccessRule("rule", "", lists, []string{"user:0"}); !Is(err, ReasonRequestInvalid) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// ruleFixture applies decisions to a knowledge base.
+type ruleFixture struct {
+	*testing.T
+	*KB
+}
+
+func newRuleFixture(t *testing.T) ruleFixture {
+	f := ruleFixture{t, New("plans")}
+	f.apply(f.Create("uid", Patch{}))
+	return f
+}
+
+func (f ruleFixture) apply(events []Event, err error) {
+	f.Helper()
+	for i := 0; err == nil && i < len(events); i++ {
+		err = f.Apply(f.Revision()+1, time.Unix(1, 0).UTC(), events[i])
+	}
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+func ruleRequest(id string, rule *AccessRule) AddRequest {
+	return AddRequest{ID: id, Access: rule, Source: Source{Blob: id, SHA256: id}, Limits: Limits{DocumentsPerKB: Unlimited, StorageBytes: Unlimited}, Format: FormatNewest}
+}
+
+func (f ruleFixture) add(id string, rule *AccessRule) {
+	f.Helper()
+	a, err := f.Add(ruleRequest(id, rule))
+	f.apply(a.Events, err)
+}
+
+func (f ruleFixture) erase(id string) {
+	f.apply([]Event{&DocumentDeleteRequested{ID: id}, &DocumentDeleted{ID: id}}, nil)
+}
+
+// seenBy lists the documents that a user sees, and those whose first event they see.
+func seenBy(k *KB, user string, created map[string]int64) (out string) {
+	r := NewReader([]string{user})
+	k.As(&r, func() {
+		for d := range k.Visible {
+			out += d.ID
+		}
+		for _, id := range []string{"x", "y"} {
+			if k.HistoryFilter()(id, created[id]) {
+				out += "+" + id
+			}
+		}
+	})
+	return out
+}
+
+func TestRulesSurviveBothKindsOfSnapshot_M1(t *testing.T) {
+	f, created := newRuleFixture(t), make(map[string]int64)
+	f.apply(f.SetAccessRule(mustRule(t, "named", nil, []string{"user:bob"})))
+	f.add("a", nil)
+	f.add("b", mustRule(t, "named", nil))
+	f.add("c", mustRule(t, "", nil, []string{"user:ada"}))
+	for id, rule := range map[string]*AccessRule{"x": mustRule(t, "", nil, []string{"user:eve", "user:ada"}), "y": nil} {
+		f.add(id, rule)
+		created[id] = f.Revision()
+		f.erase(id)
+	}
+	for _, freeze := range []func() ([]byte, error){f.Freeze(), f.FreezePacked()} {
+		data, err := freeze()
+		if err != nil {
+			t.Fatal(err)
+		}
+		k, err := Restore("plans", data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if ada, bob := seenBy(k, "user:ada", created), seenBy(k, "user:bob", created); ada != "ac+x+y" || bob != "ab+y" {
+			t.Errorf("ada sees %s, and bob %s", ada, bob)
+		}
+	}
+}
+
+func TestForgottenErasuresHideTheirEvents_M1(t *testing.T) {
+	f, rule := newRuleFixture(t), mustRule(t, "", nil, []string{"user:ada"})
+	f.add("x", rule)
+	created := map[string]int64{"x": f.Revision()}
+	f.erase("x")
+	for range maxErasedRestricted {
+		f.add("other", rule)
+		f.erase("other")
+	}
+	if got := seenBy(f.KB, "user:bob", created); got != "" || len(f.access.erased) != maxErasedRestricted {
+		t.Errorf("bob sees %q, and %d erasures are kept", got, len(f.access.erased))
+	}
+}
+
+func TestARefusedBatchLeavesNoRule_M1(t *testing.T) {
+	f, rule := newRuleFixture(t), mustRule(t, "", nil, []string{"user:ada"})
+	f.add("a", nil)
+	_, err := f.AddAll([]AddRequest{ruleRequest("a", rule), ruleRequest("b", rule), ruleRequest("c", mustRule(t, "unknown", nil))})
+	if !Is(err, ReasonAccessRuleNotFound) || f.UsesAccessRules() || f.Policy().Revision != 0 || f.Document("a").Access() != nil {
+		t.Errorf("error %v, state %+v", err, f.access)
+	}
+}
+
+func TestRulesAreRefusedWhereTheyCannotBeEnforced_M1(t *testing.T) {
+	f, rule := newRuleFixture(t), mustRule(t, "", nil, []string{"user:ada"})
+	fromFile := ruleRequest("file", rule)
+	fromFile.Source.File = "file"
+	if _, err := f.Add(fromFile); !Is(err, ReasonRequestInvalid) {
+		t.Errorf("a rule on a file's document: %v", err)
+	}
+	a, err := f.Add(ruleRequest("a", rule))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range []Event{a.Events[0], &DocumentAccessChanged{ID: "a"}, &AccessRuleSet{Rule: rule}, &GroupChanged{ID: "ops"},
+		&RoleBound{Binding{Subject: "group:ops", Group: true}}, &RoleBound{Binding{Grant: Grant{AllDocuments: true}}}} {
+		if err := Fit(FormatSecond, []Event{e}); !Is(err, ReasonUpgradeUnfinished) {
+			t.Errorf("%s in the previous format: %v", e.Type(), err)
+		}
+	}
+}
+
+func TestGroupsNestAndSurviveASnapshot_M1(t *testing.T) {
+	tenant := NewTenant("acme", TierStarter)
+	change := func(id, add, remove string, replace bool) {
+		t.Helper()
+		events, err := tenant.ChangeGroup(id, strings.Fields(add), strings.Fields(remove), replace)
+		if err != nil || tenant.Apply(tenant.Revision()+1, events[0]) != nil {
+			t.Fatal(err)
+		}
+	}
+	change("ops", "user:ada user:bob group:staff", "", false)
+	change("staff", "group:ops user:eve", "", false)
+	change("board", "user:ada user:eve", "", false)
+	change("board", "user:bob", "", true)
+	change("ops", "", "user:bob user:nobody", false)
+	data, _ := tenant.Freeze()()
+	restored, err := RestoreTenant("acme", TierStarter, data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, state := range []*Tenant{tenant, restored} {
+		ada, _ := state.Expand([]string{"user:ada"})
+		bob, _ := state.Expand([]string{"user:bob"})
+		if got := fmt.Sprint(ada.Principals, bob.Principals, state.groups.memberships); got != "[group:ops group:staff user:ada] [group:board user:bob] 5" {
+			t.Error(got)
+		}
+	}
+}

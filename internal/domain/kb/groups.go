@@ -1,0 +1,168 @@
+package kb
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Limits of a tenant's group directory, which is held in the grain's memory.
+const (
+	MaxGroups      = 10_000
+	MaxMemberships = 500_000 // over all groups
+)
+
+// Events of a tenant's group directory.
+type (
+	// GroupChanged creates a group if necessary, and adds and removes members.
+	GroupChanged struct {
+		ID     string   `json:"id"`
+		Add    []string `json:"add,omitempty"`
+		Remove []string `json:"remove,omitempty"`
+	}
+	// GroupDeleted deletes a group's member list.
+	GroupDeleted struct {
+		ID string `json:"id"`
+	}
+)
+
+// Type implements Event.
+func (*GroupChanged) Type() string { return "tenant.group_changed" }
+
+// Type implements Event.
+func (*GroupDeleted) Type() string { return "tenant.group_deleted" }
+
+// directory is a tenant's groups. The zero value is empty.
+type directory struct {
+	members     map[string][]string // by group id; sorted, and replaced on change so that snapshots may share them
+	groupsOf    map[string][]string // by member: its direct groups, as principals
+	memberships int
+}
+
+// apply adds members that the group lacks, and removes members that it has. Both lists are sorted.
+func (d *directory) apply(id string, add, remove []string) {
+	if d.members == nil {
+		d.members, d.groupsOf = make(map[string][]string), make(map[string][]string)
+	}
+	group := GroupPrefix + id
+	for _, m := range add {
+		d.groupsOf[m] = append(d.groupsOf[m], group)
+	}
+	for _, m := range remove {
+		if d.groupsOf[m] = slices.DeleteFunc(d.groupsOf[m], func(g string) bool { return g == group }); len(d.groupsOf[m]) == 0 {
+			delete(d.groupsOf, m)
+		}
+	}
+	members := append(without(d.members[id], remove), add...)
+	slices.Sort(members)
+	d.memberships += len(members) - len(d.members[id])
+	d.members[id] = members
+}
+
+// without returns a copy of list without the entries of a sorted list.
+func without(list, sorted []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return contains(sorted, s) })
+}
+
+func (t *Tenant) applyGroups(e Event) bool {
+	switch e := e.(type) {
+	case *GroupChanged:
+		t.groups.apply(e.ID, e.Add, e.Remove)
+	case *GroupDeleted:
+		t.groups.apply(e.ID, nil, t.groups.members[e.ID])
+		delete(t.groups.members, e.ID)
+	default:
+		return false
+	}
+	return true
+}
+
+// ChangeGroup decides to add and remove members. With replace, it removes all members that are not in add.
+// It returns no events if nothing changes.
+func (t *Tenant) ChangeGroup(id string, add, remove []string, replace bool) ([]Event, error) {
+	if !ValidPrincipalID(id) || strings.HasPrefix(id, GroupPrefix) {
+		return nil, invalidField("group", "must be an id of 1 to 256 bytes, without control characters and without the prefix "+GroupPrefix)
+	}
+	add, remove = sortedSet(add), sortedSet(remove)
+	if err := checkPrincipals("members", slices.Concat(add, remove)); err != nil {
+		return nil, err
+	}
+	if len(without(add, remove)) < len(add) {
+		return nil, invalidField("remove", "must not contain a member that is also added")
+	}
+	members, exists := t.groups.members[id]
+	e := &GroupChanged{ID: id, Add: without(add, members), Remove: without(remove, without(remove, members))}
+	if replace {
+		e.Remove = without(members, add)
+	}
+	switch {
+	case !exists && len(t.groups.members) >= MaxGroups:
+		return nil, tooMany("groups", MaxGroups)
+	case t.groups.memberships+len(e.Add)-len(e.Remove) > MaxMemberships:
+		return nil, tooMany("group memberships", MaxMemberships)
+	case exists && len(e.Add)+len(e.Remove) == 0:
+		return nil, nil
+	}
+	return []Event{e}, nil
+}
+
+// DeleteGroup decides to delete a group. It returns no events for an unknown one.
+func (t *Tenant) DeleteGroup(id string) []Event {
+	if _, exists := t.groups.members[id]; !exists {
+		return nil
+	}
+	return []Event{&GroupDeleted{ID: id}}
+}
+
+// GroupIDs returns up to limit ids that sort after the given one, and whether more follow.
+func (t *Tenant) GroupIDs(after string, limit int) (page []string, more bool) {
+	return pageOf(slices.Sorted(maps.Keys(t.groups.members)), after, limit, identity)
+}
+
+func identity(s string) string { return s }
+
+// CountMembers counts the direct members of a group.
+func (t *Tenant) CountMembers(id string) int { return len(t.groups.members[id]) }
+
+// GroupMembers returns up to limit direct members that sort after the given one, and whether more follow.
+func (t *Tenant) GroupMembers(id, after string, limit int) (page []string, more bool, err error) {
+	members, exists := t.groups.members[id]
+	if !exists {
+		return nil, false, Errorf(CodeNotFound, ReasonGroupNotFound, "group %q does not exist in the directory", id).With("group", id)
+	}
+	page, more = pageOf(members, after, limit, identity)
+	return page, more, nil
+}
+
+// HasGroups reports whether [Tenant.Expand] can add anything to a caller.
+func (t *Tenant) HasGroups() bool {
+	from, _ := slices.BinarySearchFunc(t.bindings, Binding{Subject: GroupPrefix}, compareBindings)
+	return t.groups.memberships > 0 || from < len(t.bindings) && strings.HasPrefix(t.bindings[from].Subject, GroupPrefix)
+}
+
+// Expand adds all groups that contain one of the principals, directly or through nested groups, which may form
+// cycles. It also returns the roles that are bound to any of the resulting groups.
+func (t *Tenant) Expand(principals []string) (Reader, []Grant) {
+	all := slices.Clone(principals)
+	seen := make(map[string]bool, len(all))
+	for _, p := range all {
+		seen[p] = true
+	}
+	var grants []Grant
+	for i := 0; i < len(all); i++ {
+		for _, group := range t.groups.groupsOf[all[i]] {
+			if !seen[group] {
+				seen[group], all = true, append(all, group)
+			}
+		}
+		if !strings.HasPrefix(all[i], GroupPrefix) {
+			continue
+		}
+		for _, b := range t.Bindings(all[i]) {
+			if b.Group && !slices.Contains(grants, b.Grant) {
+				grants = append(grants, b.Grant)
+			}
+		}
+	}
+	return NewReader(all), grants
+}
