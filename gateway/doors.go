@@ -28,7 +28,7 @@ func (g *Gateway) doors() []inside.Door {
 // AdapterRoutes lists the patterns that other protocols serve, so that tests of access control miss none.
 func AdapterRoutes() (patterns []string) {
 	for _, door := range new(Gateway).doors() {
-		patterns = slices.AppendSeq(patterns, maps.Keys(door.Routes(connect.NewClient(nil))))
+		patterns = slices.AppendSeq(patterns, maps.Keys(door.Routes(new(connect.Client))))
 	}
 	slices.Sort(patterns)
 	return patterns

@@ -168,7 +168,6 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 	}
 	q.Metadata, q.Types = wire.MetadataOf(untyped, typed)
 	wire.KeepExactNumbers(q.Metadata, typed, stored)
-	var err error
 	if slices.Contains(paths, "access") {
 		if q.Access, err = wire.AccessRuleOf("document.access", d.GetAccess()); err != nil {
 			return decision{}, err

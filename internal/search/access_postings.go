@@ -1,5 +1,7 @@
 package search
 
+import "slices"
+
 const (
 	// minCachedPostings is the length from which filtering a posting list costs more than caching the result.
 	minCachedPostings = 64
@@ -67,6 +69,14 @@ func (m *mask) filter(seg *Segment, term int) (out visibleList) {
 		out.list = append(beginPostings(nil, out.count).out, body.out...)
 	}
 	return out
+}
+
+// withoutHidden removes the occurrences that must not count in a restricted view.
+func (s *segView) withoutHidden(found []occurrence) []occurrence {
+	if s.mask == nil {
+		return found
+	}
+	return slices.DeleteFunc(found, func(o occurrence) bool { return s.deadChunks.has(o.chunk) })
 }
 
 // chunksInLanguage counts the chunks of the documents in a language.

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -105,6 +106,8 @@ func TestARestrictedViewRanksLikeAnIndexOfTheVisibleDocuments_M1(t *testing.T) {
 		for i := range 30 {
 			q := c.query(search.Mode(1 + i%3))
 			q.Text += " " + c.Text(i) // frequent words, whose lists are cached
+			synonyms, _ := kb.ParseSynonyms(strings.Fields(q.Text)[1] + ", " + strings.Trim(c.Text(1), ". "))
+			q.Synonyms = search.NewSynonyms(synonyms)
 			if got, want := rankingOf(t, whole.View().Restrict(cache, r), q), rankingOf(t, alone, q); !slices.Equal(got, want) {
 				t.Fatalf("%d rules passed, query %d:\ngot  %v\nwant %v", passes, i, got, want)
 			}

@@ -158,7 +158,7 @@ func withoutEnding(word string) string {
 
 // compoundsWith returns the words of visible documents that have a query word as a part.
 func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
-	frequent := t.df > frequentWordChunks && float64(t.df) > frequentWordShare*float64(r.view.chunks)
+	frequent := t.df > frequentWordChunks && float64(t.df) > frequentWordShare*float64(r.view.population())
 	if !t.stem || t.derived != 0 || frequent || utf8.RuneCountInString(t.word) < minPartLetters {
 		return nil
 	}

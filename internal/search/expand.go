@@ -122,7 +122,7 @@ func (r *searchRun) addAlternatives(t *wordTerm, alternatives []alternative) {
 	for seg := range r.view.segs {
 		var matched bitmap
 		for _, a := range alternatives {
-			found := r.view.segs[seg].seg.terms.match(a.words)
+			found := r.view.segs[seg].withoutHidden(r.view.segs[seg].seg.terms.match(a.words))
 			if len(found) > 0 && matched == nil {
 				matched = t.chunksIn(seg, r.view.segs[seg].seg.Chunks())
 			}
@@ -130,8 +130,8 @@ func (r *searchRun) addAlternatives(t *wordTerm, alternatives []alternative) {
 		}
 	}
 	slices.SortStableFunc(t.lists, func(a, b wordList) int { return cmp.Compare(a.seg, b.seg) })
-	t.df = min(t.df, r.view.chunks)
-	t.idf = idf(t.df, r.view.chunks)
+	t.df = min(t.df, r.view.population())
+	t.idf = idf(t.df, r.view.population())
 }
 
 // chunksIn returns the chunks of a segment that are in the word's lists.

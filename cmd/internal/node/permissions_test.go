@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -159,7 +160,7 @@ func TestATenantArchiveKeepsRulesAndGroups_M1(t *testing.T) {
 	var archive bytes.Buffer
 	for stream := ok(w.admin.Archives.ExportTenant(t.Context(), &granaryv1.ExportTenantRequest{}))(t); ; {
 		piece, err := stream.Receive()
-		if err == io.EOF {
+		if errors.Is(err, io.EOF) {
 			break
 		}
 		archive.Write(ok(piece, err)(t).GetData())

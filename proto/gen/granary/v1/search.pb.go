@@ -466,7 +466,10 @@ type SearchRequest struct {
 	Generation int64 `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Marks a test search, which is excluded from the knowledge base's analytics and unanswered
 	// questions.
-	Trial         bool `protobuf:"varint,12,opt,name=trial,proto3" json:"trial,omitempty"`
+	Trial bool `protobuf:"varint,12,opt,name=trial,proto3" json:"trial,omitempty"`
+	// Searches only the documents that this user may see. Requires the permission to see all
+	// documents, which admins have.
+	AsUser        *EndUser `protobuf:"bytes,50,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -583,6 +586,13 @@ func (x *SearchRequest) GetTrial() bool {
 		return x.Trial
 	}
 	return false
+}
+
+func (x *SearchRequest) GetAsUser() *EndUser {
+	if x != nil {
+		return x.AsUser
+	}
+	return nil
 }
 
 type SearchResponse struct {
@@ -1493,7 +1503,7 @@ var File_granary_v1_search_proto protoreflect.FileDescriptor
 const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/search.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xf1\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xf1\x03\n" +
 	"\bFeedback\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\x06rating\x18\x02 \x01(\x05B\t\xbaH\x06\x1a\x04\x18\x05(\x00R\x06rating\x126\n" +
@@ -1524,7 +1534,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\"p\n" +
 	"\x14ListFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa9\x04\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd7\x04\n" +
 	"\rSearchRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12 \n" +
 	"\x05query\x18\x02 \x01(\tB\n" +
@@ -1544,7 +1554,8 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\v \x01(\x03B\a\xbaH\x04\"\x02(\x00R\n" +
 	"generation\x12\x14\n" +
-	"\x05trial\x18\f \x01(\bR\x05trial\"\xf3\x03\n" +
+	"\x05trial\x18\f \x01(\bR\x05trial\x12,\n" +
+	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\xf3\x03\n" +
 	"\x0eSearchResponse\x12#\n" +
 	"\x04hits\x18\x01 \x03(\v2\x0f.granary.v1.HitR\x04hits\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +
@@ -1685,10 +1696,11 @@ var file_granary_v1_search_proto_goTypes = []any{
 	nil,                           // 17: granary.v1.Hit.TypedMetadataEntry
 	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
 	(*RetrievalConfig)(nil),       // 19: granary.v1.RetrievalConfig
-	(*EffectiveConfig)(nil),       // 20: granary.v1.EffectiveConfig
-	(*Chunk)(nil),                 // 21: granary.v1.Chunk
-	(*durationpb.Duration)(nil),   // 22: google.protobuf.Duration
-	(*MetadataValue)(nil),         // 23: granary.v1.MetadataValue
+	(*EndUser)(nil),               // 20: granary.v1.EndUser
+	(*EffectiveConfig)(nil),       // 21: granary.v1.EffectiveConfig
+	(*Chunk)(nil),                 // 22: granary.v1.Chunk
+	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
+	(*MetadataValue)(nil),         // 24: granary.v1.MetadataValue
 }
 var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Feedback.kind:type_name -> granary.v1.FeedbackKind
@@ -1698,35 +1710,36 @@ var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 4: granary.v1.ListFeedbackRequest.kind:type_name -> granary.v1.FeedbackKind
 	1,  // 5: granary.v1.ListFeedbackResponse.feedback:type_name -> granary.v1.Feedback
 	19, // 6: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	11, // 7: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
-	20, // 8: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	14, // 9: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
-	10, // 10: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
-	8,  // 11: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
-	14, // 12: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
-	20, // 13: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	12, // 14: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
-	13, // 15: granary.v1.Hit.highlights:type_name -> granary.v1.Range
-	16, // 16: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
-	17, // 17: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
-	21, // 18: granary.v1.Hit.before:type_name -> granary.v1.Chunk
-	21, // 19: granary.v1.Hit.after:type_name -> granary.v1.Chunk
-	15, // 20: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	22, // 21: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	23, // 22: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,  // 23: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	6,  // 24: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	2,  // 25: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	4,  // 26: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	7,  // 27: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	9,  // 28: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	3,  // 29: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	5,  // 30: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	27, // [27:31] is the sub-list for method output_type
-	23, // [23:27] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	20, // 7: granary.v1.SearchRequest.as_user:type_name -> granary.v1.EndUser
+	11, // 8: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
+	21, // 9: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	14, // 10: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
+	10, // 11: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
+	8,  // 12: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
+	14, // 13: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
+	21, // 14: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	12, // 15: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
+	13, // 16: granary.v1.Hit.highlights:type_name -> granary.v1.Range
+	16, // 17: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
+	17, // 18: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
+	22, // 19: granary.v1.Hit.before:type_name -> granary.v1.Chunk
+	22, // 20: granary.v1.Hit.after:type_name -> granary.v1.Chunk
+	15, // 21: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	23, // 22: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	24, // 23: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,  // 24: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	6,  // 25: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	2,  // 26: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	4,  // 27: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	7,  // 28: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	9,  // 29: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	3,  // 30: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	5,  // 31: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	28, // [28:32] is the sub-list for method output_type
+	24, // [24:28] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }
@@ -1734,6 +1747,7 @@ func file_granary_v1_search_proto_init() {
 	if File_granary_v1_search_proto != nil {
 		return
 	}
+	file_granary_v1_access_rule_proto_init()
 	file_granary_v1_config_proto_init()
 	file_granary_v1_document_proto_init()
 	file_granary_v1_permission_proto_init()

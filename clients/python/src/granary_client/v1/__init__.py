@@ -2,6 +2,7 @@
 """Messages of the API."""
 
 from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateApiKeyRequest, CreateApiKeyResponse, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse, RevokeApiKeyRequest, TokenScope, CreateScopedTokenRequest, CreateScopedTokenResponse, RoleBinding, SetRoleBindingRequest, SetRoleBindingResponse, RemoveRoleBindingRequest, ListRoleBindingsRequest, ListRoleBindingsResponse, Workspace, CreateWorkspaceRequest, CreateWorkspaceResponse, GetWorkspaceRequest, GetWorkspaceResponse, ListWorkspacesRequest, ListWorkspacesResponse, UpdateWorkspaceRequest, UpdateWorkspaceResponse, DeleteWorkspaceRequest
+from .access_rule import AccessRule, AllowList, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
 from .config import SearchMode, Fusion, ConfigLayer, Config, ChunkingConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig
 from .order import ListOrder
@@ -9,6 +10,7 @@ from .document import DocumentState, OnDuplicate, DocumentAction, MetadataValue,
 from .draft import DraftEffect, Draft, DraftSource, CreateDraftRequest, CreateDraftResponse, GetDraftRequest, GetDraftResponse, ListDraftsRequest, ListDraftsResponse, AddDraftSourceRequest, AddDraftSourceResponse, RemoveDraftSourceRequest, PreviewDraftRequest, PreviewDraftResponse, EstimateDraftRequest, EstimateDraftResponse, CommitDraftRequest, CommitDraftResponse, CommittedSource, DeleteDraftRequest
 from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Heartbeat, ListDocumentEventsRequest, ListDocumentEventsResponse
 from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadFileRequest, UploadFileResponse, UploadPartRequest, UploadPartResponse, GetFileRequest, GetFileResponse, ListFilesRequest, ListFilesResponse, DownloadFileRequest, DownloadFileResponse, DeleteFileRequest
+from .group import Group, SetGroupRequest, SetGroupResponse, UpdateGroupMembersRequest, UpdateGroupMembersResponse, ListGroupsRequest, ListGroupsResponse, ListGroupMembersRequest, ListGroupMembersResponse, DeleteGroupRequest
 from .history import RestoreOutcome, History, Revision, ListRevisionsRequest, ListRevisionsResponse, RestoreKnowledgeBaseRequest, RestoredDocument, RestoreKnowledgeBaseResponse
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, KeptChunks, Retention, KnowledgeBase, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
 from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse
@@ -56,6 +58,18 @@ __all__ = [
     "UpdateWorkspaceRequest",
     "UpdateWorkspaceResponse",
     "DeleteWorkspaceRequest",
+    "AccessRule",
+    "AllowList",
+    "EndUser",
+    "SetAccessRuleRequest",
+    "SetAccessRuleResponse",
+    "GetAccessRuleRequest",
+    "GetAccessRuleResponse",
+    "ListAccessRulesRequest",
+    "ListAccessRulesResponse",
+    "DeleteAccessRuleRequest",
+    "ExplainAccessRequest",
+    "ExplainAccessResponse",
     "CheckKnowledgeBaseRequest",
     "CheckKnowledgeBaseResponse",
     "SearchMode",
@@ -150,6 +164,16 @@ __all__ = [
     "DownloadFileRequest",
     "DownloadFileResponse",
     "DeleteFileRequest",
+    "Group",
+    "SetGroupRequest",
+    "SetGroupResponse",
+    "UpdateGroupMembersRequest",
+    "UpdateGroupMembersResponse",
+    "ListGroupsRequest",
+    "ListGroupsResponse",
+    "ListGroupMembersRequest",
+    "ListGroupMembersResponse",
+    "DeleteGroupRequest",
     "RestoreOutcome",
     "History",
     "Revision",

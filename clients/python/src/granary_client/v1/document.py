@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import Enum, FieldMask, Message
+from .access_rule import AccessRule
 from .config import ChunkingConfig
 from .order import ListOrder
 
@@ -154,6 +155,9 @@ class Document(Message):
     # The chunking settings requested when the document was added. Unset if it uses those of the
     # knowledge base.
     chunking: ChunkingConfig | None = None
+    # The document's access rule; responses carry only its id. Unset if everyone who may view the
+    # knowledge base sees the document.
+    access: AccessRule | None = None
 
 
 class DocumentSpec(Message):
@@ -188,6 +192,9 @@ class DocumentSpec(Message):
     typed_metadata: dict[str, MetadataValue] = {}
     # A batch id of your choice. Use the same id for documents that are added together.
     batch: str = ""
+    # Restricts who sees the document. If unset, a new document has no rule, and an existing one
+    # keeps its rule. A document created from a file of the tenant cannot have one.
+    access: AccessRule | None = None
 
 
 class CreateDocumentRequest(Message):
@@ -372,9 +379,9 @@ class UpdateDocumentRequest(Message):
 
     # The document to update, identified by name. Only the fields in update_mask are applied.
     document: Document | None = None
-    # The fields to update: display_name, metadata, typed_metadata, expire_time and origin. Either
-    # metadata path replaces all metadata; if both are given, typed_metadata takes precedence for
-    # shared keys. A listed field that is unset is cleared.
+    # The fields to update: display_name, metadata, typed_metadata, expire_time, origin and access.
+    # Either metadata path replaces all metadata; if both are given, typed_metadata takes
+    # precedence for shared keys. A listed field that is unset is cleared.
     update_mask: FieldMask | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""

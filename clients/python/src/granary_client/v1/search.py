@@ -6,6 +6,7 @@ import datetime
 
 from .._message import Enum, Message
 from .._hits import Cited, Hits
+from .access_rule import EndUser
 from .config import EffectiveConfig, RetrievalConfig
 from .document import Chunk, MetadataValue
 
@@ -114,6 +115,9 @@ class SearchRequest(Message):
     # Marks a test search, which is excluded from the knowledge base's analytics and unanswered
     # questions.
     trial: bool = False
+    # Searches only the documents that this user may see. Requires the permission to see all
+    # documents, which admins have.
+    as_user: EndUser | None = None
 
 
 class SearchResponse(Hits, Message):
