@@ -74,6 +74,11 @@ func unaryMethods(t *testing.T) map[string]string {
 
 		"CreateScopedToken": `{"scope":{"knowledgeBases":["handbook"]}}`,
 
+		"SetAccessRule": `{"knowledgeBase":"handbook","rule":{"id":"ops","allow":[{"principals":["group:ops"]}]}}`, "ListAccessRules": `{"knowledgeBase":"handbook"}`,
+		"GetAccessRule": `{"knowledgeBase":"handbook","id":"ops"}`, "DeleteAccessRule": `{"knowledgeBase":"handbook","id":"ops"}`,
+		"ExplainAccess": `{"document":"knowledgeBases/handbook/documents/d1","asUser":{"user":"u17"}}`,
+		"SetGroup":      `{"group":"ops"}`, "UpdateGroupMembers": `{"group":"ops"}`, "ListGroups": `{}`, "ListGroupMembers": `{"group":"ops"}`, "DeleteGroup": `{"group":"ops"}`,
+
 		"CreateTenant": `{"tenantId":"acme"}`, "DescribeTenant": `{"name":"acme"}`, "DescribeTenantUsage": `{"name":"acme"}`, "RecountTenantUsage": `{"name":"acme"}`, "ListTenants": `{}`, "UpdateTenant": `{"name":"acme"}`,
 		"SuspendTenant": `{"name":"acme"}`, "ResumeTenant": `{"name":"acme"}`, "DeleteTenant": `{"name":"acme"}`, "UndeleteTenant": `{"name":"acme"}`,
 		"ListAuditEvents": `{}`, "GetCheckpoint": `{}`, "ListTenantAuditEvents": `{"tenant":"acme"}`, "GetTenantCheckpoint": `{"tenant":"acme"}`,

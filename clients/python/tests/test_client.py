@@ -65,6 +65,16 @@ class Client(unittest.TestCase):
         with self.assertRaisesRegex(errors.InvalidArgument, "cannot be stored exactly"):
             kb.add_text("contract", metadata={"owner": 2**64 + 1})
 
+    def test_an_access_rule_hides_a_document(self) -> None:
+        kb = self.granary.create_kb("rules")
+        kb.add_text("The salary bands.", id="pay", allow=["group:ops"], deny=["user:u42"], wait=True)
+        found = [len(kb.search("salary", as_user=user, as_groups=["ops"]).hits) for user in ("u17", "u42")]
+        self.assertEqual(found, [1, 0])
+        self.assertEqual(kb.explain_access("pay", "u42", ["ops"]).denied_by, ["user:u42"])
+        kb.set_access("pay", allow=[])
+        self.assertFalse(kb.explain_access("pay", "u17", ["ops"]).visible)
+        self.assertIsNone(kb.set_access("pay").access)
+
     def test_a_folder_is_added_found_and_cited(self) -> None:
         kb = self.granary.create_kb("folder")
         (self.folder / "keys.md").write_text("# Signing keys\n\n## Rotation\n\nRun the rotate command on any node.\n")

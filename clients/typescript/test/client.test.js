@@ -39,6 +39,16 @@ test("documents are called as the command line calls them", async () => {
   assert.deepEqual([...noText].sort(), names.unsupported);
 });
 
+test("an access rule hides a document", async () => {
+  const kb = await granary.createKb("js-rules");
+  await kb.add(new Blob(["The salary bands."]), { id: "pay", allow: ["group:ops"], deny: ["user:u42"], wait: true });
+  const hits = async (user) => (await kb.search("salary", { asUser: { user, groups: ["ops"] } })).hits.length;
+  assert.deepEqual([await hits("u17"), await hits("u42")], [1, 0]);
+  assert.deepEqual((await kb.explainAccess("pay", "u42", ["ops"])).deniedBy, ["user:u42"]);
+  await kb.setAccess("pay", {});
+  assert.equal(await hits("u42"), 1);
+});
+
 test("a folder is added, found and cited", async () => {
   const kb = await granary.createKb("js-folder");
   await writeFile(join(folder, "keys.md"), "# Signing keys\n\n## Rotation\n\nRun the rotate command on any node.\n");

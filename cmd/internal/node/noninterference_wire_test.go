@@ -110,7 +110,7 @@ var (
 	// as inferable: times, random ids, revisions, timings, and hashes over them.
 	incomparable = regexp.MustCompile(`(?i)^(.*time|.*_at|created|.*revision|uid|etag|requestId|resumeToken|uploadToken|took|.*duration|meanLatency|` +
 		`entries|waitReason|hours|days)$`)
-	randomID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|(file|chatcmpl)-\w+|webhooks/[\w/-]+|erasureReceipts/\w+|upload_[\w.-]{20,}|part_[\w.-]{20,}|\d{4}-\d\d-\d\dT[\d:.]+Z|vs_[0-9a-z-]{20,}`)
+	randomID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|(file|chatcmpl)-[\w-]+|webhooks/[\w/-]+|erasureReceipts/\w+|upload_[\w.-]{20,}|part_[\w.-]{20,}|\d{4}-\d\d-\d\dT[\d:.]+Z|vs_[0-9a-z-]{20,}`)
 )
 
 // comparable returns what must be equal in both worlds.
@@ -124,7 +124,7 @@ func (w *world) comparable(v any) any {
 	case []any:
 		var out []any
 		for _, item := range v {
-			if !isSharedQuota(item) {
+			if !isSharedQuota(item) && !isVectorStore(item) {
 				out = append(out, w.comparable(item))
 			}
 		}
@@ -156,6 +156,15 @@ func (w *world) comparableFields(fields map[string]any) map[string]any {
 func isSharedQuota(v any) bool {
 	line, _ := v.(map[string]any)
 	return line["metric"] != nil && line["knowledgeBase"] == nil
+}
+
+var generatedName = regexp.MustCompile(`^knowledgeBases/[a-z0-9]{24}$`)
+
+// isVectorStore reports whether v is a knowledge base that the OpenAI API created. Its place in a list is random.
+func isVectorStore(v any) bool {
+	fields, _ := v.(map[string]any)
+	name, _ := fields["name"].(string)
+	return generatedName.MatchString(name)
 }
 
 // firstDifference shows where the JSON forms of two values begin to differ. It returns "" if they do not.

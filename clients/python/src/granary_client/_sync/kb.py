@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing
 
 import time
 
 from .. import _protocol as protocol
 from .. import v1
+from .._access import RULE_IGNORED, access_rule
 from .._sources import PART, Added, Item, Metadata, Source, describe, items
 from .._waiting import Waiting
 from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
@@ -36,6 +37,9 @@ class KnowledgeBase:
         name: str = "",
         metadata: Metadata | None = None,
         expires: datetime.datetime | datetime.timedelta | None = None,
+        allow: Sequence[str] | None = None,
+        deny: Sequence[str] = (),
+        access: v1.AccessRule | None = None,
         at_once: int = 4,
     ) -> list[Added]:
         """Adds files, folders, URLs and bytes.
@@ -43,11 +47,14 @@ class KnowledgeBase:
         A document is identified by its file or URL: a changed file creates a new version, and an
         unchanged one is not processed again. Hidden and non-text files in folders are skipped.
         ``name`` sets the display name of a single source. ``at_once`` is the upload concurrency.
+        ``allow`` and ``deny`` take principals such as ``user:u17`` and ``group:ops``. Use ``access``
+        instead for a named rule or several allow lists.
 
         Returns when the documents are durably queued or, with ``wait``, processed. One failure does
         not stop the other documents, and ``AddFailed`` is raised at the end. A single document
         raises its own error.
         """
+        rule = access_rule(allow, deny, access)
         what = [item for source in sources for item in items(source, name)]
         begin = self._position() if wait else ""
         added: dict[str, Added] = {}
@@ -56,7 +63,7 @@ class KnowledgeBase:
 
         def one(item: Item) -> bool:
             spec = v1.DocumentSpec(
-                knowledge_base=self.id, document_id=item.id, display_name=item.name[-1024:], origin=item.origin
+                knowledge_base=self.id, document_id=item.id, display_name=item.name[-1024:], origin=item.origin, access=rule
             )
             describe(spec, metadata or {}, expires)
             try:
@@ -89,10 +96,14 @@ class KnowledgeBase:
         wait: bool = False,
         metadata: Metadata | None = None,
         expires: datetime.datetime | datetime.timedelta | None = None,
+        allow: Sequence[str] | None = None,
+        deny: Sequence[str] = (),
+        access: v1.AccessRule | None = None,
     ) -> Added:
         """Adds a text document. Reusing an ``id`` creates a new version of that document."""
         begin = self._position() if wait else ""
         spec = v1.DocumentSpec(knowledge_base=self.id, document_id=id, display_name=name or id or "text.txt")
+        spec.access = access_rule(allow, deny, access)
         describe(spec, metadata or {}, expires)
         added = self._add(Item(name=spec.display_name, data=text.encode()), spec)
         if wait:
@@ -118,6 +129,8 @@ class KnowledgeBase:
                 request.upload_token = token or None
         answer = self._api.document.create_document(request)
         assert answer.document
+        if spec.access is not None and answer.document.access is None:
+            raise GranaryError(RULE_IGNORED)
         return Added(item.source, answer.document, answer.duplicate, answer.updated)
 
     def _position(self) -> str:
@@ -149,13 +162,16 @@ class KnowledgeBase:
         min_revision: int = 0,
         as_of_revision: int = 0,
         retrieval: v1.RetrievalConfig | None = None,
+        as_user: str = "",
+        as_groups: Sequence[str] = (),
     ) -> v1.SearchResponse:
         """Searches the knowledge base and returns the matching chunks, best first.
 
         Iterate over the response to get its hits. ``filter`` is an expression such as
         ``metadata.team = "search" AND page >= 3``. ``neighbours`` returns that many adjacent chunks on
         each side of a hit. ``as_of_revision`` runs a point-in-time search. ``retrieval`` overrides
-        settings such as the mode: hybrid, semantic or keyword search.
+        settings such as the mode: hybrid, semantic or keyword search. ``as_user`` and ``as_groups``
+        return what that user would get, and need the permission to see all documents.
         """
         settings = v1.RetrievalConfig(**{**vars(retrieval or v1.RetrievalConfig()), **({"top_n": top_n} if top_n else {})})
         return self._api.search.search(
@@ -168,6 +184,7 @@ class KnowledgeBase:
                 min_revision=min_revision,
                 as_of_revision=as_of_revision,
                 retrieval=settings,
+                as_user=v1.EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
             )
         )
 
@@ -218,6 +235,21 @@ class KnowledgeBase:
         answer = self._api.document.get_document(v1.GetDocumentRequest(name=self._name(id)))
         assert answer.document
         return answer.document
+
+    def set_access(
+        self, id: str, *, allow: Sequence[str] | None = None, deny: Sequence[str] = (), access: v1.AccessRule | None = None
+    ) -> v1.Document:
+        """Replaces the access rule of a document. Without arguments, it removes the rule."""
+        document = v1.Document(name=self._name(id), access=access_rule(allow, deny, access))
+        answer = self._api.document.update_document(v1.UpdateDocumentRequest(document=document, update_mask=["access"]))
+        assert answer.document
+        return answer.document
+
+    def explain_access(self, id: str, user: str, groups: Sequence[str] = ()) -> v1.ExplainAccessResponse:
+        """Explains why a user can or cannot see a document. It requires the admin role."""
+        return self._api.access_rule.explain_access(
+            v1.ExplainAccessRequest(document=self._name(id), as_user=v1.EndUser(user=user, groups=list(groups)))
+        )
 
     def text(self, id: str) -> str:
         """Returns the extracted text of a document."""
