@@ -26,7 +26,7 @@ PORT ?= 8080
 
 .PHONY: run
 run: build ## Build and run a development server on http://127.0.0.1:8080 (PORT), data in ./data
-	./bin/granary serve --dev --listen 127.0.0.1:$(PORT)
+	./bin/granary serve --dev --pull-model --listen 127.0.0.1:$(PORT)
 
 .PHONY: cluster
 cluster: build ## Run three nodes and a private PostgreSQL on this machine, data in ./data/cluster; ^C stops all

@@ -45,6 +45,8 @@ type Config struct {
 	LegacyEmbedder models.Embedder // for knowledge bases of its model or of the first release; nil: all use Embedder
 	Cache          *cache.Cache    // nil: nothing is cached
 	Rescorer       models.Rescorer // rescoring model for knowledge bases that use Embedder; nil: none
+	// LocalModels are offered in addition to Embedder, which must be the built-in model. It may be nil.
+	LocalModels *models.LocalConfig
 	// Indexes limits the memory of all search indexes. Nil means unlimited.
 	Indexes *search.Memory
 	// Outage reports whether Embedder is unavailable. Nil means that it never is.

@@ -43,6 +43,9 @@ func New(d Config) *Grains {
 	if d.LegacyEmbedder != nil {
 		offered.Legacy = &models.Model{Embedder: d.LegacyEmbedder}
 	}
+	if d.LocalModels != nil {
+		offered.Local = models.NewLocal(*d.LocalModels, d.Embedder, d.Format, d.Logger)
+	}
 	g.pipeline = ingest.NewPipeline(ingest.Config{Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Parser: d.Parser, Fetcher: d.Fetcher,
 		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, OnStep: d.OnStep})
 	g.searcher = retrieval.NewSearcher(retrieval.Config{Node: d.Node, Chunks: d.Chunks, Vectors: d.Vectors, Models: offered, Cache: d.Cache,
@@ -87,6 +90,13 @@ func (g *Grains) New(kind, tenant, id string) actor.Actor {
 
 // Failures returns the tracker of grains that cannot be loaded or written.
 func (g *Grains) Failures() *grain.Failures { return &g.core.Failures }
+
+// EmbeddingQueries wraps the asker of a cluster's gateway, so that queries are embedded on this node and
+// not on the owner of the knowledge base.
+func (g *Grains) EmbeddingQueries(next grain.Asker) grain.Asker { return g.searcher.Forwarder(next) }
+
+// MissingModels returns the local models that a knowledge base has needed on this node, and that it lacks.
+func (g *Grains) MissingModels() []string { return g.searcher.Models.Local.Missing() }
 
 // Waker returns the node's waker. Run it once.
 func (g *Grains) Waker() *grain.Waker { return g.waker }

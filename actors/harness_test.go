@@ -72,6 +72,7 @@ type setup struct {
 	idle     time.Duration
 	full     func() bool         // the disk is
 	second   bool                // the node has a second model
+	local    bool                // the node has a local model for new knowledge bases
 	newModel bool                // the node has a new model beside the usual one
 	replaced bool                // the node has another model instead
 	cached   bool                // the node has a cache
@@ -142,6 +143,7 @@ func (w *world) start() {
 	if w.setup.outside {
 		deps.Vectors, deps.NewVectors = &points{w.points, f}, kb.VectorsQdrant
 	}
+	deps.LocalModels = w.localModels()
 	if w.setup.second {
 		deps.Rescorer = second{f}
 	}

@@ -16,9 +16,10 @@ COPY LICENSE NOTICE /usr/share/doc/granary/
 COPY deploy/image/granary.yaml /etc/granary/granary.yaml
 COPY --from=build --chown=65532:65532 /out/data /var/lib/granary
 VOLUME /var/lib/granary
+ENV GRANARY_MODELS_DIR=/var/lib/granary/models
 # API, metrics, gossip, inter-node RPC
 EXPOSE 8080 9464 7946/tcp 7946/udp 7947
 USER 65532:65532
 WORKDIR /
 ENTRYPOINT ["/usr/bin/granary"]
-CMD ["serve", "--config", "/etc/granary/granary.yaml"]
+CMD ["serve", "--config", "/etc/granary/granary.yaml", "--pull-model"]

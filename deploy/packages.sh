@@ -98,7 +98,7 @@ in_a_container() {
 	mount --bind "$work/volume" "$root/var/lib/granary"
 	mount --bind "$work/documents" "$root/tmp"
 	mount -o remount,ro,bind "$root"
-	local enter=(env -i PATH=/usr/bin:/usr/sbin setpriv --no-new-privs chroot --userspec="$user" --groups= "$root")
+	local enter=(env -i PATH=/usr/bin:/usr/sbin HF_HUB_OFFLINE=1 setpriv --no-new-privs chroot --userspec="$user" --groups= "$root")
 	"${enter[@]}" $(list Entrypoint "$config") $(list Cmd "$config") >"$work/image.log" 2>&1 &
 	local server=$!
 	"${enter[@]}" /usr/bin/granary ready --wait --timeout 3m >/dev/null || fail "the server does not get ready"

@@ -17,6 +17,9 @@ fi
 # Without the checkout's path in them, packages are built once for all checkouts.
 export GOFLAGS="-trimpath ${GOFLAGS:-}"
 
+# Servers that tests start must not use the models that the user has downloaded.
+export GRANARY_MODELS_DIR=/nonexistent
+
 # The quick tests: without clusters, databases, other programs and the race detector.
 if [ "${1:-}" = short ]; then
 	slow='/(deploy/e2e|cmd/granary|cmd/internal/node|storage/(postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|internal/pipeline/sandbox)$'

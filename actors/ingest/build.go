@@ -17,12 +17,13 @@ import (
 // Build reindexes one document for a generation, from the document's live version.
 type Build struct {
 	Job
-	Generation kb.Generation
-	Serving    bool              // Generation is the serving one, in which the document has no vectors yet
-	Rechunked  *Rechunked        // chunks stored by an earlier run; nil: none
-	NewAttempt string            // attempt ID to use if the document is rechunked
-	rechunkErr *kb.DocumentError // why the document keeps its current chunks
-	Cancel     context.CancelFunc
+	Generation      kb.Generation
+	Serving         bool              // Generation is the serving one, in which the document lacks vectors of its model
+	ReplacesInterim bool              // the document has interim vectors, and its ingestion was charged to the rate limit
+	Rechunked       *Rechunked        // chunks stored by an earlier run; nil: none
+	NewAttempt      string            // attempt ID to use if the document is rechunked
+	rechunkErr      *kb.DocumentError // why the document keeps its current chunks
+	Cancel          context.CancelFunc
 }
 
 // Rechunked is a version whose new chunks are stored but not embedded yet.
@@ -142,6 +143,7 @@ func (b *Build) putGenerationPoints(ctx context.Context, live kb.Live, embedding
 // embedAll embeds all chunks. Between batches it yields to newly added documents.
 func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attempt string) ([]pipeline.Embedding, error) {
 	embeddings := make([]pipeline.Embedding, len(rows))
+	b.prepaid = b.ReplacesInterim
 	for from := 0; from < len(rows); from += EmbedBatch {
 		if b.progressed && !b.Permit.Retain(kb.PendingReindex) {
 			return nil, ErrYielded

@@ -154,7 +154,8 @@ func (j *Job) embedBatch(ctx context.Context, rows []journal.Chunk, out []pipeli
 		if _, ok := known[r.Hash]; !ok && !queued[r.Hash] {
 			queued[r.Hash] = true
 			missing = append(missing, r.Hash)
-			in = append(in, embed.Input{Text: chunk.EmbedText(storeio.PipelineChunk(r), title), Language: r.Language})
+			c := storeio.PipelineChunk(r)
+			in = append(in, embed.Input{Text: chunk.EmbedText(c, title), Language: r.Language, Context: chunk.Context(c, title)})
 		}
 	}
 	if len(in) > 0 {
@@ -242,7 +243,7 @@ func (j *Job) callEmbedder(ctx context.Context, in []embed.Input) ([]pipeline.Em
 // awaitRateLimit charges one batch to the tenant's limit of vector operations. It reports any wait, so
 // that users can see that the document is rate-limited and has not failed.
 func (j *Job) awaitRateLimit(ctx context.Context) error {
-	if j.Pipeline.Meters == nil {
+	if j.Pipeline.Meters == nil || j.prepaid {
 		return nil
 	}
 	if j.watch != nil {

@@ -47,6 +47,7 @@ type Job struct {
 	began      time.Time
 	watch      *stopwatch
 	overhead   sample  // time that belongs to no other phase
+	prepaid    bool    // embedding is not charged to the rate limit
 	progressed bool    // this run has stored vectors
 	fraction   float64 // fraction of the chunks that are embedded
 }

@@ -107,7 +107,8 @@ func (g *kbGrain) getAnalytics(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 
 func (g *kbGrain) countContent() *granaryv1.GetAnalyticsResponse {
 	var states [kb.StateDeleting + 1]granaryv1.StateCount
-	health := &granaryv1.IndexHealth{Model: g.servingModel()}
+	model := g.cfg.Models.Of(g.kb)
+	health := &granaryv1.IndexHealth{Model: model.Name()}
 	for d := range g.kb.Visible {
 		s := &states[d.State]
 		s.Documents++
@@ -120,7 +121,10 @@ func (g *kbGrain) countContent() *granaryv1.GetAnalyticsResponse {
 		}
 		chunks := int64(d.Live.Chunks)
 		s.Chunks += chunks
-		if kbindex.HasVectors(d, health.GetModel()) {
+		if model.IsInterim(d) {
+			health.InterimChunks += chunks
+		}
+		if kbindex.HasVectors(d, model) {
 			health.EmbeddedChunks += chunks
 		} else {
 			health.KeywordOnlyChunks += chunks

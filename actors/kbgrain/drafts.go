@@ -83,7 +83,7 @@ func (s *draftSessions) read(c grain.Call, chunking *granaryv1.ChunkingConfig, t
 		s.reply(c, wire.ErrorReply(err))
 		return
 	}
-	o := drafts.ReaderOptions{Model: s.cfg.Models.Of(s.kb), PermitKey: s.permitKey(), MaxRuns: s.settings.maxRuns(),
+	o := drafts.ReaderOptions{Model: s.cfg.Models.Of(s.kb).Ingest(), PermitKey: s.permitKey(), MaxRuns: s.settings.maxRuns(),
 		MaxSlots: int(s.settings.limits().ConcurrentProcessing), Resolve: s.settings.resolver(), Judge: s.judge}
 	if override != nil {
 		o.Chunking = *override

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/embed"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -29,14 +30,19 @@ func (b *base) recordedModel() string { return cmp.Or(b.kb.Model(), b.servingMod
 
 // chooseModel returns the model that the knowledge base should have with its own configuration: the one named
 // there, or else the server's default. The tenant's default counts only if the knowledge base has it already.
+// A knowledge base neither gets nor loses a local model without a request.
 func (b *base) chooseModel(own kb.Config, tenantDefault *string) string {
-	if m := own.Embedding.Model; m != nil && b.cfg.Models.Offers(*m) {
-		return *m
+	current, offered := b.recordedModel(), b.cfg.Models
+	if m := own.Embedding.Model; m != nil && offered.Offers(*m) {
+		if embed.NamesModel(*m, current) {
+			return current // even if this node has other weights under that name
+		}
+		return offered.Named(*m).Name()
 	}
-	if m := tenantDefault; m != nil && *m == b.recordedModel() && b.cfg.Models.Offers(*m) {
-		return *m
+	if m := tenantDefault; offered.IsLocal(current) || m != nil && *m == current && offered.Offers(*m) {
+		return current
 	}
-	return b.cfg.Models.Default.Name()
+	return offered.Default.Name()
 }
 
 func (r *rebuilder) targetModel(own kb.Config) string {
@@ -79,7 +85,7 @@ func (g *kbGrain) endRollbackWindow() {
 // migrateModel begins a generation automatically if the knowledge base should have another model.
 func (r *rebuilder) migrateModel() {
 	current, want, next := r.recordedModel(), r.targetModel(r.kb.Config()), r.kb.Building()
-	if next != nil && r.cfg.Models.Offers(next.Model) || next == nil && (want == current || want == r.kb.Declined()) || r.collecting == want {
+	if next != nil && r.cfg.Models.Keeps(next.Model) || next == nil && (want == current || want == r.kb.Declined()) || r.collecting == want {
 		return
 	}
 	if !r.cfg.Upgraded() {
@@ -91,7 +97,7 @@ func (r *rebuilder) migrateModel() {
 	switch {
 	case next != nil && want == current: // the server no longer offers the model that was being built
 		events, err = r.kb.CancelBuild(false)
-	case r.cfg.Models.Offers(current):
+	case r.cfg.Models.Keeps(current):
 		events, err = r.kb.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Serving().Vectors}, current)
 	default:
 		// Queries cannot be embedded with the old model any more. So switch now: each document is found by
@@ -128,7 +134,7 @@ func (r *rebuilder) isComplete() bool {
 		return false
 	}
 	for _, run := range b.runs {
-		if !run.Serving {
+		if !run.Serving || r.kb.Document(run.Doc.ID).Unbuilt() {
 			return false
 		}
 	}
@@ -161,6 +167,9 @@ func (r *rebuilder) collectUnusedVectors() {
 		return
 	}
 	model, scope, fence := unused[0], r.scope(), r.Fence()
+	if model == r.cfg.Models.Of(r.kb).InterimName() && r.kb.Pending()+r.interimCount() > 0 {
+		return // new documents still use these vectors
+	}
 	r.collecting = model
 	r.tasks.run(func(ctx context.Context) error {
 		_, err := r.cfg.Chunks.DeleteVectors(ctx, fence, scope, model)
@@ -205,8 +214,10 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 	}
 	var events []kb.Event
 	own, want := r.kb.Config(), r.servingModel()
+	if initial := r.settings.initialModel(own); r.cfg.Models.IsLocal(initial) && req.GetVectors() == "" && !req.GetRechunk() {
+		want = initial
+	}
 	if m := req.GetModel(); m != "" {
-		want = m
 		if own.Embedding.Model == nil || *own.Embedding.Model != m {
 			own.Embedding.Model = &m
 			if err := r.settings.checkConfig(own, kb.Config{}); err != nil {
@@ -220,6 +231,7 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 		} else if !r.cfg.Models.Offers(m) {
 			return nil, r.settings.checkConfig(own, kb.Config{})
 		}
+		want = r.cfg.Models.Named(m).Name()
 	}
 	store, err := r.vectorStoreFor(req.GetVectors())
 	if err != nil {
@@ -253,12 +265,12 @@ func (r *rebuilder) vectorStoreFor(requested string) (string, error) {
 	return requested, nil
 }
 
-// keywordOnlyCount counts the documents whose vectors are not from the serving model.
+// keywordOnlyCount counts the documents whose vectors are from neither the serving nor the interim model.
 func (r *rebuilder) keywordOnlyCount() int {
 	b := r.ensurePlan()
 	n := b.serving.len()
 	for _, run := range b.runs {
-		if run.Serving {
+		if run.Serving && !run.ReplacesInterim {
 			n++
 		}
 	}
@@ -280,13 +292,16 @@ func (r *rebuilder) searchNotice(access *retrieval.Access) string {
 // generationsProto returns the generations as clients see them, the serving one first.
 func (r *rebuilder) generationsProto() []*granaryv1.Generation {
 	built, all := r.kb.Built()
-	keywordOnly := r.keywordOnlyCount()
+	keywordOnly, interim := r.keywordOnlyCount(), r.interimCount()
 	serving := r.kb.Serving()
 	serving.Model = r.servingModel()
-	out := []*granaryv1.Generation{generationProto(r.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-keywordOnly, all)}
+	out := []*granaryv1.Generation{generationProto(r.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-keywordOnly-interim, all)}
+	if out[0].InterimCount = int64(interim); interim > 0 {
+		out[0].WaitReason = r.waitReason(serving)
+	}
 	if next := r.kb.Building(); next != nil {
 		p := generationProto(r.ID().ID, next, buildState(next, built == all), built, all)
-		p.WaitReason = r.plan.waitReason
+		p.WaitReason = r.waitReason(*next)
 		out = append(out, p)
 	}
 	if previous := r.kb.FormerGeneration(); previous != nil {

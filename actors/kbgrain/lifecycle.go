@@ -67,7 +67,7 @@ func (g *kbGrain) Resume(ctx actor.Context) {
 	g.syncSites()
 	g.endRollbackWindow()
 	if g.mayNeedBuilds() {
-		g.ensureWork()
+		g.ensureWork().rebuilder.resume()
 		g.Tell(&wakeMsg{})
 	}
 	if g.kb.Pending() == 0 && g.kb.Count(kb.StateDeleting) == 0 {
@@ -84,6 +84,7 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	w := g.ensureWork()
 	w.index.ApplyCommits(done)
 	w.quota.releaseFreed(done)
+	w.rebuilder.trackCommits(done) // first, because the collector drops the wake-up row if no work is pending
 	for _, wr := range done {
 		var bulk kb.Garbage // of events that change many documents
 		for _, e := range wr.Effects {
@@ -93,7 +94,6 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 			} else {
 				w.index.DropStaleOverlays(e.Event)
 				g.applyEffect(ctx, e)
-				w.rebuilder.trackDocument(e)
 			}
 		}
 		w.collector.settle(wr, bulk)

@@ -35,6 +35,7 @@ type rebuilder struct {
 // buildPlan lists the documents that generations lack.
 type buildPlan struct {
 	serving    buildQueue                   // documents that only keyword search finds
+	interim    buildQueue                   // documents with vectors of the interim model
 	next       buildQueue                   // documents that the next generation lacks
 	runs       map[string]*ingest.Build     // by document id
 	rechunked  map[string]*ingest.Rechunked // by document id: chunked again, but not embedded yet
@@ -66,14 +67,22 @@ func (r *rebuilder) enqueue(id string, d *kb.Document) {
 	if b.runs[id] != nil {
 		return // finish queues it again if necessary
 	}
-	b.serving.remove(id)
-	b.next.remove(id)
-	if d.HasStaleVectors(r.servingModel(), r.kb.Serving().Vectors) {
+	b.dequeue(id)
+	switch model := r.cfg.Models.Of(r.kb); {
+	case model.IsInterim(d):
+		b.interim.add(id)
+	case d.HasStaleVectors(model.Name(), r.kb.Serving().Vectors):
 		b.serving.add(id)
 	}
 	if r.kb.Building() != nil && d.Unbuilt() {
 		b.next.add(id)
 	}
+}
+
+func (b *buildPlan) dequeue(id string) {
+	b.serving.remove(id)
+	b.interim.remove(id)
+	b.next.remove(id)
 }
 
 // replan rebuilds the queues after the set of generations has changed, and cancels obsolete builds.
@@ -94,9 +103,20 @@ func (r *rebuilder) replan() {
 			r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
 		}
 	}
-	b.serving, b.next, b.retryAt, b.failures, b.waitReason = buildQueue{}, buildQueue{}, time.Time{}, 0, ""
+	b.serving, b.interim, b.next, b.retryAt, b.failures, b.waitReason = buildQueue{}, buildQueue{}, buildQueue{}, time.Time{}, 0, ""
 	for d := range r.kb.All {
 		r.enqueue(d.ID, d)
+	}
+}
+
+// trackCommits updates the plan for committed writes. Events that change many documents lead to replan instead.
+func (r *rebuilder) trackCommits(done []*grain.Write) {
+	for _, wr := range done {
+		for _, e := range wr.Effects {
+			if !kb.AffectsManyDocuments(e.Event) {
+				r.trackDocument(e)
+			}
+		}
 	}
 }
 
@@ -127,13 +147,14 @@ func hasGenerationWork(k *kb.KB) bool {
 // hasPendingWork reports whether there is work that proceeds without a request.
 func (r *rebuilder) hasPendingWork() bool {
 	b, next := r.plan, r.kb.Building()
-	return hasGenerationWork(r.kb) || b != nil && (len(b.runs) > 0 || b.serving.len() > 0 || next != nil && !next.Paused && b.next.len() > 0)
+	return hasGenerationWork(r.kb) || r.hasUncommittedInterim() ||
+		b != nil && (len(b.runs)+b.serving.len()+b.interim.len() > 0 || next != nil && !next.Paused && b.next.len() > 0)
 }
 
 // hasQueued reports whether advance may have something to do.
 func (r *rebuilder) hasQueued() bool {
 	b, next := r.ensurePlan(), r.kb.Building()
-	return b.serving.len() > 0 || next != nil && !next.Paused || r.targetModel(r.kb.Config()) != r.recordedModel()
+	return b.serving.len()+b.interim.len() > 0 || next != nil && !next.Paused || r.targetModel(r.kb.Config()) != r.recordedModel()
 }
 
 // advance begins, builds and promotes generations as far as possible. It returns how many documents wait for a permit.
@@ -158,26 +179,40 @@ func (r *rebuilder) startBuilds() (waiting int) {
 		return 0
 	}
 	for {
-		gen, queue := r.kb.Serving(), &b.serving
-		id, ok := queue.peek()
-		if next := r.kb.Building(); !ok && next != nil && !next.Paused {
-			gen, queue = *next, &b.next
-			id, ok = queue.peek()
-		}
-		if !ok || !r.mayBuild(gen) {
+		gen, queue := r.nextQueue()
+		if queue == nil {
 			return 0
 		}
+		id, _ := queue.peek()
 		ctx, cancel := context.WithCancel(r.tasks.context())
 		permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, kb.PendingReindex, r.settings.maxRuns(), cancel)
 		if permit == nil {
 			cancel()
 			return queue.len()
 		}
-		queue.remove(id)
-		run := &ingest.Build{Job: r.newJob(r.kb.Document(id), gen, permit), Generation: gen, Serving: queue == &b.serving, Rechunked: b.rechunked[id], NewAttempt: uuid.NewString(), Cancel: cancel}
+		b.dequeue(id)
+		run := &ingest.Build{Job: r.newJob(r.kb.Document(id), gen, permit), Generation: gen, Serving: queue != &b.next,
+			ReplacesInterim: queue == &b.interim, NewAttempt: uuid.NewString(), Cancel: cancel}
+		if !run.Serving {
+			run.Rechunked = b.rechunked[id]
+		}
 		b.runs[id] = run
 		r.launch(ctx, run)
 	}
+}
+
+// nextQueue returns the most urgent queue that a build can start from, or nil.
+func (r *rebuilder) nextQueue() (kb.Generation, *buildQueue) {
+	b, serving, next := r.plan, r.kb.Serving(), r.kb.Building()
+	switch {
+	case b.serving.len() > 0 && r.mayBuild(serving):
+		return serving, &b.serving
+	case b.interim.len() > 0 && r.mayBuild(serving) && r.hasSpareCapacity(serving):
+		return serving, &b.interim
+	case next != nil && !next.Paused && b.next.len() > 0 && r.mayBuild(*next) && r.hasSpareCapacity(*next):
+		return *next, &b.next
+	}
+	return serving, nil
 }
 
 // mayBuild reports whether documents can be built for a generation now.
@@ -242,9 +277,11 @@ func (r *rebuilder) finish(m *builtMsg) {
 	switch {
 	case m.Err == nil:
 		b.failures, b.waitReason = 0, ""
-		delete(b.rechunked, id)
+		if !m.Build.Serving {
+			delete(b.rechunked, id)
+		}
 		if m.Segment != nil {
-			r.index.AddSegment(m.Event.Live.Attempt, true, m.Segment)
+			r.index.AddSegment(m.Event.Live.Attempt, m.Event.Live.Model, m.Segment)
 		}
 		r.host.record(events, nil)
 	case m.Rechunked != nil && !current:
@@ -317,7 +354,7 @@ func (r *rebuilder) currentBuild() *granaryv1.GenerationBuild {
 	if b == nil || !r.CanDecide() || r.kb.Exists() != nil {
 		return nil
 	}
-	gen, state, remaining := r.kb.Serving(), granaryv1.GenerationState_GENERATION_STATE_SERVING, r.keywordOnlyCount()
+	gen, state, remaining := r.kb.Serving(), granaryv1.GenerationState_GENERATION_STATE_SERVING, r.keywordOnlyCount()+r.interimCount()
 	if next := r.kb.Building(); next != nil {
 		remaining = b.next.len()
 		for id := range b.runs {
@@ -331,38 +368,5 @@ func (r *rebuilder) currentBuild() *granaryv1.GenerationBuild {
 	}
 	return &granaryv1.GenerationBuild{Tenant: "tenants/" + r.ID().Tenant, KnowledgeBase: wire.KBName(r.ID().ID), Number: gen.ID, State: state,
 		Model: cmp.Or(gen.Model, r.servingModel()), DocumentCount: int64(r.kb.Len()), RemainingCount: int64(remaining),
-		BeginTime: wire.Timestamp(gen.Begun), WaitReason: b.waitReason}
+		BeginTime: wire.Timestamp(gen.Begun), WaitReason: r.waitReason(gen), InterimCount: int64(r.interimCount())}
 }
-
-// buildQueue is a FIFO queue of distinct document ids.
-type buildQueue struct {
-	order []string
-	in    map[string]struct{}
-}
-
-func (q *buildQueue) add(id string) {
-	if _, queued := q.in[id]; queued {
-		return
-	}
-	if q.in == nil {
-		q.in = make(map[string]struct{})
-	}
-	q.in[id] = struct{}{}
-	q.order = append(q.order, id)
-}
-
-func (q *buildQueue) remove(id string) { delete(q.in, id) }
-
-// peek returns the first document without removing it.
-func (q *buildQueue) peek() (id string, ok bool) {
-	for len(q.order) > 0 {
-		if _, queued := q.in[q.order[0]]; queued {
-			return q.order[0], true
-		}
-		q.order = q.order[1:]
-	}
-	q.order = nil
-	return "", false
-}
-
-func (q *buildQueue) len() int { return len(q.in) }

@@ -204,7 +204,11 @@ func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props 
 	if d.Chunking != nil {
 		call.Chunking = *d.Chunking
 	}
-	j := newJob(r.base, r.settings.limits(), d, r.cfg.Models.Of(r.kb), r.settings.effective(call), permit)
+	model := r.cfg.Models.Of(r.kb)
+	j := newJob(r.base, r.settings.limits(), d, model.Ingest(), r.settings.effective(call), permit)
+	if model.Interim != nil {
+		j.Vectors = "" // interim vectors stay in the index
+	}
 	j.Batchable = r.isBacklogged()
 	if d.Error == nil { // after a failure the kept chunks may be wrong
 		j.Chunked = r.index.Chunks(d.Attempt)

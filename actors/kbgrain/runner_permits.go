@@ -114,7 +114,7 @@ type outages struct {
 }
 
 func (b *base) outages() (out outages) {
-	d := b.cfg.Models.Of(b.kb)
+	d := b.cfg.Models.Of(b.kb).Ingest()
 	if d.Outage != nil {
 		out.embedder = d.Outage()
 	}

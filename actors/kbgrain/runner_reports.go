@@ -33,7 +33,7 @@ func (r *runner) receiveReport(m ingest.Report) {
 	case *ingest.ChunkedReport:
 		events, err := r.kb.ChunksWritten(id.Doc, id.Version, id.Attempt, len(m.Rows), m.Model, m.Content)
 		if err == nil {
-			r.index.AddSegment(id.Attempt, false, m.Keywords)
+			r.index.AddSegment(id.Attempt, "", m.Keywords)
 			r.index.KeepChunks(id.Attempt, &m.Chunked)
 			if !c.permit.Retain(r.kb.Document(id.Doc).StageAfterChunking()) {
 				events = append(events, &kb.DocumentPaused{ID: id.Doc, Version: id.Version})
@@ -46,7 +46,7 @@ func (r *runner) receiveReport(m ingest.Report) {
 			e.(*kb.DocumentIndexed).Vectors = m.Vectors
 		}
 		if err == nil && m.Segment != nil {
-			r.index.AddSegment(id.Attempt, true, m.Segment)
+			r.index.AddSegment(id.Attempt, m.Model, m.Segment)
 		}
 		r.recordOutcome(id, "index", events, err, nil)
 	case *ingest.PausedReport:

@@ -186,6 +186,7 @@ func (s *searchCall) parse() bool {
 	if err != nil {
 		s.call.Reply(wire.ErrorReply(err), nil)
 	}
+	s.request.Embeddings = s.msg.GetQueryEmbeddings()
 	return err == nil
 }
 
@@ -254,7 +255,7 @@ func (s *searchCall) run() bool {
 			c.Reply(nil, err)
 			return
 		}
-		c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), Result: &nodev1.KnowledgeBaseReply_Search{Search: reply}}, nil)
+		c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), QueryModels: q.Models(), Result: &nodev1.KnowledgeBaseReply_Search{Search: reply}}, nil)
 	}()
 	return false
 }

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/embed"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -178,9 +179,9 @@ func (s *tenantSettings) resolve(own, call kb.Config) kb.Effective {
 // initialModel returns the embedding model for a new knowledge base with this configuration.
 func (s *tenantSettings) initialModel(own kb.Config) string {
 	if m := s.resolve(own, kb.Config{}).Model; s.cfg.Models.Offers(m) {
-		return m
+		return s.cfg.Models.Named(m).Name()
 	}
-	return s.cfg.Models.Default.Name()
+	return s.cfg.Models.Initial().Name()
 }
 
 // effective returns the settings for a call to this knowledge base.
@@ -191,7 +192,11 @@ func (s *tenantSettings) effective(call kb.Config) kb.Effective { return s.resol
 func (s *tenantSettings) resolver() func(call kb.Config) kb.Effective {
 	model, tenant, own := s.servingModel(), s.current.config, s.kb.Config()
 	for _, layer := range []*kb.Config{&tenant, &own} {
-		if m := layer.Embedding.Model; m != nil && *m != model {
+		switch m := layer.Embedding.Model; {
+		case m == nil:
+		case embed.NamesModel(*m, model):
+			layer.Embedding.Model = &model
+		default:
 			layer.Embedding.Model = nil // another model in the knowledge base's own layer is still being built
 		}
 	}

@@ -75,7 +75,7 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 	}
 	for _, doc := range b.ix.Docs.Range {
 		d := doc.(*kb.Document)
-		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || !HasVectors(d, b.ix.Model) || d.Live.Language != embed.English || view.HasRescoringVectors(d.ID) {
+		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || !HasVectors(d, b.ix.model) || d.Live.Language != embed.English || view.HasRescoringVectors(d.ID) {
 			continue
 		}
 		if err := b.embedDocument(ctx, d); err != nil {
@@ -142,7 +142,7 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 // isCurrent reports whether searches still see the content that is being embedded.
 func (b *backfill) isCurrent(d *kb.Document) bool {
 	now, ok := b.ix.Docs.Load(d.ID)
-	return ok && keyOf(now.(*kb.Document), b.ix.Model) == keyOf(d, b.ix.Model)
+	return ok && keyOf(now.(*kb.Document), b.ix.model) == keyOf(d, b.ix.model)
 }
 
 // awaitIdleCPU waits until neither searches nor ingestion need the node's CPUs.

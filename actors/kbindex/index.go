@@ -1,6 +1,7 @@
 package kbindex
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -8,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
@@ -18,6 +20,7 @@ import (
 // index is a search engine together with the record of which document attempts it contains.
 type index struct {
 	retrieval.Index
+	model    *models.Model
 	engine   *search.Index // nil during the first load
 	ready    bool
 	loaded   map[string]segmentKey // by document id
@@ -37,20 +40,23 @@ type index struct {
 
 // segmentKey identifies the indexed content of a document.
 type segmentKey struct {
-	attempt  string
-	embedded bool // has vectors of the model that embeds queries
+	attempt string
+	model   string // of its vectors; "": only keyword search finds it
 }
 
 // keyOf returns the content of a document that searches with this model see.
-func keyOf(d *kb.Document, model string) segmentKey {
-	return segmentKey{d.Live.Attempt, d.Live.Embedded && (d.Live.Model == model || d.Live.Model == "")}
+func keyOf(d *kb.Document, model *models.Model) segmentKey {
+	if name := cmp.Or(d.Live.Model, model.Name()); d.Live.Embedded && (name == model.Name() || name == model.InterimName()) {
+		return segmentKey{d.Live.Attempt, name}
+	}
+	return segmentKey{attempt: d.Live.Attempt}
 }
 
 // HasVectors reports whether semantic search with this model can find a searchable document.
-func HasVectors(d *kb.Document, model string) bool { return keyOf(d, model).embedded }
+func HasVectors(d *kb.Document, model *models.Model) bool { return keyOf(d, model).model != "" }
 
-func newIndex(model, vectors string) *index {
-	return &index{Index: retrieval.Index{Model: model, Vectors: vectors, Docs: &sync.Map{}},
+func newIndex(model *models.Model, vectors string) *index {
+	return &index{Index: retrieval.Index{Model: model.Name(), Vectors: vectors, Docs: &sync.Map{}}, model: model,
 		segments: make(map[segmentKey]*search.Segment), chunked: make(map[string]*ingest.Chunked), cancel: func() {}}
 }
 
@@ -95,8 +101,9 @@ func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
 				ix.Docs.Delete(id)
 			}
 			if e.Before != nil && (e.After == nil || e.After.Attempt != e.Before.Attempt) {
-				delete(ix.segments, segmentKey{e.Before.Attempt, false})
-				delete(ix.segments, segmentKey{e.Before.Attempt, true})
+				for _, model := range [...]string{"", ix.Model, ix.model.InterimName(), e.Before.Model} {
+					delete(ix.segments, segmentKey{e.Before.Attempt, model})
+				}
 				ix.dropChunked(e.Before.Attempt)
 			}
 		}
@@ -120,7 +127,7 @@ func (ix *index) addChange(b *search.Batch, id string, d *kb.Document) (missing 
 // addLive adds the segment of a document's live version to b, unless the index has it already. It reports
 // whether that segment is missing.
 func (ix *index) addLive(b *search.Batch, d *kb.Document) (missing bool) {
-	key := keyOf(d, ix.Model)
+	key := keyOf(d, ix.model)
 	s := ix.segments[key]
 	delete(ix.segments, key)
 	switch {
@@ -131,8 +138,8 @@ func (ix *index) addLive(b *search.Batch, d *kb.Document) (missing bool) {
 	}
 	b.Add = append(b.Add, s)
 	ix.loaded[d.ID] = key
-	if key.embedded {
-		delete(ix.segments, segmentKey{key.attempt, false})
+	if key.model != "" {
+		delete(ix.segments, segmentKey{attempt: key.attempt})
 		ix.dropChunked(key.attempt)
 	}
 	return false

@@ -22,7 +22,7 @@ type loader struct {
 	fence           journal.Fence
 	wanted          []*kb.Document
 	revision        uint64
-	externalVectors bool                // the index holds no vectors
+	externalVectors bool                // the index holds interim vectors only
 	rescored        *search.View        // source of rescoring vectors, which are stored nowhere else; may be nil
 	useSnapshot     bool                // start from the stored snapshot
 	early           *earlyRead          // nil: the snapshot is not being read yet
@@ -98,7 +98,7 @@ const segmentChunks = 8192
 // counts against the node's memory cap and can spill to disk.
 func (l *loader) addMissing(ctx context.Context) error {
 	l.corrupt = make(map[string]segmentKey)
-	model := l.model.Name()
+	model := l.model
 	var docs []search.SegmentDoc
 	chunks := 0
 	for _, d := range l.wanted {
@@ -153,7 +153,7 @@ func (l *loader) readDocument(ctx context.Context, d *kb.Document) (search.Segme
 			journal.ErrCorrupt, d.Live.Attempt, len(rows), d.Live.Chunks)
 	}
 	var embeddings []pipeline.Embedding
-	if keyOf(d, l.model.Name()).embedded && !l.externalVectors {
+	if HasVectors(d, l.model) && (!l.externalVectors || l.model.IsInterim(d)) {
 		if embeddings, err = storeio.ReadEmbeddings(ctx, l.cfg.Chunks, l.scope, d.Live.Model, rows); err != nil {
 			return search.SegmentDoc{}, err
 		}

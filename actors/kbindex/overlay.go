@@ -85,10 +85,11 @@ func (m *Manager) ensureOverlay(key overlayKey, gen kb.Generation) (*overlayInde
 		unused := m.overlays[i]
 		m.dropOverlays(func(o *overlayIndex) bool { return o == unused })
 	}
-	o := &overlayIndex{key: key, ix: newIndex(m.serving.Model, m.serving.Vectors)}
+	model, vectors := m.serving.model, m.serving.Vectors
 	if key.generation != 0 {
-		o.ix.Model, o.ix.Vectors = m.cfg.Models.Named(gen.Model).Name(), gen.Vectors
+		model, vectors = m.cfg.Models.Named(gen.Model), gen.Vectors
 	}
+	o := &overlayIndex{key: key, ix: newIndex(model, vectors)}
 	o.ctx, o.ix.cancel = context.WithCancel(m.ctx)
 	o.timer = time.AfterFunc(overlayIdle, func() { m.sendOptional(func() { m.dropIfIdle(o) }) })
 	m.overlays = append(m.overlays, o)
@@ -99,7 +100,7 @@ func (m *Manager) ensureOverlay(key overlayKey, gen kb.Generation) (*overlayInde
 func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
 	v := &overlayView{of: o, base: m.serving.engine.View(), Overlay: retrieval.Overlay{Index: &o.ix.Index, Serving: &m.serving.Index,
 		Revision: o.key.revision, Searches: &o.searches, Docs: make(map[string]*kb.Document), Done: make(chan struct{})}}
-	l := m.newLoader(m.cfg.Models.Named(o.ix.Model), nil)
+	l := m.newLoader(o.ix.model, nil)
 	if o.key.generation != 0 {
 		l.wanted, l.externalVectors = m.documentsIn(gen), o.ix.Vectors != ""
 	} else {
@@ -115,7 +116,7 @@ func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
 		l.rescored = v.base
 	}
 	for _, d := range l.wanted {
-		if v.Docs[d.ID] = d; d.Live.Embedded && !HasVectors(d, o.ix.Model) {
+		if v.Docs[d.ID] = d; d.Live.Embedded && !HasVectors(d, o.ix.model) {
 			v.KeywordOnly = append(v.KeywordOnly, d)
 		}
 	}

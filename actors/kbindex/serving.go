@@ -19,7 +19,7 @@ import (
 func (m *Manager) Load() {
 	m.dropIfUnreadable()
 	if m.serving == nil {
-		m.serving = newIndex(m.servingModel().Name(), m.host.State().Serving().Vectors)
+		m.serving = newIndex(m.servingModel(), m.host.State().Serving().Vectors)
 		m.startLoad(true)
 	}
 	if m.serving.engine != nil {
@@ -56,10 +56,11 @@ func (m *Manager) Pin() Pin {
 // Release ends the protection. It is safe on any goroutine.
 func (p Pin) Release() { p.ix.searches.Add(-1) }
 
-// AddSegment keeps the segment that a run has built until its event is committed.
-func (m *Manager) AddSegment(attempt string, embedded bool, s *search.Segment) {
+// AddSegment keeps the segment that a run has built until its event is committed. model is that of its
+// vectors, or "" if it has none.
+func (m *Manager) AddSegment(attempt, model string, s *search.Segment) {
 	m.Load()
-	m.serving.segments[segmentKey{attempt, embedded}] = s
+	m.serving.segments[segmentKey{attempt, model}] = s
 }
 
 // KeepChunks keeps an attempt's chunks, space permitting, so that a resumed run need not read them back.
@@ -110,7 +111,7 @@ func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, docs *sync
 	ix.engine, ix.loaded = l.engine, l.loaded
 	for id, key := range l.corrupt {
 		// Missing rows are expected for a document that has changed since the load began.
-		if d := m.host.State().Document(id); err == nil && retrieval.IsSearchable(d) && keyOf(d, ix.Model) == key {
+		if d := m.host.State().Document(id); err == nil && retrieval.IsSearchable(d) && keyOf(d, ix.model) == key {
 			err = corruptError(id, key)
 		}
 	}

@@ -40,7 +40,7 @@ func (m *Manager) Prepare(gen kb.Generation, done func(error)) {
 		m.CancelPrepare(grain.MovedError())
 	}
 	if m.shadow == nil {
-		m.shadow = &generationIndex{generation: gen, ix: newIndex(m.cfg.Models.Named(gen.Model).Name(), gen.Vectors)}
+		m.shadow = &generationIndex{generation: gen, ix: newIndex(m.cfg.Models.Named(gen.Model), gen.Vectors)}
 		if m.standby != nil && m.standby.generation.ID == gen.ID {
 			m.shadow, m.standby = m.standby, nil
 		}
@@ -113,7 +113,7 @@ func (m *Manager) finishShadow(ctx actor.Context, s *generationIndex, l *loader,
 	}
 	behind := false
 	for _, d := range m.documentsIn(s.generation) {
-		if key := keyOf(d, s.ix.Model); s.ix.loaded[d.ID] != key {
+		if key := keyOf(d, s.ix.model); s.ix.loaded[d.ID] != key {
 			behind = true
 			if err == nil && l.corrupt[d.ID] == key {
 				err = corruptError(d.ID, key)
@@ -199,7 +199,7 @@ func (m *Manager) demote(old *index) {
 		old.close()
 		return
 	}
-	kept := newIndex(old.Model, old.Vectors)
+	kept := newIndex(old.model, old.Vectors)
 	kept.engine, kept.loaded = old.engine, old.loaded
 	m.standby = &generationIndex{generation: *gen, ix: kept}
 }

@@ -15,10 +15,11 @@ import (
 
 // snapshotHeader precedes the index in a stored snapshot.
 type snapshotHeader struct {
-	UID         string            `json:"uid"`             // incarnation of the knowledge base
-	Model       string            `json:"model,omitempty"` // see vectorsLabel; empty in snapshots of the first releases
-	Docs        map[string]string `json:"docs,omitempty"`  // attempts by document id, for the first release to read
-	KeywordOnly []string          `json:"bare,omitempty"`  // documents without vectors
+	UID         string            `json:"uid"`               // incarnation of the knowledge base
+	Model       string            `json:"model,omitempty"`   // see vectorsLabel; empty in snapshots of the first releases
+	Docs        map[string]string `json:"docs,omitempty"`    // attempts by document id, for the first release to read
+	KeywordOnly []string          `json:"bare,omitempty"`    // documents without vectors
+	Interim     []string          `json:"interim,omitempty"` // documents with vectors of the interim model
 }
 
 // vectorsLabel names the vectors that an index holds. The label is stored.
@@ -32,8 +33,11 @@ func vectorsLabel(model string, external bool) string {
 func (ix *index) header(uid string) snapshotHeader {
 	h := snapshotHeader{UID: uid, Model: vectorsLabel(ix.Model, ix.Vectors != "")}
 	for id, k := range ix.loaded {
-		if !k.embedded {
+		switch k.model {
+		case "":
 			h.KeywordOnly = append(h.KeywordOnly, id)
+		case ix.model.InterimName():
+			h.Interim = append(h.Interim, id)
 		}
 	}
 	return h
@@ -163,13 +167,17 @@ func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) b
 func (l *loader) adopt(idx *search.Index, h snapshotHeader) {
 	l.engine, l.loaded = idx, make(map[string]segmentKey, len(l.wanted))
 	for id, attempt := range idx.View().Attempts {
-		l.loaded[id] = segmentKey{attempt, true}
+		l.loaded[id] = segmentKey{attempt, l.model.Name()}
 	}
-	for _, id := range h.KeywordOnly {
-		if key, ok := l.loaded[id]; ok {
-			l.loaded[id] = segmentKey{key.attempt, false}
+	relabel := func(ids []string, model string) {
+		for _, id := range ids {
+			if key, ok := l.loaded[id]; ok {
+				l.loaded[id] = segmentKey{key.attempt, model}
+			}
 		}
 	}
+	relabel(h.KeywordOnly, "")
+	relabel(h.Interim, l.model.InterimName())
 	for _, d := range l.wanted {
 		if h.Model == "" && d.Live.Generation != 0 {
 			delete(l.loaded, d.ID) // its vectors are newer than the snapshot, and may be of another model

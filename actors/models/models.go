@@ -1,6 +1,7 @@
 package models
 
 import (
+	"cmp"
 	"context"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -36,6 +37,25 @@ type Model struct {
 	Rescorer Rescorer // rescores the best candidates; nil: none
 	// Outage reports whether the embedder is unavailable; nil: it never is.
 	Outage func() service.Outage
+	// Interim is a faster model that embeds new documents first, so that they are ready sooner. This model
+	// replaces its vectors in the background. nil: documents are embedded once.
+	Interim *Model
+}
+
+// Ingest returns the model that embeds new documents.
+func (m *Model) Ingest() *Model { return cmp.Or(m.Interim, m) }
+
+// InterimName returns the name of the interim model, or "" if there is none.
+func (m *Model) InterimName() string {
+	if m.Interim == nil {
+		return ""
+	}
+	return m.Interim.Name()
+}
+
+// IsInterim reports whether a document has vectors of the interim model. d may be nil.
+func (m *Model) IsInterim(d *kb.Document) bool {
+	return m.Interim != nil && d.HasStaleVectors(m.Name(), "") && d.Live.Model == m.Interim.Name()
 }
 
 // Name returns the name under which the model's vectors are stored.
@@ -43,11 +63,15 @@ func (m *Model) Name() string { return m.Embedder.Model() }
 
 // Set is the embedding models that a node offers.
 type Set struct {
-	Default *Model // of new knowledge bases
+	Default *Model // of knowledge bases that use no other
 	Legacy  *Model // of the first release, kept for knowledge bases that use it; nil: none
 	// Upgraded reports whether no node of the first release shares the store. Those offer Legacy only.
 	Upgraded func() bool
+	Local    *Local // nil: the node uses an embedding service
 }
+
+// Initial returns the model of new knowledge bases.
+func (s *Set) Initial() *Model { return cmp.Or(s.Local.initial(), s.Default) }
 
 // Of returns the model of a knowledge base. If this node no longer offers it, that is the default.
 func (s *Set) Of(k *kb.KB) *Model {
@@ -57,8 +81,12 @@ func (s *Set) Of(k *kb.KB) *Model {
 	return s.Named(k.Model())
 }
 
-// Named returns the model with this name, or the default if there is none.
+// Named returns the model with this name, or the default if there is none. A local model that this node
+// lacks is represented by one that is always unavailable.
 func (s *Set) Named(name string) *Model {
+	if m := s.Local.named(name); m != nil {
+		return m
+	}
 	if s.Legacy != nil && name == s.Legacy.Name() {
 		return s.Legacy
 	}
@@ -67,8 +95,15 @@ func (s *Set) Named(name string) *Model {
 
 // Offers reports whether knowledge bases may be configured with a model.
 func (s *Set) Offers(name string) bool {
-	return name == s.Default.Name() && (s.Legacy == nil || s.Upgraded()) || s.Legacy != nil && name == s.Legacy.Name()
+	return name == s.Default.Name() && (s.Legacy == nil || s.Upgraded()) || s.Legacy != nil && name == s.Legacy.Name() || s.Local.offers(name)
 }
 
+// Keeps reports whether a knowledge base may go on using a model. Unlike [Set.Offers], this includes a local
+// model that only this node lacks, because replacing it would discard the vectors of all documents.
+func (s *Set) Keeps(name string) bool { return s.Offers(name) || s.IsLocal(name) }
+
+// IsLocal reports whether name is the id of a local model, and the node can run such models.
+func (s *Set) IsLocal(name string) bool { return s.Local != nil && embed.LocalName(name) != "" }
+
 // BuiltInConfig returns the lowest configuration layer of this node.
-func (s *Set) BuiltInConfig() kb.Config { return kb.BuiltIn(s.Default.Name()) }
+func (s *Set) BuiltInConfig() kb.Config { return kb.BuiltIn(s.Initial().Name()) }

@@ -12,18 +12,19 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/tracing"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Query is one search. It runs off the knowledge base's mailbox, so everything that it shares with
 // the grain is immutable or safe for concurrent use.
 type Query struct {
-	searcher *Searcher
-	request  *granaryv1.SearchRequest
-	filter   *search.Filter
+	searcher   *Searcher
+	request    *granaryv1.SearchRequest
+	filter     *search.Filter
+	embeddings []*nodev1.QueryEmbedding // that came with the request
 
 	scopeFilter string // see [Request.Restrict]
 	endUser     bool
@@ -56,6 +57,7 @@ type Query struct {
 
 	// The progress of the search.
 	language     string
+	local        search.LocalModel // set if the model is a local one
 	highlighter  *search.Highlighter
 	corrected    search.Corrected
 	counted      bool   // the rate limit was charged
@@ -142,7 +144,7 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) search.Query {
 	return search.Query{
 		Text: q.text(), Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
-		Mode: q.mode(), Vectors: vectors, RescoringVector: rescoring, Calibrated: q.model.Name() == embed.BuiltinModel,
+		Mode: q.mode(), Vectors: vectors, RescoringVector: rescoring, Calibrated: q.isCalibrated(), Local: q.local,
 		Fusion: fusionOf(q.config.Fusion), KeywordWeight: keywordWeight(q.config),
 		TopN: q.searchDepth(), Candidates: q.config.Candidates, MinScore: q.config.MinScore, Diversity: q.config.Diversity,
 		Texts: q.loadPassages, External: q.withPreviousVersions(q.externalVectorSearch()),

@@ -17,32 +17,56 @@ import (
 
 // embedQuery returns the query's vectors. If the embedder fails, the search falls back to keyword search
 // (E3).
-func (q *Query) embedQuery(ctx context.Context) ([]pipeline.QueryVector, error) {
-	if q.config.Mode == kb.ModeKeyword || q.fallback != "" {
+func (q *Query) embedQuery(ctx context.Context) (vectors []pipeline.QueryVector, err error) {
+	if q.local = (search.LocalModel{}); !q.embeds() {
 		return nil, nil
 	}
-	start := time.Now()
-	v, err := q.searcher.cachedEmbedding(ctx, q.model, q.scope.Tenant, embed.Input{Text: q.text(), Language: q.language})
-	q.recordStep("embed", time.Since(start), q.model.Name())
-	if err == nil {
-		return v, nil
+	vectors, err = q.embedTimed(ctx, q.model)
+	if local, ok := q.model.Embedder.(*embed.Local); ok && err == nil {
+		q.local.Scale, err = local.Scale()
 	}
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
+	if err == nil && q.needsInterimModel() {
+		q.local.Interim, err = q.embedTimed(ctx, q.model.Interim)
 	}
-	q.fallBackToKeywords("the embedding model is unavailable")
+	if err == nil || ctx.Err() != nil {
+		return vectors, ctx.Err()
+	}
+	cause := "the embedding model is unavailable"
+	if e, ok := errors.AsType[*pipeline.Error](err); ok && e.Reason == embed.ReasonModelMissing {
+		cause = e.Message
+	}
+	q.fallBackToKeywords(cause)
 	if q.model.Outage == nil { // otherwise the embedder logs each outage once, not each query
 		q.searcher.Logger.Warn("failed to embed the query; falling back to keyword search", "error", err)
 	}
 	return nil, nil
 }
 
-// needsLanguage reports whether the query's language must be detected. Only explain and the built-in
+func (q *Query) embedTimed(ctx context.Context, m *models.Model) ([]pipeline.QueryVector, error) {
+	start := time.Now()
+	vectors, err := q.embedWith(ctx, m)
+	q.recordStep("embed", time.Since(start), m.Name())
+	return vectors, err
+}
+
+// embeds reports whether the search uses vectors.
+func (q *Query) embeds() bool { return q.config.Mode != kb.ModeKeyword && q.fallback == "" }
+
+// needsInterimModel reports whether the index has vectors that a local model has yet to replace.
+func (q *Query) needsInterimModel() bool {
+	return q.model.Interim != nil && q.view().HasSpace(pipeline.SpaceModel, pipeline.SpaceNGrams)
+}
+
+// isCalibrated reports whether the thresholds for low confidence were measured with the model.
+func (q *Query) isCalibrated() bool {
+	return q.model.Name() == embed.BuiltinModel || q.model.Interim != nil
+}
+
+// needsLanguage reports whether the query's language must be detected. Only explain and the in-process
 // models use it.
 func (q *Query) needsLanguage() bool {
-	model := q.model.Name()
-	builtIn := model == embed.BuiltinModel || model == embed.LegacyModel || q.model.Rescorer != nil
-	return q.request.GetExplain() || builtIn && q.config.Mode != kb.ModeKeyword
+	inProcess := q.isCalibrated() || q.model.Name() == embed.LegacyModel || q.model.Rescorer != nil
+	return q.request.GetExplain() || inProcess && q.config.Mode != kb.ModeKeyword
 }
 
 // embedForRescoring embeds the query with the rescoring model. It returns nil if the index has no vectors
@@ -53,6 +77,10 @@ func (q *Query) embedForRescoring(ctx context.Context) []float32 {
 		return nil
 	}
 	start := time.Now()
+	if v := q.received(s.Model()); len(v) == 1 && s.SupportsQuery(in) {
+		q.recordStep("embed", time.Since(start), s.Model())
+		return v[0].Vector
+	}
 	v, err := q.searcher.cachedRescoringEmbedding(ctx, q.model, q.scope.Tenant, in)
 	if v == nil && err == nil {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/search"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -27,9 +28,10 @@ func filterError(err error) error {
 
 // Request is a validated search request.
 type Request struct {
-	Override kb.Config // settings of this call, which override those of the knowledge base
-	request  *granaryv1.SearchRequest
-	filter   *search.Filter
+	Override   kb.Config                // settings of this call, which override those of the knowledge base
+	Embeddings []*nodev1.QueryEmbedding // computed by the node that received the request; may be empty
+	request    *granaryv1.SearchRequest
+	filter     *search.Filter
 
 	scopeFilter string // of a scoped token; included in filter
 	endUser     bool   // see [kb.IsEndUser]
@@ -80,7 +82,7 @@ type Target struct {
 // NewQuery binds a request to a target. Call it on the knowledge base's mailbox, and then call
 // [Query.Run] exactly once, on any goroutine.
 func (s *Searcher) NewQuery(r Request, t Target) *Query {
-	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, stale: t.Stale, retention: t.Retention,
+	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, embeddings: r.Embeddings, stale: t.Stale, retention: t.Retention,
 		config: t.Config, configVersion: t.ConfigVersion, tenantVersion: t.TenantVersion, began: t.Began, log: t.Log,
 		pending: t.Pending, results: t.Results, stateHash: t.StateHash, revision: t.Revision}
 	q.access = t.Access

@@ -67,6 +67,6 @@ func (q *Query) searchIndex(ctx context.Context, sq *search.Query) (search.Resul
 	}
 	q.fallBackToKeywords(failed)
 	q.searcher.Logger.Debug("vector store search failed; falling back to keyword search", "error", storeErr.Err)
-	sq.Mode, sq.Vectors, sq.RescoringVector, sq.External = q.mode(), nil, nil, nil
+	sq.Mode, sq.Vectors, sq.RescoringVector, sq.External, sq.Local = q.mode(), nil, nil, nil, search.LocalModel{}
 	return q.view().Search(ctx, *sq)
 }

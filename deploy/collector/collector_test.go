@@ -105,7 +105,7 @@ func serve(t *testing.T, env ...string) *server {
 	t.Helper()
 	s := &server{t: t, address: freeAddress(t), data: t.TempDir()}
 	s.cmd = exec.Command(binary, "serve", "--dev", "--listen", s.address, "--data", s.data, "--metrics", "none")
-	s.cmd.Env = append(os.Environ(), env...)
+	s.cmd.Env = append(append(os.Environ(), "GRANARY_MODELS_DIR=/nonexistent"), env...)
 	s.cmd.Stdout, s.cmd.Stderr = t.Output(), t.Output()
 	if err := s.cmd.Start(); err != nil {
 		t.Fatalf("%v; make build makes it", err)

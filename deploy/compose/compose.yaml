@@ -17,7 +17,7 @@ x-node: &node
     test: [CMD, /usr/bin/granary, ready, --timeout, 5s]
     interval: 10s
     timeout: 10s
-    start_period: 1m
+    start_period: 10m # the first start downloads the embedding model
 
 x-other: &other
   cap_drop: [ALL]
@@ -28,19 +28,19 @@ services:
   n1:
     <<: *node
     hostname: n1
-    command: [serve, --config, /etc/granary/granary.yaml, --node, n1, --cluster-cert, /etc/granary/keys/n1.pem, --cluster-key, /etc/granary/keys/n1-key.pem]
+    command: [serve, --config, /etc/granary/granary.yaml, --pull-model, --node, n1, --cluster-cert, /etc/granary/keys/n1.pem, --cluster-key, /etc/granary/keys/n1-key.pem]
     ports: ["127.0.0.1:8080:8080"]
     volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n1:/var/lib/granary"]
   n2:
     <<: *node
     hostname: n2
-    command: [serve, --config, /etc/granary/granary.yaml, --node, n2, --cluster-cert, /etc/granary/keys/n2.pem, --cluster-key, /etc/granary/keys/n2-key.pem]
+    command: [serve, --config, /etc/granary/granary.yaml, --pull-model, --node, n2, --cluster-cert, /etc/granary/keys/n2.pem, --cluster-key, /etc/granary/keys/n2-key.pem]
     ports: ["127.0.0.1:8081:8080"]
     volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n2:/var/lib/granary"]
   n3:
     <<: *node
     hostname: n3
-    command: [serve, --config, /etc/granary/granary.yaml, --node, n3, --cluster-cert, /etc/granary/keys/n3.pem, --cluster-key, /etc/granary/keys/n3-key.pem]
+    command: [serve, --config, /etc/granary/granary.yaml, --pull-model, --node, n3, --cluster-cert, /etc/granary/keys/n3.pem, --cluster-key, /etc/granary/keys/n3-key.pem]
     ports: ["127.0.0.1:8082:8080"]
     volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n3:/var/lib/granary"]
 

@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	_ = os.Setenv("GRANARY_MODELS_DIR", "/nonexistent") // never the models that the user has downloaded
 	os.Exit(m.Run())
 }
 

@@ -72,13 +72,14 @@ const (
 	SpaceModel     Space = 0 // the configured model (built-in: Universal Sentence Encoder Multilingual)
 	SpaceNGrams    Space = 1 // hashed character n-grams, for languages that the model does not support
 	SpaceRescoring Space = 2 // the rescoring model, applied to the top candidates
+	SpaceLocal     Space = 3 // a downloaded model that runs in this process
 )
 
 // Embedding is what an embedder makes of one chunk: one unit-length vector per
 // window, all in one space. It is never empty for a chunk with text.
 type Embedding struct {
 	Space   Space
-	Vectors [][]float32 // windows × dims, each L2-normalised
+	Vectors [][]float32 // windows × dims, each L2-normalised; in SpaceLocal slightly shorter
 }
 
 // QueryVector is a query embedded in one space.
@@ -86,6 +87,9 @@ type QueryVector struct {
 	Space  Space
 	Vector []float32 // dims, L2-normalised
 }
+
+// CosineScale is the typical cosine of a question with an unrelated passage, and with its answer.
+type CosineScale struct{ Unrelated, Related float64 }
 
 // Error is a failure of a pipeline step with a reason that stays stable across
 // releases (UPPER_SNAKE), shown to the document's owner.

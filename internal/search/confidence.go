@@ -17,7 +17,7 @@ const (
 )
 
 // isLowConfidence reports whether no candidate seems to answer the query. It returns false for
-// models other than the built-in one, whose cosines have an unknown scale.
+// an embedding service, whose cosines have an unknown scale.
 func (r *searchRun) isLowConfidence() bool {
 	if r.result.Plan.Mode != ModeKeyword && !r.query.Calibrated {
 		return false
@@ -26,6 +26,9 @@ func (r *searchRun) isLowConfidence() bool {
 	foreign := r.query.Language == "" || !slices.Contains(r.view.languages, r.query.Language) || r.result.Plan.Mode == ModeVector
 	return !slices.ContainsFunc(r.found, func(c candidate) bool {
 		words := r.keywordScore(&c)
+		if c.embedded && c.near.space == pipeline.SpaceLocal {
+			return r.isConfidentLocal(&c, foreign)
+		}
 		if !c.embedded || c.near.space != pipeline.SpaceModel {
 			return words >= confidentKeyword
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sort"
+
+	"granary.dev/granary/internal/pipeline"
 )
 
 // The similarity of two chunks of a document is 0 up to a cosine of dissimilarCosine, and 1 from
@@ -23,7 +25,7 @@ const minDiverseDocuments = 20
 //
 // Only the first n items are meaningful afterwards. A chunk's score never rises, so comparisons
 // stop once it falls out of the first n.
-func diversify[T any](v *View, diversity float64, n int, items []T, read func(T) (document string, chunk uint32, score float64)) {
+func diversify[T any](r *Result, diversity float64, n int, items []T, read func(T) (document string, chunk uint32, score float64)) {
 	if diversity == 0 {
 		return
 	}
@@ -40,7 +42,7 @@ func diversify[T any](v *View, diversity float64, n int, items []T, read func(T)
 			break
 		}
 		for _, b := range better[document] {
-			if worth *= 1 - diversity*v.similarity(b, chunk); out(worth) {
+			if worth *= 1 - diversity*r.similarity(b, chunk); out(worth) {
 				break
 			}
 		}
@@ -57,14 +59,17 @@ func diversify[T any](v *View, diversity float64, n int, items []T, read func(T)
 // Diversify demotes chunks that resemble better chunks of the same document. It is for hits of this
 // result that were reranked, and are sorted by their new scores.
 func (r *Result) Diversify(hits []Hit, diversity float64) {
-	diversify(r.view, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
+	diversify(r, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
 }
 
 // similarity returns how similar two chunks of one document are, 0..1.
-func (v *View) similarity(a, b uint32) float64 {
-	s := v.segmentOf(a)
+func (r *Result) similarity(a, b uint32) float64 {
+	s := r.view.segmentOf(a)
 	for i := range s.seg.vectors {
 		if cosine, ok := s.seg.vectors[i].cosineBetween(a-s.base, b-s.base); ok {
+			if s.seg.vectors[i].space == pipeline.SpaceLocal {
+				cosine = (cosine - r.scale.Unrelated) / (1 - r.scale.Unrelated)
+			}
 			return max(0, min(1, (cosine-dissimilarCosine)/(duplicateCosine-dissimilarCosine)))
 		}
 	}

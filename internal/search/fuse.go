@@ -24,7 +24,7 @@ func (r *searchRun) fuse() {
 	case ModeVector:
 		r.found = slices.DeleteFunc(r.found, func(c candidate) bool { return !c.embedded })
 		for i := range r.found {
-			r.found[i].score = clip(r.found[i].near.cosine)
+			r.found[i].score = r.similarity(&r.found[i])
 		}
 	default:
 		r.estimateMissingCosines()
@@ -36,7 +36,7 @@ func (r *searchRun) fuse() {
 		r.result.Plan.KeywordWeight = w
 		for i := range r.found {
 			c := &r.found[i]
-			c.score = w*r.keywordScore(c) + (1-w)*clip(c.near.cosine)
+			c.score = w*r.keywordScore(c) + (1-w)*r.similarity(c)
 		}
 	}
 }
@@ -54,13 +54,14 @@ func (r *searchRun) keywordWeight() float64 {
 	if r.query.KeywordWeight != nil {
 		return *r.query.KeywordWeight
 	}
+	local, localShare := r.localKeywordWeight()
 	best := r.bestKeywordScore()
 	share := 0.0
 	if r.bound > 0 {
 		share = min(1, best/r.bound)
 	}
 	e := max(best/strongBM25, share/strongKeywordScore)
-	return e * e / (1 + e*e)
+	return localShare*local + (1-localShare)*e*e/(1+e*e)
 }
 
 // bestKeywordScore returns the highest BM25 score of any candidate. Here a word in the document's
@@ -105,9 +106,9 @@ func (r *searchRun) estimateMissingCosines() {
 	sum, n, lowest, known := 0.0, 0, 1.0, false
 	for i := range r.found {
 		if c := &r.found[i]; c.embedded {
-			lowest, known = min(lowest, clip(c.near.cosine)), true
+			lowest, known = min(lowest, r.similarity(c)), true
 			if c.bm25 > 0 {
-				sum += clip(c.near.cosine)
+				sum += r.similarity(c)
 				n++
 			}
 		}
@@ -135,7 +136,7 @@ func (r *searchRun) fuseRanks() {
 		c.wordRank = i + 1
 	}
 	for i := range r.found {
-		r.found[i].score = clip(r.found[i].near.cosine)
+		r.found[i].score = r.similarity(&r.found[i])
 	}
 	order := r.sortCandidates()
 	for i, c := range order {

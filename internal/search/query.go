@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"granary.dev/granary/internal/pipeline"
@@ -49,7 +50,8 @@ type Query struct {
 	Language        string                 // ISO 639-1 of Text, "" when unknown
 	Vectors         []pipeline.QueryVector // the query's embeddings, one per space
 	RescoringVector []float32              // the query's embedding by the rescoring model; nil: no rescoring
-	Calibrated      bool                   // Vectors come from the built-in model, whose cosines are calibrated
+	Calibrated      bool                   // Vectors come from the built-in or a local model, whose cosines have a known scale
+	Local           LocalModel             // set if Vectors come from a local model
 	Mode            Mode
 	Fusion          Fusion
 	TopN            int                  // hits wanted, 0 = DefaultTopN
@@ -101,7 +103,7 @@ func (q Query) complete() (Query, error) {
 	case math.IsNaN(q.MinScore):
 		return q, fmt.Errorf("%w: min score is not a number", ErrInvalidQuery)
 	}
-	for _, v := range q.Vectors {
+	for _, v := range slices.Concat(q.Vectors, q.Local.Interim) {
 		if len(v.Vector) == 0 || len(v.Vector) > MaxDims {
 			return q, fmt.Errorf("%w: a vector of %d dimensions", ErrInvalidQuery, len(v.Vector))
 		}
@@ -123,9 +125,10 @@ type Result struct {
 	Weights       map[string]float64  // of the query words, for a [Highlighter]
 	Expansions    map[string][]string // further index terms that each query word matched, for a [Highlighter]
 	Plan          Plan
-	view          *View       // the view that was searched
-	words         []queryTerm // the analysed query
-	languages     []string    // in which words were analysed; nil: no analysis
+	scale         pipeline.CosineScale // of the local model, if there is one
+	view          *View                // the view that was searched
+	words         []queryTerm          // the analysed query
+	languages     []string             // in which words were analysed; nil: no analysis
 }
 
 // Hit refers to one chunk.

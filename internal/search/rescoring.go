@@ -64,16 +64,7 @@ func (v *vectorSet) vector(i int) []float32 {
 
 // UsesRescoringModel reports whether any chunk has a vector of the rescoring model. If none has, queries need
 // not be embedded with that model.
-func (v *View) UsesRescoringModel() bool {
-	for i := range v.segs {
-		for j := range v.segs[i].seg.vectors {
-			if v.segs[i].seg.vectors[j].space == pipeline.SpaceRescoring {
-				return true
-			}
-		}
-	}
-	return false
-}
+func (v *View) UsesRescoringModel() bool { return v.HasSpace(pipeline.SpaceRescoring) }
 
 // rescoringWeight is the weight of the rescoring model, the more accurate of the two.
 const rescoringWeight = 0.65

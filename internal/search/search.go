@@ -36,6 +36,7 @@ type searchRun struct {
 	bound    float64
 	words    *wordScores
 	scan     *scan               // nil: no vector search, or an external one
+	interim  *scan               // of the interim vectors; nil: there are none
 	external map[uint32]neighbor // cosines from the external vector store; nil: it was not queried
 	found    []candidate
 
@@ -62,7 +63,7 @@ type candidate struct {
 
 func (r *searchRun) execute(ctx context.Context) error {
 	v, plan := r.view, &r.result.Plan
-	r.result.Revision, r.result.view = v.revision, v
+	r.result.Revision, r.result.view, r.result.scale = v.revision, v, r.query.Local.Scale
 	plan.Kernel = kernel()
 	plan.Segments = len(v.segs)
 	sums := v.shared.accumulator(v.chunks)
@@ -96,6 +97,9 @@ func (r *searchRun) execute(ctx context.Context) error {
 	}
 	step(&plan.VectorTime)
 	found, near, err := r.addOtherDocuments(ctx, words, near)
+	if err == nil {
+		near, err = r.addInterimNeighbors(ctx, near)
+	}
 	if err != nil {
 		return err
 	}
@@ -240,6 +244,7 @@ func (r *searchRun) resolveMode() {
 	switch {
 	case len(r.query.Vectors) == 0:
 		noVectors = ReasonNoQueryVectors
+	case r.interim != nil:
 	case r.scan != nil && len(r.scan.sources) == 0, r.external != nil && len(r.external) == 0 && plan.Allowed > 0:
 		noVectors = ReasonNoVectors
 	}
@@ -278,6 +283,9 @@ func (r *searchRun) mergeCandidates(words []scoredChunk, near []neighbor) {
 			c.near, c.embedded = r.scan.cosine(r.view, w.chunk)
 		} else {
 			c.near, c.embedded = r.external[w.chunk]
+		}
+		if !c.embedded && r.interim != nil {
+			c.near, c.embedded = r.interim.cosine(r.view, w.chunk)
 		}
 		if !c.embedded {
 			plan.Pending++
@@ -360,7 +368,7 @@ func (r *searchRun) buildHits() {
 	if low := slices.IndexFunc(order, func(c *candidate) bool { return c.score < r.query.MinScore }); low >= 0 {
 		order = order[:low]
 	}
-	diversify(r.view, r.query.Diversity, r.query.TopN, order, func(c *candidate) (string, uint32, float64) {
+	diversify(&r.result, r.query.Diversity, r.query.TopN, order, func(c *candidate) (string, uint32, float64) {
 		r.locate(c)
 		return c.doc.id, c.chunk, c.score
 	})

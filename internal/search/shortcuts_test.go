@@ -100,8 +100,8 @@ func TestC5_TheFirstOfASpreadAreThoseOfTheWhole(t *testing.T) {
 			items = append(items, scoredChunk{chunk: uint32(c), score: float32(20 - i/3)})
 		}
 		whole, first := slices.Clone(items), slices.Clone(items)
-		diversify(v, 0.5, len(whole), whole, read)
-		diversify(v, 0.5, n, first, read)
+		diversify(&Result{view: v}, 0.5, len(whole), whole, read)
+		diversify(&Result{view: v}, 0.5, n, first, read)
 		if slices.Equal(whole, items) || !slices.Equal(first[:n], whole[:n]) {
 			t.Fatalf("the first %d are %v, and the whole is %v", n, first[:n], whole)
 		}

@@ -37,7 +37,8 @@ type kind struct {
 func (r *release) kinds() []kind {
 	return []kind{
 		{"granary", "Knowledge-base server", v1.Config{
-			Entrypoint: []string{"/usr/bin/granary"}, Cmd: []string{"serve", "--config", "/etc/granary/granary.yaml"}, Volumes: map[string]struct{}{"/var/lib/granary": {}},
+			Entrypoint: []string{"/usr/bin/granary"}, Cmd: []string{"serve", "--config", "/etc/granary/granary.yaml", "--pull-model"},
+			Env: []string{"GRANARY_MODELS_DIR=/var/lib/granary/models"}, Volumes: map[string]struct{}{"/var/lib/granary": {}},
 			ExposedPorts: map[string]struct{}{"8080/tcp": {}, "9464/tcp": {}, "7946/tcp": {}, "7946/udp": {}, "7947/tcp": {}},
 		}, []file{copied("etc/granary/granary.yaml", filepath.Join(r.source, "deploy/image/granary.yaml"), 0o644)}},
 		{"granary-autoscaler", "Scales a cluster of Granary on Kubernetes", v1.Config{Entrypoint: []string{"/usr/bin/granary-autoscaler"}}, nil},
@@ -122,7 +123,7 @@ func (r *release) image(k kind, processor string, layers ...v1.Layer) (v1.Image,
 	config = config.DeepCopy()
 	config.OS, config.Architecture, config.Created = "linux", processor, v1.Time{Time: r.time}
 	config.Config = k.config
-	config.Config.User, config.Config.WorkingDir, config.Config.Env = fmt.Sprintf("%d:%d", user, user), "/", []string{"PATH=/usr/bin"}
+	config.Config.User, config.Config.WorkingDir, config.Config.Env = fmt.Sprintf("%d:%d", user, user), "/", append([]string{"PATH=/usr/bin"}, k.config.Env...)
 	config.Config.Labels = map[string]string{
 		"org.opencontainers.image.title": k.name, "org.opencontainers.image.description": k.about,
 		"org.opencontainers.image.version": r.version, "org.opencontainers.image.revision": r.commit, "org.opencontainers.image.licenses": "Apache-2.0",

@@ -259,6 +259,7 @@ func (o *output) knowledgeBase(k *granaryv1.KnowledgeBase) error {
 		{"source bytes", o.bytesText(k.GetSourceBytes())},
 		{"created", stamp(k.GetCreateTime())},
 		{"updated", stamp(k.GetUpdateTime())},
+		{"embedding", embeddingProgress(k)},
 		{"reindexing", beside(k, granaryv1.GenerationState_GENERATION_STATE_BUILDING)},
 		{"reindex paused", beside(k, granaryv1.GenerationState_GENERATION_STATE_PAUSED)},
 		{"ready to promote", beside(k, granaryv1.GenerationState_GENERATION_STATE_READY)},

@@ -15,9 +15,10 @@ func (a *app) kbRebuild() *cobra.Command {
 		Use:   "rebuild NAME",
 		Short: "Reindex a knowledge base without downtime",
 		Long: `Builds a new index version (a generation) in the background: it parses all stored documents again,
-chunks them with the current settings, and embeds the chunks that changed. With --model, it embeds
-the existing chunks with another model; add --rechunk to chunk them again too. Searches use the
-current index until the new one is complete, then switch atomically.`,
+chunks them with the current settings, and embeds the chunks that changed. If the server has a
+local model and the settings name no other, the knowledge base switches to it. With --model, it
+embeds the existing chunks with another model; add --rechunk to chunk them again too. Searches use
+the current index until the new one is complete, then switch atomically.`,
 		Example: `  granary kb rebuild handbook --wait
   granary kb rebuild handbook --model use-multilingual-3/1 --hold
   granary kb rebuild handbook --vectors qdrant
@@ -130,6 +131,15 @@ func inState(k *granaryv1.KnowledgeBase, state granaryv1.GenerationState) *grana
 		}
 	}
 	return nil
+}
+
+// embeddingProgress describes the background work of a local model, or returns "" if it has none.
+func embeddingProgress(k *granaryv1.KnowledgeBase) string {
+	g := inState(k, granaryv1.GenerationState_GENERATION_STATE_SERVING)
+	if g.GetInterimCount() == 0 {
+		return ""
+	}
+	return howFar(g) + "; the rest is searched with the built-in model for now"
 }
 
 func howFar(g *granaryv1.Generation) string {

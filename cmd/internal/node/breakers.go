@@ -72,6 +72,8 @@ func (n *Node) openBreakers() []*nodev1.NodeBreaker {
 func (n *Node) describe(d *nodev1.NodeDescription) {
 	d.Breakers, d.Work, d.Builds = n.openBreakers(), n.work.tell(n.grains.Stats()), n.grains.Builds(buildsTold)
 	d.FailingGrains, _ = n.failingGrains()
+	d.Problems = append(d.Problems, n.modelProblems()...)
+	d.Healthy = len(d.GetProblems()) == 0
 	stats := n.database.Stats()
 	for name, p := range map[string]postgres.PoolStats{"commits": stats.Commits, "bulk": stats.Bulk} {
 		d.Pools = append(d.Pools, &nodev1.NodePool{Name: name, Max: p.Max, Acquired: p.Acquired, Waits: p.Waited, WaitSeconds: p.WaitTime.Seconds()})

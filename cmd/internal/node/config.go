@@ -49,6 +49,10 @@ type Config struct {
 	// Data is the folder of the embedded store, of accesses that are not in the store yet
 	// (audit/), and of what a node may lose. Default ./data.
 	Data string `yaml:"data"`
+	// ModelsDir is the cache of downloaded models. `granary serve` defaults to [hub.DefaultDir]; "": none.
+	ModelsDir string `yaml:"models_dir"`
+	// PullModel downloads the embedding model at startup if the cache lacks it.
+	PullModel bool `yaml:"pull_model"`
 	// Listen is the address of the gateway. Default 127.0.0.1:8080.
 	Listen string `yaml:"listen"`
 	// StopWait is how long a node that is told to stop goes on serving after it has begun to say
@@ -250,7 +254,7 @@ func (c Config) Complete() (Completed, error) {
 	setDefault(&out.Listen, "127.0.0.1:8080")
 	setDefault(&out.LogLevel, "info")
 	setDefault(&out.LogFormat, "text")
-	setDefault(&out.Embedding.Provider, builtin)
+	setDefault(&out.Embedding.Provider, autoProvider)
 	setDefault(&out.Embedding.SecondModel, builtin)
 	setDefault(&out.Embedding.Vectors, embeddedVectors)
 	setDefault(&out.Qdrant.Quantization, string(qdrant.QuantizationNone))

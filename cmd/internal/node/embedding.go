@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/service"
 )
 
 // EmbedderConfig names the embedding model.
 type EmbedderConfig struct {
-	// Provider: builtin (default) or the kind of an embedding service; openai is any that is
+	// Provider: auto (default), builtin, local, or the kind of an embedding service; openai is any that is
 	// compatible with it.
 	Provider string `yaml:"provider"`
 	// RescoringModel scores the best candidates of searches in English anew: builtin (default), or
@@ -23,7 +24,7 @@ type EmbedderConfig struct {
 	Vectors string `yaml:"vectors"`
 	// URL of the service. Needed unless the provider has one place or a usual one.
 	URL string `yaml:"url"`
-	// Model and Dims are needed for every service.
+	// Model and Dims are needed for every service. With local, Model is a name on the hub or a folder.
 	Model string `yaml:"model"`
 	Dims  int    `yaml:"dims"`
 	// APIKeyFile holds the key; else the environment variable GRANARY_EMBEDDING_API_KEY.
@@ -46,6 +47,16 @@ type EmbedderConfig struct {
 // builtin is the provider that is no service.
 const builtin = "builtin"
 
+// The providers that run a downloaded model in this process.
+const (
+	localProvider = "local" // embedding.model
+	autoProvider  = "auto"  // the recommended model if it is in the cache, otherwise the built-in one
+)
+
+func (e EmbedderConfig) isService() bool {
+	return e.Provider != builtin && e.Provider != localProvider && e.Provider != autoProvider
+}
+
 // noModel is for those who want no second model.
 const noModel = "none"
 
@@ -54,11 +65,14 @@ func (c *Completed) checkEmbedding() (err error) {
 	if e.SecondModel != builtin && e.SecondModel != noModel {
 		return configErrorf("embedding.second_model: %q must be builtin or none", e.SecondModel)
 	}
-	if e.Provider == builtin {
+	if e.Provider == localProvider {
+		setDefault(&c.Embedding.Model, hub.Recommended)
+	}
+	if !e.isService() {
 		return nil
 	}
 	if !slices.Contains(embed.Services(), embed.Service(e.Provider)) {
-		return configErrorf("embedding.provider: %q is not one of builtin, %s", e.Provider, namesOf(embed.Services()))
+		return configErrorf("embedding.provider: %q is not one of auto, builtin, local, %s", e.Provider, namesOf(embed.Services()))
 	}
 	if e.Model == "" || e.Dims <= 0 {
 		return configErrorf("embedding: %s requires model and dims", e.Provider)

@@ -124,7 +124,7 @@ func Start(ctx context.Context, cfg Completed, logs io.Writer) (*Node, error) {
 func (n *Node) startParts(ctx context.Context) error {
 	ctx, n.cancelStart = context.WithCancel(ctx)
 	n.push("start", func(context.Context) error { n.cancelStart(); return nil })
-	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.startBreakers, n.startCache, n.openStore, n.claimDatabase, n.openPause, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.startRecoveries, n.awaitTakeover, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
+	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.pullModel, n.startBreakers, n.startCache, n.openStore, n.claimDatabase, n.openPause, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.startRecoveries, n.awaitTakeover, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -189,11 +189,14 @@ func (n *Node) startGrains(ctx context.Context) error {
 	if deps.Indexes, err = n.capIndexes(); err != nil {
 		return err
 	}
+	if deps.LocalModels, err = n.newLocalModels(); err != nil {
+		return err
+	}
 	deps.Vectors, deps.NewVectors, deps.Tracer = vectors, ofNew, n.tracer
 	if remote, ok := embedder.(*embed.Remote); ok {
 		deps.EmbedSlots, deps.Outage = sched.NewScheduler(0), remote.Outage
 	}
-	if e := n.cfg.Embedding; e.Provider == builtin && e.SecondModel == builtin {
+	if e := n.cfg.Embedding; !e.isService() && e.SecondModel == builtin {
 		deps.Rescorer = embed.NewRescorer()
 	}
 	if n.cfg.shared() {
@@ -315,7 +318,7 @@ func (n *Node) newFetcher() *fetch.Fetcher {
 // newEmbedders returns the embedder of new knowledge bases, and that of those which were made
 // with the former built-in model.
 func (n *Node) newEmbedders() (embedder, former models.Embedder, err error) {
-	if n.cfg.Embedding.Provider != builtin {
+	if n.cfg.Embedding.isService() {
 		config := n.cfg.remote()
 		config.Log, config.Breakers = n.log, n.breakers
 		remote, err := embed.NewRemote(config)
@@ -338,7 +341,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.gateway, err = gateway.New(gateway.Config{Answers: answers, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.asker, Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
+	n.gateway, err = gateway.New(gateway.Config{Answers: answers, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
 		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.webhooks, UploadKey: n.uploads, Logger: n.log,
 		CheckScopeFilter: checkScopeFilter, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
 		Audit: n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
@@ -357,6 +360,14 @@ func (n *Node) startGateway(ctx context.Context) error {
 		return n.gateway.Shutdown(ctx)
 	})
 	return nil
+}
+
+// gatewayAsker returns the gateway's way to the grains.
+func (n *Node) gatewayAsker() gateway.Grains {
+	if n.cfg.shared() {
+		return n.grains.EmbeddingQueries(n.asker)
+	}
+	return n.asker
 }
 
 // listen opens the clients' port, with TLS if a certificate is set. What connects waits

@@ -60,6 +60,7 @@ func (o *operators) lone(ctx context.Context) gateway.ClusterNode {
 		Version: version(), Partitions: n.cluster.Partitions()}
 	o.describe(ctx, &self)
 	self.FailingGrains, _ = n.failingGrains()
+	self.Problems = append(self.Problems, n.modelProblems()...)
 	busy := n.work.tell(n.grains.Stats())
 	self.Breakers, self.Queue, self.Builds = clusterBreakers(self.Name, n.openBreakers()), busy.GetQueue(), n.grains.Builds(buildsTold)
 	if used := busy.GetUsed(); len(used) > 0 {

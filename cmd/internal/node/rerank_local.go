@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"os"
 
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/pipeline/hub"
@@ -12,9 +11,6 @@ import (
 
 // localReranker is the rerank.provider that runs a downloaded model in this process.
 const localReranker = "local"
-
-// modelCache returns the cache that "granary model pull" fills.
-func (c *Completed) modelCache() hub.Cache { return hub.Cache{Dir: hub.DefaultDir(os.Getenv)} }
 
 func (c *Completed) checkLocalRerank() error {
 	setDefault(&c.Rerank.Model, hub.RecommendedReranker)

@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/cmd/internal/login"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/internal/tracing"
 )
@@ -65,6 +66,7 @@ an operator token to dev-operator-token, both in the data directory.`,
 	f.StringVar(&flags.Tier, "tier", "", "default tier of tenants: starter (default), professional, enterprise (default with --dev), or unlimited")
 	f.StringVar(&flags.Listen, "listen", "", "listen address of the API and console (default 127.0.0.1:8080)")
 	f.StringVar(&flags.Metrics.Listen, "metrics", "", "listen address of the Prometheus endpoint /metrics, or none (default 127.0.0.1:9464)")
+	f.BoolVar(&flags.PullModel, "pull-model", false, "download the embedding model at startup if the cache lacks it, unless HF_HUB_OFFLINE=1")
 	f.StringVar(&file, "config", "", "YAML configuration file")
 	f.StringVar(&flags.LogLevel, "log-level", "", "log level: debug, info, warn or error (default info)")
 	f.StringVar(&flags.LogFormat, "log-format", "", "log format: text or json (default text)")
@@ -83,6 +85,10 @@ func merge(cmd *cobra.Command, file string, flags Config) (Completed, error) {
 	if cmd.Flags().Changed("dev") {
 		cfg.Dev = flags.Dev
 	}
+	if cmd.Flags().Changed("pull-model") {
+		cfg.PullModel = flags.PullModel
+	}
+	setDefault(&cfg.ModelsDir, hub.DefaultDir(os.Getenv))
 	c, k := &cfg.Cluster, &flags.Cluster
 	for _, s := range []struct {
 		from string

@@ -32,6 +32,7 @@ func Main(m *testing.M, after ...func() error) {
 		}
 		os.Exit(0)
 	}
+	_ = os.Setenv("GRANARY_MODELS_DIR", "/nonexistent") // never the models that the user has downloaded
 	code := m.Run()
 	var errs []error
 	for _, end := range after {

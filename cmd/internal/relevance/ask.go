@@ -19,39 +19,76 @@ const (
 	hits  = 100 // asked for, since a document can have many
 )
 
-// modes in the order of the table.
+// The rankings that are measured. The first three are search modes.
+const (
+	byWords = iota
+	byVectors
+	byHybrid
+	byScoreFusion // the peer: what a few lines of code make of the first two
+	rankings
+)
+
 var modes = [...]granaryv1.SearchMode{
-	granaryv1.SearchMode_SEARCH_MODE_KEYWORD, granaryv1.SearchMode_SEARCH_MODE_VECTOR, granaryv1.SearchMode_SEARCH_MODE_HYBRID,
+	byWords: granaryv1.SearchMode_SEARCH_MODE_KEYWORD, byVectors: granaryv1.SearchMode_SEARCH_MODE_VECTOR, byHybrid: granaryv1.SearchMode_SEARCH_MODE_HYBRID,
 }
 
-// ask gives the mean nDCG@10 of all questions for each mode.
-func ask(ctx context.Context, c *devserver.Client, s *set) (means [len(modes)]float64, err error) {
+// ask gives the mean nDCG@10 of all questions for each ranking.
+func ask(ctx context.Context, c *devserver.Client, s *set) (means [rankings]float64, err error) {
 	for _, q := range s.questions {
+		var found [rankings][]*granaryv1.Hit
 		for i, mode := range modes {
-			found, err := search(ctx, c, s, q.text, mode)
-			if err != nil {
+			if found[i], err = search(ctx, c, s, q.text, mode); err != nil {
 				return means, fmt.Errorf("ask %q: %w", q.text, err)
 			}
-			means[i] += ndcg(found, q.grades) / float64(len(s.questions))
+		}
+		found[byScoreFusion] = fuseScores(found[byWords], found[byVectors])
+		for i := range found {
+			ids, err := s.documentsOf(found[i])
+			if err != nil {
+				return means, err
+			}
+			means[i] += ndcg(ids, q.grades) / float64(len(s.questions))
 		}
 	}
 	return means, nil
 }
 
-// search gives the ids of the documents found, best first; the best hit of a
-// document counts.
-func search(ctx context.Context, c *devserver.Client, s *set, text string, mode granaryv1.SearchMode) ([]string, error) {
+func search(ctx context.Context, c *devserver.Client, s *set, text string, mode granaryv1.SearchMode) ([]*granaryv1.Hit, error) {
 	topN := int32(hits)
 	res, err := c.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: s.knowledgeBase(), Query: text,
 		Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: &topN}})
-	if err != nil {
-		return nil, err
+	if err == nil && mode == granaryv1.SearchMode_SEARCH_MODE_VECTOR && res.GetFallbackUsed() != "" {
+		err = errors.New("not answered by vectors: " + res.GetMessage())
 	}
-	if mode == granaryv1.SearchMode_SEARCH_MODE_VECTOR && res.GetFallbackUsed() != "" {
-		return nil, errors.New("not answered by vectors: " + res.GetMessage())
+	return res.GetHits(), err
+}
+
+// peerKeywordWeight is the weight of BM25 in [fuseScores]. It beats 0.5 on average.
+const peerKeywordWeight = 0.3
+
+// fuseScores ranks chunks by the weighted sum of their BM25 score and cosine, each scaled to 0..1 within its list.
+func fuseScores(words, vectors []*granaryv1.Hit) []*granaryv1.Hit {
+	scores := make(map[string]float64)
+	key := func(h *granaryv1.Hit) string { return fmt.Sprint(h.GetDocument(), "#", h.GetChunk()) }
+	add := func(list []*granaryv1.Hit, weight float64, score func(*granaryv1.ScoreParts) float64) {
+		low, high := math.Inf(1), math.Inf(-1)
+		for _, h := range list {
+			low, high = min(low, score(h.GetParts())), max(high, score(h.GetParts()))
+		}
+		for _, h := range list {
+			scores[key(h)] += weight * (score(h.GetParts()) - low + 1e-9) / (high - low + 1e-9)
+		}
 	}
-	var found []string
-	for _, h := range res.GetHits() {
+	add(words, peerKeywordWeight, (*granaryv1.ScoreParts).GetBm25)
+	add(vectors, 1-peerKeywordWeight, (*granaryv1.ScoreParts).GetVector)
+	all := slices.Concat(vectors, words)
+	slices.SortStableFunc(all, func(a, b *granaryv1.Hit) int { return cmp.Compare(scores[key(b)], scores[key(a)]) })
+	return all
+}
+
+// documentsOf gives the ids of the documents found, best first; the best hit of a document counts.
+func (s *set) documentsOf(hits []*granaryv1.Hit) (found []string, err error) {
+	for _, h := range hits {
 		at, err := strconv.Atoi(path.Base(h.GetDocument())[1:])
 		if err != nil || at >= len(s.documents) {
 			return nil, fmt.Errorf("%s is not of this set; name another -data", h.GetDocument())

@@ -27,12 +27,16 @@ type options struct {
 	granary string
 	data    string
 	folder  string
+	half    string
+	doubt   bool
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.granary, "granary", "./bin/granary", "the granary binary to run")
 	flag.StringVar(&o.data, "data", "", "data folder of the server, kept afterwards: the next run adds only what is new (default a temporary one)")
+	flag.StringVar(&o.half, "half", "", "ask every other question: the half to tune on, or the half to report (tune, report; default both)")
+	flag.BoolVar(&o.doubt, "doubt", false, "measure how often searches are doubtful, instead of nDCG@10")
 	flag.Parse()
 	o.folder = flag.Arg(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -46,9 +50,12 @@ func main() {
 
 func run(ctx context.Context, o options) (err error) {
 	if o.folder == "" || flag.NArg() > 1 {
-		return errors.New("usage: relevance [-granary BIN] [-data DIR] FOLDER, or make relevance SETS=FOLDER; docs/performance.md says what the folder holds")
+		return errors.New("usage: relevance [-granary BIN] [-data DIR] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/performance.md says what the folder holds")
 	}
 	sets, err := readSets(o.folder)
+	if err == nil {
+		err = keepHalf(sets, o.half)
+	}
 	if err != nil {
 		return err
 	}
@@ -68,33 +75,48 @@ func run(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer c.Close()
-	fmt.Println("| set | documents | questions | words | vectors | hybrid |")
-	fmt.Println("|---|---|---|---|---|---|")
+	printHead(o.doubt)
 	for _, set := range sets {
-		if err := measure(ctx, c, set); err != nil {
+		if err := measure(ctx, c, set, sets, o.doubt); err != nil {
 			return fmt.Errorf("%s: %w", set.name, err)
 		}
 	}
 	return nil
 }
 
+func printHead(doubt bool) {
+	if doubt {
+		fmt.Println("| set | questions | answerable | answers filtered out | questions of other sets |\n|---|---|---|---|---|")
+		return
+	}
+	fmt.Println("| set | documents | questions | words | vectors | score fusion | hybrid |\n|---|---|---|---|---|---|---|")
+}
+
 // measure adds a set's documents, asks its questions, and prints its row.
-func measure(ctx context.Context, c *devserver.Client, s *set) error {
+func measure(ctx context.Context, c *devserver.Client, s *set, all []*set, doubt bool) error {
 	fmt.Fprintf(os.Stderr, "%s: ", s.name)
 	adding, cancel := context.WithTimeout(ctx, addWithin)
 	defer cancel()
 	if err := c.Add(adding, os.Stderr, s.knowledgeBase(), s.files()); err != nil {
 		return err
 	}
-	fmt.Fprintln(os.Stderr, "waiting for the second model")
+	fmt.Fprintln(os.Stderr, "waiting for background embedding")
 	if err := settle(adding, c, s); err != nil {
 		return err
 	}
 	fmt.Fprintf(os.Stderr, "asking %d questions\n", len(s.questions))
+	if doubt {
+		r, err := measureDoubt(ctx, c, s, all)
+		if err == nil {
+			fmt.Printf("| %s | %d | %.0f %% | %.0f %% | %.0f %% |\n", s.name, len(s.questions), 100*r.answerable, 100*r.filtered, 100*r.foreign)
+		}
+		return err
+	}
 	scores, err := ask(ctx, c, s)
 	if err != nil {
 		return err
 	}
-	fmt.Printf("| %s | %d | %d | %.3f | %.3f | %.3f |\n", s.name, len(s.documents), len(s.questions), scores[0], scores[1], scores[2])
+	fmt.Printf("| %s | %d | %d | %.3f | %.3f | %.3f | %.3f |\n", s.name, len(s.documents), len(s.questions),
+		scores[byWords], scores[byVectors], scores[byScoreFusion], scores[byHybrid])
 	return nil
 }

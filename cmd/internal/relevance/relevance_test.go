@@ -62,8 +62,11 @@ func TestC5_QuestionSetsAreMeasuredThroughTheAPI(t *testing.T) {
 		}
 		for i, score := range scores {
 			if math.Abs(score-1) > 1e-9 {
-				t.Errorf("%s, %v: nDCG@10 is %v, though each answer is the only document that says so", s.name, modes[i], score)
+				t.Errorf("%s, ranking %d: nDCG@10 is %v, though each answer is the only document that says so", s.name, i, score)
 			}
+		}
+		if r, err := measureDoubt(t.Context(), c, s, sets); err != nil || r != (doubtRates{filtered: 1, foreign: 1}) {
+			t.Errorf("%s: doubtful %+v, %v; want exactly the unanswerable questions", s.name, r, err)
 		}
 	}
 }

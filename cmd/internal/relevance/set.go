@@ -29,6 +29,24 @@ type question struct {
 	grades map[string]float64
 }
 
+// keepHalf keeps every other question: from the first on for "tune", from the second on for "report".
+func keepHalf(sets []*set, half string) error {
+	first, ok := map[string]int{"tune": 0, "report": 1}[half]
+	if half == "" {
+		return nil
+	} else if !ok {
+		return fmt.Errorf("-half must be tune or report, not %q", half)
+	}
+	for _, s := range sets {
+		var kept []question
+		for i := first; i < len(s.questions); i += 2 {
+			kept = append(kept, s.questions[i])
+		}
+		s.questions = kept
+	}
+	return nil
+}
+
 // knowledgeBase is the same for each run.
 func (s *set) knowledgeBase() string {
 	return fmt.Sprintf("set-%x", sha256.Sum256([]byte(s.name)))[:20]

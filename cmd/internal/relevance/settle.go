@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/devserver"
+	"granary.dev/granary/internal/pipeline/embed"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -14,9 +15,32 @@ const (
 	settled = 20 * time.Second // without progress
 )
 
-// settle waits until the second model has read what it can: until it scores no more
-// candidates of some questions than a while ago.
+// settle waits until background embedding is done.
 func settle(ctx context.Context, c *devserver.Client, s *set) error {
+	for {
+		res, err := c.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: s.knowledgeBase()})
+		if err != nil {
+			return err
+		}
+		switch serving := res.GetKnowledgeBase().GetGenerations()[0]; {
+		case embed.LocalName(serving.GetModel()) == "":
+			return awaitRescoringModel(ctx, c, s)
+		case serving.GetInterimCount() == 0:
+			return nil
+		case serving.GetWaitReason() == embed.ReasonModelMissing:
+			return embed.MissingModelError(serving.GetModel())
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// awaitRescoringModel waits until the second model has read what it can: until it scores no more
+// candidates of some questions than a while ago.
+func awaitRescoringModel(ctx context.Context, c *devserver.Client, s *set) error {
 	most, since := -1, time.Now()
 	for time.Since(since) < settled {
 		n := 0

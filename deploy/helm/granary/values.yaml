@@ -29,6 +29,10 @@ tls:
 # Server settings (docs/reference/configuration.md). They override the chart's own.
 config: {}
 
+# Each pod downloads the embedding model when it starts, and goes on without it if that fails. To make the model
+# mandatory, set config.embedding.provider to local. Set HF_ENDPOINT in gateway.env and hosts.env to use a mirror.
+pullModel: true
+
 # API nodes. They own no tenants and forward requests to the hosts.
 gateway:
   replicas: 3   # used when autoscaling is disabled

@@ -104,7 +104,7 @@ func (k *kubelet) run(name string) *process {
 		args[i] = strings.NewReplacer(replace...).Replace(args[i])
 	}
 	out.cmd = exec.Command(k.program, args...)
-	out.cmd.Env = []string{"PATH=/none"}
+	out.cmd.Env = []string{"PATH=/none", "HF_HUB_OFFLINE=1"}
 	for name, value := range env {
 		out.cmd.Env = append(out.cmd.Env, name+"="+value)
 	}

@@ -84,7 +84,7 @@ func (d *Document) hasVectors() bool {
 func (d *Document) Unbuilt() bool { return d.hasVectors() && d.Next == nil }
 
 // HasStaleVectors reports whether the document's vectors belong to another model or vector store, so that
-// only keyword search finds it.
+// it must be embedded again.
 func (d *Document) HasStaleVectors(model, vectors string) bool {
 	return d.hasVectors() && (d.Live.Model != "" && d.Live.Model != model || d.Live.Vectors != vectors)
 }
@@ -206,7 +206,7 @@ func (k *KB) RollBack() ([]Event, error) {
 // either has changed since.
 func (k *KB) DocumentIsBuilt(e *DocumentBuilt) ([]Event, error) {
 	d, g := k.Document(e.ID), &k.generations
-	if k.phase != PhaseActive || !d.hasVectors() || d.Live.Attempt != e.From ||
+	if k.phase != PhaseActive || !d.hasVectors() || d.Live.Attempt != e.From || d.Live.Version != e.Live.Version ||
 		e.Generation != g.Serving.ID && (g.Building == nil || e.Generation != g.Building.ID || d.Next != nil) {
 		return nil, ErrStale
 	}

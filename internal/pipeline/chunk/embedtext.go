@@ -16,13 +16,22 @@ const maxHeading = 200
 // EmbedText returns the text to embed for c: the document title and the chunk's headings, unless
 // it already contains them, followed by its text.
 func EmbedText(c pipeline.Chunk, docTitle string) string {
-	var lines []string
+	return strings.Join(append(contextLines(c, docTitle), c.Text), "\n")
+}
+
+// Context returns the document title and the chunk's headings, one per line.
+func Context(c pipeline.Chunk, docTitle string) string {
+	return strings.Join(contextLines(pipeline.Chunk{Headings: c.Headings}, docTitle), "\n")
+}
+
+// contextLines returns the title and headings that the chunk's text does not contain.
+func contextLines(c pipeline.Chunk, docTitle string) (lines []string) {
 	for _, h := range append([]string{docTitle}, c.Headings...) {
 		if h != "" && len(h) <= maxHeading && !strings.Contains(c.Text, h) && !slices.Contains(lines, h) {
 			lines = append(lines, h)
 		}
 	}
-	return strings.Join(append(lines, c.Text), "\n")
+	return lines
 }
 
 // Hash identifies what is embedded: the SHA-256, in hex, of the chunk's language

@@ -25,6 +25,7 @@ const ReasonEmptyText = "EMPTY_TEXT"
 type Input struct {
 	Text     string
 	Language string // ISO 639-1; if "", support is inferred from the script
+	Context  string // title and headings of a passage, one per line; may be empty
 }
 
 // engine is a model that runs in this process.
@@ -54,6 +55,9 @@ func (b *Builtin) Model() string { return b.engine.id() }
 
 // Dims returns 512, in both spaces.
 func (b *Builtin) Dims() int { return ngramDims }
+
+// Supports reports whether the model reads the input's language. Other inputs are embedded as n-grams.
+func (b *Builtin) Supports(in Input) bool { return b.engine.reads(in) }
 
 // Passages embeds each passage in one space: the model's if it supports the language, otherwise
 // the n-gram space. It checks ctx between batches.

@@ -47,19 +47,19 @@ func TestPassagesGoToTheSpaceOfTheirLanguage_N1(t *testing.T) {
 		in                   Input
 		multilingual, former pipeline.Space
 	}{
-		{Input{"The moon shines.", "en"}, model, model},
-		{Input{"The moon shines.", ""}, model, model},
-		{Input{"12:30 – 14:00 !!!", ""}, model, model},
-		{Input{"Der Mond scheint.", "de"}, model, ngrams},
-		{Input{"Луна светит.", ""}, model, ngrams},
-		{Input{"月亮很亮。", ""}, model, ngrams},
-		{Input{"月", "zh-TW"}, model, ngrams},
-		{Input{"Månen lyser.", "sv"}, ngrams, ngrams},
-		{Input{"चाँद चमकता है।", ""}, ngrams, ngrams},
-		{Input{"!!!", "cs"}, ngrams, ngrams},
-		{Input{"\u200b", "cs"}, ngrams, ngrams},
-		{Input{"\xff\xfe", "en"}, model, model},
-		{Input{"\xff\xfe", "cs"}, ngrams, ngrams},
+		{Input{Text: "The moon shines.", Language: "en"}, model, model},
+		{Input{Text: "The moon shines.", Language: ""}, model, model},
+		{Input{Text: "12:30 – 14:00 !!!", Language: ""}, model, model},
+		{Input{Text: "Der Mond scheint.", Language: "de"}, model, ngrams},
+		{Input{Text: "Луна светит.", Language: ""}, model, ngrams},
+		{Input{Text: "月亮很亮。", Language: ""}, model, ngrams},
+		{Input{Text: "月", Language: "zh-TW"}, model, ngrams},
+		{Input{Text: "Månen lyser.", Language: "sv"}, ngrams, ngrams},
+		{Input{Text: "चाँद चमकता है।", Language: ""}, ngrams, ngrams},
+		{Input{Text: "!!!", Language: "cs"}, ngrams, ngrams},
+		{Input{Text: "\u200b", Language: "cs"}, ngrams, ngrams},
+		{Input{Text: "\xff\xfe", Language: "en"}, model, model},
+		{Input{Text: "\xff\xfe", Language: "cs"}, ngrams, ngrams},
 	} {
 		for name, b := range builtins() {
 			want := map[string]pipeline.Space{"multilingual": c.multilingual, "former": c.former}[name]

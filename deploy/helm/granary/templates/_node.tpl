@@ -56,6 +56,9 @@ spec:
         - --node=$(POD_NAME)
         - --advertise=$(POD_IP)
         - --roles={{ $role }}
+        {{- if $.Values.pullModel }}
+        - --pull-model
+        {{- end }}
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -2027,7 +2027,9 @@ type GenerationBuild struct {
 	RemainingCount int64                  `protobuf:"varint,7,opt,name=remaining_count,json=remainingCount,proto3" json:"remaining_count,omitempty"`
 	BeginTime      *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=begin_time,json=beginTime,proto3" json:"begin_time,omitempty"`
 	// Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
-	WaitReason    string `protobuf:"bytes,9,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
+	WaitReason string `protobuf:"bytes,9,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
+	// Number of documents that wait for a local model, as in Generation.
+	InterimCount  int64 `protobuf:"varint,10,opt,name=interim_count,json=interimCount,proto3" json:"interim_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2123,6 +2125,13 @@ func (x *GenerationBuild) GetWaitReason() string {
 		return x.WaitReason
 	}
 	return ""
+}
+
+func (x *GenerationBuild) GetInterimCount() int64 {
+	if x != nil {
+		return x.InterimCount
+	}
+	return 0
 }
 
 // A recommendation for the operator.
@@ -3832,7 +3841,7 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\vactivations\x18\x02 \x03(\v2\x16.granary.v1.ActivationR\vactivations\x12)\n" +
 	"\x10more_activations\x18\x03 \x01(\bR\x0fmoreActivations\x123\n" +
 	"\x06builds\x18\x04 \x03(\v2\x1b.granary.v1.GenerationBuildR\x06builds\x12!\n" +
-	"\fqueue_length\x18\x05 \x01(\x03R\vqueueLength\"\xdd\x02\n" +
+	"\fqueue_length\x18\x05 \x01(\x03R\vqueueLength\"\x82\x03\n" +
 	"\x0fGenerationBuild\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12%\n" +
 	"\x0eknowledge_base\x18\x02 \x01(\tR\rknowledgeBase\x12\x16\n" +
@@ -3844,7 +3853,9 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"begin_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\tbeginTime\x12\x1f\n" +
 	"\vwait_reason\x18\t \x01(\tR\n" +
-	"waitReason\"\x86\x01\n" +
+	"waitReason\x12#\n" +
+	"\rinterim_count\x18\n" +
+	" \x01(\x03R\finterimCount\"\x86\x01\n" +
 	"\x06Advice\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +

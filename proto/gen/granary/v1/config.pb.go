@@ -340,7 +340,7 @@ func (x *ChunkingConfig) GetOverlapTokens() int32 {
 type EmbeddingConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the embedding model. The server's configuration defines the available models. Default:
-	// the built-in starter model.
+	// the server's model for new knowledge bases.
 	Model         *string `protobuf:"bytes,1,opt,name=model,proto3,oneof" json:"model,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

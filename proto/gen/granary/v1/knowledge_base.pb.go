@@ -224,7 +224,10 @@ type Generation struct {
 	// Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
 	WaitReason string `protobuf:"bytes,13,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
 	// The vector store: embedded or qdrant.
-	Vectors       string `protobuf:"bytes,14,opt,name=vectors,proto3" json:"vectors,omitempty"`
+	Vectors string `protobuf:"bytes,14,opt,name=vectors,proto3" json:"vectors,omitempty"`
+	// Number of documents that wait for a local model, which embeds in the background. Until then,
+	// semantic search finds them with the built-in model. They are not part of built_count.
+	InterimCount  int64 `protobuf:"varint,15,opt,name=interim_count,json=interimCount,proto3" json:"interim_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,6 +358,13 @@ func (x *Generation) GetVectors() string {
 		return x.Vectors
 	}
 	return ""
+}
+
+func (x *Generation) GetInterimCount() int64 {
+	if x != nil {
+		return x.InterimCount
+	}
+	return 0
 }
 
 // A document that could not be rechunked.
@@ -1331,7 +1341,7 @@ type RebuildKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The new embedding model, which is saved in the knowledge base's settings. Default: the current
-	// model.
+	// model, or the server's local model if the request sets neither vectors nor rechunk.
 	Model string `protobuf:"bytes,2,opt,name=model,proto3" json:"model,omitempty"`
 	// Parses all stored sources again and rechunks them with the current settings. Implied if neither
 	// model nor vectors is set; otherwise documents keep their chunks by default.
@@ -1766,7 +1776,7 @@ var File_granary_v1_knowledge_base_proto protoreflect.FileDescriptor
 const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\n" +
 	"\x1fgranary/v1/knowledge_base.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x18granary/v1/history.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xba\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x18granary/v1/history.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xdf\x04\n" +
 	"\n" +
 	"Generation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x121\n" +
@@ -1789,7 +1799,8 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"kept_count\x18\f \x01(\x03R\tkeptCount\x12\x1f\n" +
 	"\vwait_reason\x18\r \x01(\tR\n" +
 	"waitReason\x12\x18\n" +
-	"\avectors\x18\x0e \x01(\tR\avectors\"Z\n" +
+	"\avectors\x18\x0e \x01(\tR\avectors\x12#\n" +
+	"\rinterim_count\x18\x0f \x01(\x03R\finterimCount\"Z\n" +
 	"\n" +
 	"KeptChunks\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12\x16\n" +

@@ -236,7 +236,10 @@ type IndexHealth struct {
 	Segments    int32 `protobuf:"varint,7,opt,name=segments,proto3" json:"segments,omitempty"`
 	// Number of deleted or replaced chunks. They are never returned, but use memory until segments
 	// are merged.
-	DeadChunks    int64 `protobuf:"varint,8,opt,name=dead_chunks,json=deadChunks,proto3" json:"dead_chunks,omitempty"`
+	DeadChunks int64 `protobuf:"varint,8,opt,name=dead_chunks,json=deadChunks,proto3" json:"dead_chunks,omitempty"`
+	// Number of embedded_chunks that wait for a local model. Until then, semantic search finds them
+	// with the built-in model.
+	InterimChunks int64 `protobuf:"varint,9,opt,name=interim_chunks,json=interimChunks,proto3" json:"interim_chunks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +326,13 @@ func (x *IndexHealth) GetSegments() int32 {
 func (x *IndexHealth) GetDeadChunks() int64 {
 	if x != nil {
 		return x.DeadChunks
+	}
+	return 0
+}
+
+func (x *IndexHealth) GetInterimChunks() int64 {
+	if x != nil {
+		return x.InterimChunks
 	}
 	return 0
 }
@@ -1732,7 +1742,7 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.granary.v1.DocumentStateR\x05state\x12\x1c\n" +
 	"\tdocuments\x18\x02 \x01(\x03R\tdocuments\x12\x16\n" +
 	"\x06chunks\x18\x03 \x01(\x03R\x06chunks\x12!\n" +
-	"\fsource_bytes\x18\x04 \x01(\x03R\vsourceBytes\"\xab\x02\n" +
+	"\fsource_bytes\x18\x04 \x01(\x03R\vsourceBytes\"\xd2\x02\n" +
 	"\vIndexHealth\x12'\n" +
 	"\x0fembedded_chunks\x18\x01 \x01(\x03R\x0eembeddedChunks\x12.\n" +
 	"\x13keyword_only_chunks\x18\x02 \x01(\x03R\x11keywordOnlyChunks\x125\n" +
@@ -1742,7 +1752,8 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\x06 \x01(\x03R\vmemoryBytes\x12\x1a\n" +
 	"\bsegments\x18\a \x01(\x05R\bsegments\x12\x1f\n" +
 	"\vdead_chunks\x18\b \x01(\x03R\n" +
-	"deadChunks\"\xc2\x01\n" +
+	"deadChunks\x12%\n" +
+	"\x0einterim_chunks\x18\t \x01(\x03R\rinterimChunks\"\xc2\x01\n" +
 	"\vSearchCount\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12\x1a\n" +

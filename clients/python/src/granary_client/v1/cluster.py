@@ -396,6 +396,8 @@ class GenerationBuild(Message):
     begin_time: datetime.datetime | None = None
     # Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE.
     wait_reason: str = ""
+    # Number of documents that wait for a local model, as in Generation.
+    interim_count: int = 0
 
 
 class Advice(Message):

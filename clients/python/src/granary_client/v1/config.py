@@ -72,7 +72,7 @@ class EmbeddingConfig(Message):
     """Embedding settings."""
 
     # Id of the embedding model. The server's configuration defines the available models. Default:
-    # the built-in starter model.
+    # the server's model for new knowledge bases.
     model: str | None = None
 
 

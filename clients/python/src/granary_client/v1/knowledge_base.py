@@ -75,6 +75,9 @@ class Generation(Message):
     wait_reason: str = ""
     # The vector store: embedded or qdrant.
     vectors: str = ""
+    # Number of documents that wait for a local model, which embeds in the background. Until then,
+    # semantic search finds them with the built-in model. They are not part of built_count.
+    interim_count: int = 0
 
 
 class KeptChunks(Message):
@@ -265,7 +268,7 @@ class RebuildKnowledgeBaseRequest(Message):
 
     name: str = ""
     # The new embedding model, which is saved in the knowledge base's settings. Default: the current
-    # model.
+    # model, or the server's local model if the request sets neither vectors nor rechunk.
     model: str = ""
     # Parses all stored sources again and rechunks them with the current settings. Implied if neither
     # model nor vectors is set; otherwise documents keep their chunks by default.

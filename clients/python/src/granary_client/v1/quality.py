@@ -59,6 +59,9 @@ class IndexHealth(Message):
     # Number of deleted or replaced chunks. They are never returned, but use memory until segments
     # are merged.
     dead_chunks: int = 0
+    # Number of embedded_chunks that wait for a local model. Until then, semantic search finds them
+    # with the built-in model.
+    interim_chunks: int = 0
 
 
 class SearchCount(Message):

@@ -8,7 +8,10 @@ import { expect } from "@playwright/test";
 export const root = resolve(import.meta.dirname, "../../../../..");
 export const binary = process.env.CONSOLE_TEST_BINARY ?? join(root, "bin/granary");
 /** Without what would configure the program. */
-export const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("GRANARY_")));
+export const env = {
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("GRANARY_"))),
+  GRANARY_MODELS_DIR: join(root, "build/no-models"),
+};
 
 /** A development server of the real program, on a free port. */
 export class Server {

@@ -1,11 +1,15 @@
-import { type KnowledgeBase, KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import { Progress, Text } from "@mantine/core";
+import { type Generation, type KnowledgeBase, KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
 import { useRead } from "../api/calls";
+import { count, words } from "./format";
 import { Loaded } from "./Loaded";
 import { Page } from "./Page";
 import { TabLinks } from "./TabLinks";
 
 const tabs = { documents: "Documents", ask: "Search", quality: "Quality" };
+
+const progressEveryMs = 10_000;
 
 interface Props {
   kb: string;
@@ -15,7 +19,9 @@ interface Props {
 
 /** A screen of one knowledge base, below its name and tabs. */
 export function KbPage({ kb, actions, children }: Props): ReactNode {
-  const read = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb });
+  const read = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }, {
+    refetchInterval: ({ state }) => (state.data?.knowledgeBase?.generations[0]?.interimCount ? progressEveryMs : false),
+  });
   const base = read.data?.knowledgeBase;
   return (
     <Page title={base?.displayName || kb} about={base?.description} actions={actions}>
@@ -23,7 +29,30 @@ export function KbPage({ kb, actions, children }: Props): ReactNode {
         label="Knowledge base"
         tabs={Object.entries(tabs).map(([path, label]) => ({ label, to: `/kbs/${kb}/${path}` }))}
       />
+      <Embedding serving={base?.generations[0]} />
       <Loaded of={read}>{() => base && children(base)}</Loaded>
     </Page>
+  );
+}
+
+/** The progress of a local model, which embeds documents in the background. */
+function Embedding({ serving }: { serving: Generation | undefined }): ReactNode {
+  if (!serving?.interimCount) {
+    return null;
+  }
+  const { builtCount, documentCount, waitReason } = serving;
+  return (
+    <div>
+      <Progress
+        my={4}
+        aria-label="Embedding progress"
+        color="var(--mantine-color-teal-text)"
+        value={Math.floor((100 * Number(builtCount)) / Number(documentCount))}
+      />
+      <Text size="sm" mb="sm">
+        The local model has embedded {count(builtCount)} of {count(documentCount, "document")}. The rest is searched
+        with the built-in model for now.{waitReason && ` Waiting: ${words(waitReason)}.`}
+      </Text>
+    </div>
   );
 }

@@ -31,9 +31,13 @@ const columns: Columns<GenerationBuild & { node: string }> = {
       <Aside>{model}</Aside>
     </>
   ),
-  State: ({ state, waitReason }) => (
+  State: ({ state, waitReason, interimCount, remainingCount }) => (
     <>
-      <Badge color={states[state]?.colour}>{states[state]?.label}</Badge>
+      {state === GenerationState.SERVING && interimCount === remainingCount ? (
+        <Badge color="blue">serving, embedding</Badge>
+      ) : (
+        <Badge color={states[state]?.colour}>{states[state]?.label}</Badge>
+      )}
       {waitReason && <Aside>waiting: {words(waitReason)}</Aside>}
     </>
   ),

@@ -1,10 +1,14 @@
 import { keepPreviousData, type UseQueryResult, useQuery } from "@tanstack/react-query";
 import { type Document, DocumentService } from "@v1/document_pb";
+import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { ListOrder } from "@v1/order_pb";
 import { useEffect, useRef } from "react";
-import { api, queries } from "../../api/calls";
+import { api, queries, useRead } from "../../api/calls";
 import { useReadSoon, useWatch, type Watched } from "../../api/watch";
 import { type Counts, countIn, type Filter, pending } from "./filter";
+
+const { getKnowledgeBase } = KnowledgeBaseService.method;
+const localModel = /:[0-9a-f]{16}$/;
 
 /** The part of a list around what is seen. It is one answer, so its rows and counts agree. */
 export interface Rows {
@@ -39,11 +43,16 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
     gcTime: 0,
   });
   const readSoon = useReadSoon(listDocuments);
+  const readBaseSoon = useReadSoon(getKnowledgeBase);
+  const base = useRead(getKnowledgeBase, { name: kb }, { refetchOnMount: false }).data?.knowledgeBase;
   const heard = useRef(0n);
   const revision = read.data?.revision;
   const lost = useWatch(kb, (item) => {
     if (item.case === "event" || item.case === "heartbeat") {
       heard.current = item.value.revision;
+    }
+    if (item.case === "event" && localModel.test(base?.generations[0]?.model ?? "")) {
+      readBaseSoon(); // for the model's progress
     }
     // That a document begins to wait is in no event, and an answer that is under way may not have it.
     const waits = item.case === "progress" && item.value.waitReason && read.isFetching;

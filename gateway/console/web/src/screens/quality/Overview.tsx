@@ -130,6 +130,7 @@ function Index({ health }: { health: IndexHealth }): ReactNode {
   const memory = `${bytes(health.memoryBytes)} in ${count(health.segments, "segment")}`;
   const body = [
     ["Semantic and keyword search", count(health.embeddedChunks, "chunk")],
+    ...(health.interimChunks ? [["Waiting for the local model", count(health.interimChunks, "chunk")]] : []),
     ["Keyword search only", count(health.keywordOnlyChunks, "chunk")],
     ["Not indexed", count(health.unsearchableDocuments, "document")],
     ["In memory", health.loaded ? memory : "loads on the next search"],
@@ -148,12 +149,15 @@ function Index({ health }: { health: IndexHealth }): ReactNode {
   );
 }
 
-function verdict({ unsearchableDocuments, keywordOnlyChunks, embeddedChunks }: IndexHealth): string {
+function verdict({ unsearchableDocuments, keywordOnlyChunks, interimChunks, embeddedChunks }: IndexHealth): string {
   if (unsearchableDocuments) {
     return `${count(unsearchableDocuments, "document is", "documents are")} not indexed.`;
   }
   if (keywordOnlyChunks) {
     return "Some chunks are not embedded yet.";
+  }
+  if (interimChunks) {
+    return "All documents are searchable. Results improve as the local model embeds them.";
   }
   return embeddedChunks ? "All documents are fully indexed." : "The index is empty.";
 }

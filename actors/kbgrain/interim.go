@@ -1,0 +1,62 @@
+package kbgrain
+
+import (
+	"runtime"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+)
+
+// A local model is several times slower than the built-in one. So new documents become ready with interim
+// vectors of the built-in model, and the rebuilder replaces those like any other stale vectors.
+
+// resume plans the builds that an earlier activation left. Its wake-up row may exist for them alone, which the
+// loaded state does not show.
+func (r *rebuilder) resume() {
+	if b := r.ensurePlan(); b.serving.len()+b.interim.len() > 0 {
+		r.MarkWakeupUnknown()
+	}
+}
+
+// interimCount counts the documents that wait for the serving model.
+func (r *rebuilder) interimCount() int {
+	b, model := r.ensurePlan(), r.cfg.Models.Of(r.kb)
+	n := b.interim.len()
+	for id := range b.runs {
+		if model.IsInterim(r.kb.Document(id)) {
+			n++
+		}
+	}
+	return n
+}
+
+// hasUncommittedInterim reports whether a pending commit gives a document interim vectors. The plan learns of
+// that only afterwards, but the same commit must keep the wake-up row (INV10).
+func (r *rebuilder) hasUncommittedInterim() bool {
+	model := r.cfg.Models.Of(r.kb)
+	if model.Interim == nil {
+		return false
+	}
+	for _, wr := range r.Uncommitted() {
+		for _, e := range wr.Effects {
+			if model.IsInterim(e.After) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// hasSpareCapacity reports whether another build may start for a generation. Builds with a local model leave
+// a CPU and a permit free, because a new document would otherwise wait for a whole batch of theirs.
+func (r *rebuilder) hasSpareCapacity(gen kb.Generation) bool {
+	return r.modelOf(gen).Interim == nil || len(r.plan.runs) < max(1, min(runtime.GOMAXPROCS(0), r.settings.maxRuns())-1)
+}
+
+// waitReason returns why the builds of a generation do not advance, or "".
+func (r *rebuilder) waitReason(gen kb.Generation) string {
+	if m := r.modelOf(gen); m.Interim != nil && m.Outage != nil {
+		return pipeline.FailureOf(m.Outage().Err)
+	}
+	return r.plan.waitReason
+}

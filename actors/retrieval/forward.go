@@ -1,0 +1,147 @@
+package retrieval
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/embed"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Embedding a query costs more than searching the index, and all searches of a knowledge base meet on its
+// owner. So the node that receives a request embeds the query and sends the vectors along. It learns the
+// models from the owner's previous reply. The owner embeds whatever it needs and did not receive.
+
+// maxRemembered limits the knowledge bases whose models a forwarder remembers.
+const maxRemembered = 50_000
+
+type kbKey struct{ tenant, id string }
+
+// forwarder adds query embeddings to searches.
+type forwarder struct {
+	searcher *Searcher
+	next     grain.Asker
+
+	mu     sync.Mutex
+	models map[kbKey][]string
+}
+
+// Forwarder returns an asker that embeds the query of each search before it calls next.
+func (s *Searcher) Forwarder(next grain.Asker) grain.Asker {
+	return &forwarder{searcher: s, next: next, models: make(map[kbKey][]string)}
+}
+
+// Ask implements [grain.Asker].
+func (f *forwarder) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
+	call, _ := m.(*nodev1.KnowledgeBaseCall)
+	r := call.GetSearch()
+	// Explain reports the time of each step, which only the owner measures.
+	if r == nil || r.GetExplain() || r.GetRetrieval().GetMode() == granaryv1.SearchMode_SEARCH_MODE_KEYWORD {
+		return f.next.Ask(ctx, kind, tenant, id, m)
+	}
+	key := kbKey{tenant, id}
+	known := f.recall(key)
+	call.QueryEmbeddings = f.embed(ctx, tenant, known, embed.Input{Text: r.GetQuery(), Language: r.GetLanguage()})
+	out, err := f.next.Ask(ctx, kind, tenant, id, m)
+	if reply, _ := out.(*nodev1.KnowledgeBaseReply); reply.GetSearch() != nil && !slices.Equal(known, reply.GetQueryModels()) {
+		f.remember(key, reply.GetQueryModels())
+	}
+	return out, err
+}
+
+func (f *forwarder) recall(key kbKey) []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.models[key]
+}
+
+func (f *forwarder) remember(key kbKey, names []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.models) >= maxRemembered {
+		clear(f.models)
+	}
+	f.models[key] = names
+}
+
+// embed embeds a query with the named models. It skips those that this node lacks or that fail.
+func (f *forwarder) embed(ctx context.Context, tenant string, names []string, in embed.Input) (out []*nodev1.QueryEmbedding) {
+	for _, name := range names {
+		if vectors := f.embedWith(ctx, tenant, name, in); len(vectors) > 0 {
+			encoded, _ := writeVectors(vectors) // never fails
+			out = append(out, &nodev1.QueryEmbedding{Model: name, Vectors: encoded})
+		}
+	}
+	return out
+}
+
+func (f *forwarder) embedWith(ctx context.Context, tenant, name string, in embed.Input) []pipeline.QueryVector {
+	m := f.searcher.Models.Named(name)
+	switch {
+	case m.Name() == name && runsInProcess(m):
+		vectors, _ := f.searcher.cachedEmbedding(ctx, m, tenant, in)
+		return vectors
+	case m.Rescorer != nil && m.Rescorer.Model() == name && m.Rescorer.SupportsPassage(in):
+		in.Language = embed.English // the owner detects the language, and ignores the vector for any other
+		if v, _ := f.searcher.cachedRescoringEmbedding(ctx, m, tenant, in); v != nil {
+			return []pipeline.QueryVector{{Space: pipeline.SpaceRescoring, Vector: v}}
+		}
+	}
+	return nil
+}
+
+// runsInProcess reports whether a model uses this node's CPUs. Calls to a service stay with the owner, which
+// checks permissions and rate limits first.
+func runsInProcess(m *models.Model) bool {
+	_, remote := m.Embedder.(*embed.Remote)
+	return !remote
+}
+
+// Models returns the models that the receiving node should embed the next query with. Call it after
+// [Query.Run].
+func (q *Query) Models() (names []string) {
+	if !q.embeds() || !runsInProcess(q.model) {
+		return nil
+	}
+	names = append(names, q.model.Name())
+	if q.needsInterimModel() {
+		names = append(names, q.model.Interim.Name())
+	}
+	if q.model.Rescorer != nil && q.view().UsesRescoringModel() {
+		names = append(names, q.model.Rescorer.Model())
+	}
+	return names
+}
+
+// received returns the vectors of a model that came with the request, or nil. They are of no use if a typo
+// in the query was corrected.
+func (q *Query) received(model string) []pipeline.QueryVector {
+	if q.text() != q.request.GetQuery() {
+		return nil
+	}
+	for _, e := range q.embeddings {
+		if e.GetModel() == model {
+			vectors, _, _ := readVectors(e.GetVectors())
+			return vectors
+		}
+	}
+	return nil
+}
+
+// embedWith returns the query's vectors in a model: those received, if they are what the model would return
+// for the language that the index has detected.
+func (q *Query) embedWith(ctx context.Context, m *models.Model) ([]pipeline.QueryVector, error) {
+	in, vectors := embed.Input{Text: q.text(), Language: q.language}, q.received(m.Name())
+	builtin, ok := m.Embedder.(*embed.Builtin)
+	if len(vectors) > 0 && (!ok || builtin.Supports(in) == (vectors[0].Space == pipeline.SpaceModel)) {
+		return vectors, nil
+	}
+	return q.searcher.cachedEmbedding(ctx, m, q.scope.Tenant, in)
+}

@@ -1,0 +1,140 @@
+package search
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// LocalModel describes a search with a local model. Its vectors replace interim ones of the
+// built-in model document by document, so a search may have to rank both kinds together.
+type LocalModel struct {
+	Scale   pipeline.CosineScale   // of the vectors in [pipeline.SpaceLocal]
+	Interim []pipeline.QueryVector // the query's embeddings by the built-in model; nil: not needed
+}
+
+// The similarities that a local model's [pipeline.CosineScale] is mapped to. They are the cosines
+// of the built-in model for such texts.
+const (
+	unrelatedSimilarity = 0.1
+	relatedSimilarity   = 0.5
+)
+
+// HasSpace reports whether the view has vectors in any of the spaces. They may be of dead chunks.
+func (v *View) HasSpace(spaces ...pipeline.Space) bool {
+	for i := range v.segs {
+		for j := range v.segs[i].seg.vectors {
+			if slices.Contains(spaces, v.segs[i].seg.vectors[j].space) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// addInterimNeighbors adds the nearest chunks that have interim vectors. They need a scan of their
+// own, because the cosines of two models cannot be compared.
+func (r *searchRun) addInterimNeighbors(ctx context.Context, near []neighbor) ([]neighbor, error) {
+	if r.query.Mode == ModeKeyword || len(r.query.Local.Interim) == 0 {
+		return near, nil
+	}
+	s := r.view.newScan(r.query.Local.Interim, r.allowed)
+	if s.allowed == 0 {
+		return near, nil
+	}
+	more, err := s.run(ctx, r.query.Candidates, r.query.TopN)
+	r.interim = s
+	r.result.Plan.Vectors += s.compared
+	r.result.Plan.Exact = r.result.Plan.Exact && s.exact
+	if r.external != nil { // the store may have a document's vectors before they are committed
+		near = slices.DeleteFunc(near, func(n neighbor) bool { _, ok := s.cosine(r.view, n.chunk); return ok })
+	}
+	return append(near, more...), err
+}
+
+// similarity returns a candidate's semantic score, 0..1, on one scale for all in-process models.
+func (r *searchRun) similarity(c *candidate) float64 {
+	s := r.query.Local.Scale
+	if c.near.space != pipeline.SpaceLocal || s.Related <= s.Unrelated {
+		return clip(c.near.cosine)
+	}
+	x := unrelatedSimilarity + (relatedSimilarity-unrelatedSimilarity)*(float64(c.near.cosine)-s.Unrelated)/(s.Related-s.Unrelated)
+	return squash(x)
+}
+
+// A local model ranks better than keywords, unless they single out a document.
+const (
+	minLocalKeywordWeight = 0.1
+	maxLocalKeywordWeight = 0.6
+
+	// Either lead puts the weight halfway between the two.
+	leadOverSecond = 0.3 // in keyword score, over the second document: a code, a name, a rare word
+	leadOverFifth  = 6   // in keyword score times BM25, over the fifth: many rare words of the query
+)
+
+// localKeywordWeight returns the keyword weight of convex fusion for a local model, and the share
+// of the embedded candidates that have its vectors.
+func (r *searchRun) localKeywordWeight() (weight, share float64) {
+	if r.query.Local.Scale == (pipeline.CosineScale{}) {
+		return 0, 0
+	}
+	local, embedded := 0, 0
+	for i := range r.found {
+		if c := &r.found[i]; c.embedded {
+			if embedded++; c.near.space == pipeline.SpaceLocal {
+				local++
+			}
+		}
+	}
+	e := 0.0
+	if best := r.bestDocuments(); r.bound > 0 {
+		k := func(i int) float64 { return min(1, best[i]/r.bound) }
+		e = max((k(0)-k(1))/leadOverSecond, best[0]*(k(0)-k(4))/leadOverFifth)
+	}
+	return minLocalKeywordWeight + (maxLocalKeywordWeight-minLocalKeywordWeight)*e*e/(1+e*e), float64(local) / float64(max(1, embedded))
+}
+
+// bestDocuments returns the BM25 scores of the five best documents among the candidates, highest
+// first. Names count as in [searchRun.bestKeywordScore].
+func (r *searchRun) bestDocuments() (best [5]float64) {
+	names, byDocument := r.nameScores(), make(map[uint32]float64)
+	for i := range r.found {
+		if c := &r.found[i]; c.bm25 > 0 {
+			first := r.view.firstOfDocument(c.chunk)
+			byDocument[first] = max(byDocument[first], c.bm25+(1-nameShare)*names[first])
+		}
+	}
+	scores := slices.Sorted(maps.Values(byDocument))
+	slices.Reverse(scores)
+	copy(best[:], scores)
+	return best
+}
+
+// These are the confidence thresholds of a local model. docs/performance.md gives the error rates.
+const (
+	confidentLocalSum        = 0.47 // of the similarity and a quarter of the keyword score
+	confidentLocalSimilarity = 0.42 // for a query in another language
+	confidentLocalKeyword    = 0.45 // of a chunk that has all the words, such as a code
+)
+
+// isConfidentLocal reports whether a candidate with a local model's vector may answer the query.
+func (r *searchRun) isConfidentLocal(c *candidate, foreign bool) bool {
+	similarity, words := r.similarity(c), r.keywordScore(c)
+	return similarity+words/4 >= confidentLocalSum || foreign && similarity >= confidentLocalSimilarity || words >= confidentLocalKeyword
+}
+
+// squashMargin is the distance from 0 and from 1 at which [squash] starts to bend.
+const squashMargin = 0.05
+
+// squash maps x into 0..1. Unlike clipping, it keeps the order of values outside that range.
+func squash(x float64) float64 {
+	switch {
+	case x < squashMargin:
+		return squashMargin * squashMargin / (2*squashMargin - x)
+	case x > 1-squashMargin:
+		return 1 - squash(1-x)
+	}
+	return x
+}
