@@ -26,9 +26,9 @@ func (g *kbGrain) searchAccess(h *nodev1.Header) retrieval.Access {
 
 // countVisibleStale counts the documents that a search may show, and whose vectors are not from the serving model.
 func (b *base) countVisibleStale(access *retrieval.Access) (n int) {
-	model, vectors := b.servingModel(), b.kb.Serving().Vectors
+	model, vectors := b.cfg.Models.Of(b.kb), b.kb.Serving().Vectors
 	for d := range b.kb.All {
-		if d.HasStaleVectors(model, vectors) && access.Allows(d) {
+		if d.HasStaleVectors(model.Name(), vectors) && !model.IsInterim(d) && access.Allows(d) {
 			n++
 		}
 	}
@@ -38,8 +38,8 @@ func (b *base) countVisibleStale(access *retrieval.Access) (n int) {
 // restrictTotals replaces the totals of a knowledge base by those of the documents that the caller sees.
 func (b *base) restrictTotals(out *granaryv1.KnowledgeBase) {
 	var states [kb.StateDeleting + 1]int64
-	var searchable, stale, built int64
-	model, vectors, changed := b.servingModel(), b.kb.Serving().Vectors, b.kb.UpdatedAt()
+	var searchable, stale, interim, built int64
+	model, vectors, changed := b.cfg.Models.Of(b.kb), b.kb.Serving().Vectors, b.kb.UpdatedAt()
 	out.ChunkCount, out.SourceBytes = 0, 0
 	for d := range b.kb.Visible {
 		states[d.State]++
@@ -52,7 +52,8 @@ func (b *base) restrictTotals(out *granaryv1.KnowledgeBase) {
 		}
 		out.ChunkCount += int64(d.Live.Chunks)
 		searchable += countIf(d.Live.Embedded && d.Live.Chunks > 0)
-		stale += countIf(d.HasStaleVectors(model, vectors))
+		stale += countIf(d.HasStaleVectors(model.Name(), vectors))
+		interim += countIf(model.IsInterim(d))
 		built += countIf(d.Next != nil)
 	}
 	out.ChangeTime, out.DocumentCounts = wire.Timestamp(changed), make(map[string]int64)
@@ -60,6 +61,11 @@ func (b *base) restrictTotals(out *granaryv1.KnowledgeBase) {
 		if n > 0 {
 			out.DocumentCounts[kb.DocumentState(state).String()] = n
 		}
+	}
+	if serving := out.GetGenerations()[0]; interim == 0 {
+		serving.InterimCount, serving.WaitReason = 0, ""
+	} else {
+		serving.InterimCount = interim
 	}
 	for _, gen := range out.GetGenerations() {
 		gen.Kept = slices.DeleteFunc(gen.Kept, func(k *granaryv1.KeptChunks) bool {
