@@ -2093,6 +2093,8 @@ type KnowledgeBaseCall struct {
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// A search for a test question, which is in no statistics of use.
 	Trial bool `protobuf:"varint,119,opt,name=trial,proto3" json:"trial,omitempty"`
+	// Embeddings of a search's query, computed by the node that received the request.
+	QueryEmbeddings []*QueryEmbedding `protobuf:"bytes,210,rep,name=query_embeddings,json=queryEmbeddings,proto3" json:"query_embeddings,omitempty"`
 	// Types that are valid to be assigned to Operation:
 	//
 	//	*KnowledgeBaseCall_Create
@@ -2215,6 +2217,13 @@ func (x *KnowledgeBaseCall) GetTrial() bool {
 		return x.Trial
 	}
 	return false
+}
+
+func (x *KnowledgeBaseCall) GetQueryEmbeddings() []*QueryEmbedding {
+	if x != nil {
+		return x.QueryEmbeddings
+	}
+	return nil
 }
 
 func (x *KnowledgeBaseCall) GetOperation() isKnowledgeBaseCall_Operation {
@@ -3707,6 +3716,8 @@ type KnowledgeBaseReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Committed revision of the knowledge base.
 	Revision int64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// After a search: the in-process models that embed queries of this knowledge base.
+	QueryModels []string `protobuf:"bytes,210,rep,name=query_models,json=queryModels,proto3" json:"query_models,omitempty"`
 	// Types that are valid to be assigned to Result:
 	//
 	//	*KnowledgeBaseReply_Error
@@ -3795,6 +3806,13 @@ func (x *KnowledgeBaseReply) GetRevision() int64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *KnowledgeBaseReply) GetQueryModels() []string {
+	if x != nil {
+		return x.QueryModels
+	}
+	return nil
 }
 
 func (x *KnowledgeBaseReply) GetResult() isKnowledgeBaseReply_Result {
@@ -7732,6 +7750,60 @@ func (*TenantReply_WebhookDelivery) isTenantReply_Result() {}
 
 func (*TenantReply_WebhookDeliveries) isTenantReply_Result() {}
 
+// A query as embedded by one model.
+type QueryEmbedding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Model string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	// The vectors, encoded as in the shared cache.
+	Vectors       []byte `protobuf:"bytes,2,opt,name=vectors,proto3" json:"vectors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueryEmbedding) Reset() {
+	*x = QueryEmbedding{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueryEmbedding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueryEmbedding) ProtoMessage() {}
+
+func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
+func (*QueryEmbedding) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *QueryEmbedding) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *QueryEmbedding) GetVectors() []byte {
+	if x != nil {
+		return x.Vectors
+	}
+	return nil
+}
+
 var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
@@ -7898,10 +7970,11 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xcc)\n" +
+	"\x04Done\"\x99*\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
-	"\x05trial\x18w \x01(\bR\x05trial\x12@\n" +
+	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
+	"\x10query_embeddings\x18\xd2\x01 \x03(\v2\x1f.granary.node.v1.QueryEmbeddingR\x0fqueryEmbeddings\x12@\n" +
 	"\x06create\x18\x02 \x01(\v2&.granary.v1.CreateKnowledgeBaseRequestH\x00R\x06create\x127\n" +
 	"\x03get\x18\x03 \x01(\v2#.granary.v1.GetKnowledgeBaseRequestH\x00R\x03get\x12@\n" +
 	"\x06update\x18\x04 \x01(\v2&.granary.v1.UpdateKnowledgeBaseRequestH\x00R\x06update\x12@\n" +
@@ -8016,9 +8089,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xe1\x16\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\x85\x17\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\x12.\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
+	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12B\n" +
 	"\x0eknowledge_base\x18\x03 \x01(\v2\x19.granary.v1.KnowledgeBaseH\x00R\rknowledgeBase\x12G\n" +
 	"\fadd_document\x18\x04 \x01(\v2\".granary.node.v1.AddDocumentResultH\x00R\vaddDocument\x122\n" +
@@ -8320,7 +8394,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bwebhooks\x18[ \x01(\v2 .granary.v1.ListWebhooksResponseH\x00R\bwebhooks\x12H\n" +
 	"\x10webhook_delivery\x18\\ \x01(\v2\x1b.granary.v1.WebhookDeliveryH\x00R\x0fwebhookDelivery\x12Z\n" +
 	"\x12webhook_deliveries\x18] \x01(\v2).granary.v1.ListWebhookDeliveriesResponseH\x00R\x11webhookDeliveriesB\b\n" +
-	"\x06resultB6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
+	"\x06result\"@\n" +
+	"\x0eQueryEmbedding\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
+	"\avectors\x18\x02 \x01(\fR\avectorsB6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
 
 var (
 	file_granary_node_v1_node_proto_rawDescOnce sync.Once
@@ -8334,7 +8411,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_node_proto_rawDescData
 }
 
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(*Header)(nil),                              // 0: granary.node.v1.Header
 	(*ScopedCaller)(nil),                        // 1: granary.node.v1.ScopedCaller
@@ -8402,430 +8479,432 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*LeasePlaces)(nil),                         // 63: granary.node.v1.LeasePlaces
 	(*PlaceLease)(nil),                          // 64: granary.node.v1.PlaceLease
 	(*TenantReply)(nil),                         // 65: granary.node.v1.TenantReply
-	nil,                                         // 66: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 67: granary.node.v1.ReadEventsResult.DocumentsEntry
-	(*durationpb.Duration)(nil),                 // 68: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 69: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 70: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 71: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 72: granary.v1.Document
-	(*v1.Event)(nil),                            // 73: granary.v1.Event
-	(*v1.Progress)(nil),                         // 74: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 75: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 76: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 77: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 78: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 79: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 80: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 81: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 82: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 83: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 84: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 85: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 86: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 87: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 88: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 89: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 90: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 91: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 92: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 93: granary.v1.SearchRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 94: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 95: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 96: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 97: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 98: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 99: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 100: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 101: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 102: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 103: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 104: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 105: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 106: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 107: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 108: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 109: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 110: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 111: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 112: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 113: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 114: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 115: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 116: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 117: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 118: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 119: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 120: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 121: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 122: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 123: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 124: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 125: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 126: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 127: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 128: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 129: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 130: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 131: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 132: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 133: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 134: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListDocumentsResponse)(nil),            // 135: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 136: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 137: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 138: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 139: granary.v1.SearchResponse
-	(*v1.AccessRule)(nil),                       // 140: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 141: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 142: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 143: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 144: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 145: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 146: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 147: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 148: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 149: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 150: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 151: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 152: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 153: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 154: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 155: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 156: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 157: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 158: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 159: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 160: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 161: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 162: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 163: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 164: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 165: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 166: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 167: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 168: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 169: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 170: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 171: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 172: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 173: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 174: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 175: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 176: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 177: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 178: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 179: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 180: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 181: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 182: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 183: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 184: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 185: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 186: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 187: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 188: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 189: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 190: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 191: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 192: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 193: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 194: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 195: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 196: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 197: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 198: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 199: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 200: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 201: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 202: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 203: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 204: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 205: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 206: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 207: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 208: granary.v1.File
-	(*v1.Tenant)(nil),                           // 209: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 210: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 211: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 212: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 213: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 214: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 215: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 216: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 217: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 218: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 219: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 220: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 221: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 222: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 223: granary.v1.ListWebhookDeliveriesResponse
+	(*QueryEmbedding)(nil),                      // 66: granary.node.v1.QueryEmbedding
+	nil,                                         // 67: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 68: granary.node.v1.ReadEventsResult.DocumentsEntry
+	(*durationpb.Duration)(nil),                 // 69: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 70: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 71: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 72: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 73: granary.v1.Document
+	(*v1.Event)(nil),                            // 74: granary.v1.Event
+	(*v1.Progress)(nil),                         // 75: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 76: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 77: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 78: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 79: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 80: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 81: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 82: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 83: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 84: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 85: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 86: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 87: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 88: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 89: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 90: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 91: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 92: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 93: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 94: granary.v1.SearchRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 95: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 96: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 97: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 98: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 99: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 100: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 101: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 102: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 103: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 104: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 105: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 106: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 107: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 108: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 109: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 110: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 111: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 112: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 113: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 114: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 115: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 116: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 117: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 118: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 119: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 120: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 121: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 122: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 123: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 124: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 125: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 126: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 127: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 128: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 129: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 130: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 131: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 132: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 133: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 134: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 135: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListDocumentsResponse)(nil),            // 136: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 137: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 138: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 139: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 140: granary.v1.SearchResponse
+	(*v1.AccessRule)(nil),                       // 141: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 142: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 143: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 144: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 145: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 146: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 147: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 148: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 149: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 150: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 151: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 152: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 153: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 154: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 155: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 156: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 157: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 158: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 159: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 160: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 161: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 162: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 163: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 164: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 165: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 166: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 167: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 168: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 169: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 170: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 171: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 172: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 173: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 174: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 175: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 176: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 177: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 178: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 179: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 180: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 181: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 182: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 183: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 184: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 185: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 186: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 187: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 188: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 189: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 190: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 191: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 192: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 193: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 194: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 195: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 196: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 197: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 198: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 199: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 200: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 201: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 202: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 203: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 204: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 205: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 206: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 207: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 208: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 209: granary.v1.File
+	(*v1.Tenant)(nil),                           // 210: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 211: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 212: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 213: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 214: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 215: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 216: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 217: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 218: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 219: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 220: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 221: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 222: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 223: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 224: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	68,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	69,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	3,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	1,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	4,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	4,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	69,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	70,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	66,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	70,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	71,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	67,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	9,   // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	68,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	71,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	69,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	72,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	10,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	11,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	72,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	71,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	73,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	72,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	10,  // 15: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	68,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	70,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	73,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	74,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	67,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	75,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	69,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	71,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	74,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	75,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	68,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	76,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	23,  // 22: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	71,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	72,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	10,  // 24: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	72,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	76,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	77,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	78,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	79,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	80,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	73,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	77,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	78,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	79,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	80,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	81,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	0,   // 31: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	76,  // 32: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	81,  // 33: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	82,  // 34: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	83,  // 35: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	11,  // 36: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	84,  // 37: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	85,  // 38: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	86,  // 39: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	87,  // 40: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	88,  // 41: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	89,  // 42: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	90,  // 43: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	91,  // 44: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	92,  // 45: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	93,  // 46: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	94,  // 47: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	95,  // 48: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	96,  // 49: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	97,  // 50: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	98,  // 51: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	6,   // 52: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	17,  // 53: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	20,  // 54: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	37,  // 55: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	21,  // 56: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	24,  // 57: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	25,  // 58: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	19,  // 59: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	99,  // 60: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	100, // 61: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	101, // 62: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	102, // 63: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	103, // 64: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	104, // 65: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	105, // 66: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	106, // 67: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	107, // 68: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	108, // 69: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	109, // 70: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	14,  // 71: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	110, // 72: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	111, // 73: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	112, // 74: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	113, // 75: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	114, // 76: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	26,  // 77: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	115, // 78: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	116, // 79: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	117, // 80: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	118, // 81: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	119, // 82: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	120, // 83: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	27,  // 84: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	121, // 85: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	28,  // 86: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	122, // 87: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	123, // 88: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	32,  // 89: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	34,  // 90: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	124, // 91: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	125, // 92: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	126, // 93: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	16,  // 94: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	127, // 95: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	128, // 96: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	129, // 97: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	130, // 98: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	131, // 99: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	12,  // 100: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	132, // 101: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	13,  // 102: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	133, // 103: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	134, // 104: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	0,   // 105: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	8,   // 106: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	75,  // 107: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	15,  // 108: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	72,  // 109: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	135, // 110: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	136, // 111: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	137, // 112: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	31,  // 113: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	138, // 114: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	139, // 115: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	140, // 116: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	141, // 117: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	142, // 118: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	7,   // 119: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	18,  // 120: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	29,  // 121: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	143, // 122: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	144, // 123: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	145, // 124: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	146, // 125: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	147, // 126: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	148, // 127: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	149, // 128: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	150, // 129: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	77,  // 130: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	151, // 131: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	152, // 132: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	153, // 133: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	154, // 134: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	80,  // 135: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	155, // 136: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	22,  // 137: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	33,  // 138: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	35,  // 139: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	156, // 140: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	157, // 141: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	158, // 142: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	159, // 143: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	160, // 144: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	161, // 145: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	162, // 146: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	163, // 147: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	164, // 148: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	165, // 149: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	166, // 150: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	167, // 151: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	168, // 152: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	38,  // 153: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	169, // 154: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	170, // 155: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	171, // 156: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	168, // 157: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	3,   // 158: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	70,  // 159: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	45,  // 160: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	4,   // 161: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	70,  // 162: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	172, // 163: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	173, // 164: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	49,  // 165: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	70,  // 166: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	70,  // 167: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	68,  // 168: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	68,  // 169: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 170: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	174, // 171: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	175, // 172: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	50,  // 173: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	51,  // 174: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	52,  // 175: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	176, // 176: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	20,  // 177: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	43,  // 178: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	48,  // 179: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	47,  // 180: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	177, // 181: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	178, // 182: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	179, // 183: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	180, // 184: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	5,   // 185: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	181, // 186: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	182, // 187: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	183, // 188: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	184, // 189: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	185, // 190: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	186, // 191: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	187, // 192: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	188, // 193: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	189, // 194: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	172, // 195: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	190, // 196: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	191, // 197: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	192, // 198: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	193, // 199: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	194, // 200: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	195, // 201: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	46,  // 202: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	196, // 203: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	53,  // 204: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	197, // 205: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	58,  // 206: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	63,  // 207: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	198, // 208: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	62,  // 209: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	57,  // 210: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	60,  // 211: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	56,  // 212: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	199, // 213: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	40,  // 214: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	200, // 215: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	201, // 216: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	202, // 217: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	203, // 218: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	41,  // 219: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	204, // 220: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	205, // 221: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	206, // 222: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	39,  // 223: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	207, // 224: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	10,  // 225: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	208, // 226: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	166, // 227: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	188, // 228: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	180, // 229: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	8,   // 230: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	70,  // 231: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	68,  // 232: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	8,   // 233: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	209, // 234: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	37,  // 235: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	210, // 236: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	29,  // 237: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	44,  // 238: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	211, // 239: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	212, // 240: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	213, // 241: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	214, // 242: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	215, // 243: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	216, // 244: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	188, // 245: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	217, // 246: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	218, // 247: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	54,  // 248: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	219, // 249: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	59,  // 250: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	64,  // 251: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	220, // 252: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	61,  // 253: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	42,  // 254: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	221, // 255: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	222, // 256: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	223, // 257: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	72,  // 258: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	259, // [259:259] is the sub-list for method output_type
-	259, // [259:259] is the sub-list for method input_type
-	259, // [259:259] is the sub-list for extension type_name
-	259, // [259:259] is the sub-list for extension extendee
-	0,   // [0:259] is the sub-list for field type_name
+	66,  // 32: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	77,  // 33: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	82,  // 34: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	83,  // 35: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	84,  // 36: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	11,  // 37: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	85,  // 38: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	86,  // 39: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	87,  // 40: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	88,  // 41: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	89,  // 42: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	90,  // 43: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	91,  // 44: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	92,  // 45: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	93,  // 46: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	94,  // 47: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	95,  // 48: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	96,  // 49: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	97,  // 50: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	98,  // 51: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	99,  // 52: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	6,   // 53: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	17,  // 54: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	20,  // 55: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	37,  // 56: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	21,  // 57: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	24,  // 58: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	25,  // 59: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	19,  // 60: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	100, // 61: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	101, // 62: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	102, // 63: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	103, // 64: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	104, // 65: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	105, // 66: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	106, // 67: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	107, // 68: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	108, // 69: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	109, // 70: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	110, // 71: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	14,  // 72: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	111, // 73: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	112, // 74: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	113, // 75: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	114, // 76: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	115, // 77: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	26,  // 78: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	116, // 79: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	117, // 80: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	118, // 81: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	119, // 82: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	120, // 83: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	121, // 84: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	27,  // 85: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	122, // 86: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	28,  // 87: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	123, // 88: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	124, // 89: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	32,  // 90: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	34,  // 91: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	125, // 92: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	126, // 93: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	127, // 94: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	16,  // 95: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	128, // 96: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	129, // 97: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	130, // 98: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	131, // 99: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	132, // 100: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	12,  // 101: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	133, // 102: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	13,  // 103: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	134, // 104: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	135, // 105: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	0,   // 106: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	8,   // 107: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	76,  // 108: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	15,  // 109: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	73,  // 110: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	136, // 111: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	137, // 112: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	138, // 113: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	31,  // 114: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	139, // 115: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	140, // 116: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	141, // 117: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	142, // 118: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	143, // 119: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	7,   // 120: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	18,  // 121: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	29,  // 122: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	144, // 123: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	145, // 124: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	146, // 125: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	147, // 126: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	148, // 127: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	149, // 128: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	150, // 129: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	151, // 130: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	78,  // 131: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	152, // 132: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	153, // 133: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	154, // 134: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	155, // 135: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	81,  // 136: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	156, // 137: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	22,  // 138: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	33,  // 139: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	35,  // 140: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	157, // 141: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	158, // 142: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	159, // 143: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	160, // 144: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	161, // 145: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	162, // 146: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	163, // 147: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	164, // 148: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	165, // 149: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	166, // 150: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	167, // 151: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	168, // 152: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	169, // 153: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	38,  // 154: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	170, // 155: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	171, // 156: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	172, // 157: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	169, // 158: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	3,   // 159: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	71,  // 160: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	45,  // 161: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	4,   // 162: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	71,  // 163: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	173, // 164: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	174, // 165: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	49,  // 166: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	71,  // 167: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	71,  // 168: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	69,  // 169: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	69,  // 170: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	0,   // 171: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	175, // 172: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	176, // 173: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	50,  // 174: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	51,  // 175: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	52,  // 176: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	177, // 177: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	20,  // 178: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	43,  // 179: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	48,  // 180: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	47,  // 181: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	178, // 182: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	179, // 183: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	180, // 184: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	181, // 185: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	5,   // 186: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	182, // 187: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	183, // 188: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	184, // 189: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	185, // 190: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	186, // 191: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	187, // 192: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	188, // 193: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	189, // 194: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	190, // 195: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	173, // 196: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	191, // 197: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	192, // 198: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	193, // 199: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	194, // 200: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	195, // 201: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	196, // 202: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	46,  // 203: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	197, // 204: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	53,  // 205: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	198, // 206: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	58,  // 207: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	63,  // 208: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	199, // 209: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	62,  // 210: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	57,  // 211: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	60,  // 212: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	56,  // 213: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	200, // 214: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	40,  // 215: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	201, // 216: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	202, // 217: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	203, // 218: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	204, // 219: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	41,  // 220: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	205, // 221: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	206, // 222: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	207, // 223: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	39,  // 224: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	208, // 225: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	10,  // 226: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	209, // 227: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	167, // 228: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	189, // 229: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	181, // 230: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	8,   // 231: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	71,  // 232: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	69,  // 233: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	8,   // 234: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	210, // 235: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	37,  // 236: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	211, // 237: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	29,  // 238: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	44,  // 239: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	212, // 240: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	213, // 241: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	214, // 242: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	215, // 243: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	216, // 244: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	217, // 245: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	189, // 246: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	218, // 247: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	219, // 248: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	54,  // 249: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	220, // 250: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	59,  // 251: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	64,  // 252: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	221, // 253: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	61,  // 254: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	42,  // 255: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	222, // 256: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	223, // 257: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	224, // 258: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	73,  // 259: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	260, // [260:260] is the sub-list for method output_type
+	260, // [260:260] is the sub-list for method input_type
+	260, // [260:260] is the sub-list for extension type_name
+	260, // [260:260] is the sub-list for extension extendee
+	0,   // [0:260] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -9043,7 +9122,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   68,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
