@@ -143,8 +143,9 @@ apart=(
 )
 
 # The detector waits a second at the end of each program, for races of goroutines that are
-# left. None are: the tests check that themselves.
-export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
+# left. None are: the tests check that themselves. It also maps its shadow memory anew whenever
+# 64 KiB are freed; clearing it in place saves the page faults.
+export GORACE="atexit_sleep_ms=0 clear_shadow_mmap_threshold=$((64 << 20)) ${GORACE:-}"
 
 mkdir -p build
 log=build/test.log
@@ -165,6 +166,10 @@ beside=$!
 set +m
 trap 'kill -INT -- "-$beside" 2>/dev/null || true' EXIT
 
+# The remaining tests collect garbage less often, and keep freed pages until the system needs them.
+# The end-to-end tests do not, because they check the resident memory of servers.
+export GOGC=300 GODEBUG="madvdontneed=0${GODEBUG:+,$GODEBUG}"
+
 failed=0
 # run goes on after a failure, so that one run names all of them.
 run() { "$@" 2>&1 | tee -a "$log" || failed=1; }
@@ -177,8 +182,7 @@ run go test -vet=off ${TESTFLAGS:-} "${calm[@]}"
 run go test -vet=off ${TESTFLAGS:-} "${apart[@]}" -run "$compute|Conformance|Memory|PDF"
 rest=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${long[@]}" ./... |
 	grep -vxF "$(go list ./deploy/e2e "${calm[@]}")")
-# Memory is collected less often, which takes a fifteenth less of the processors.
-GOGC=300 run go test "${race[@]}" -skip "$compute" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
+run go test "${race[@]}" -skip "$compute" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
 wait "$beside" || failed=1
 trap - EXIT
 tee -a "$log" <build/test-e2e.log

@@ -90,7 +90,7 @@ func withoutRestarts(t *testing.T, c *nodetest.Cluster) {
 func inRounds(t *testing.T, c *nodetest.Cluster) map[int64]int {
 	t.Helper()
 	views := c.Views(t)
-	tables := protocol.NewTables(protocol.DefaultTableConfig(), 8)
+	tables := protocol.NewTables(nodetest.Table, 8)
 	moved := make(map[int64]int)
 	var was []protocol.NodeID
 	for version := int64(1); version <= int64(len(views)); version++ {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
@@ -231,6 +232,7 @@ type Doubles struct {
 	Clock       func() time.Duration // that leases are measured by
 	RenewEvery  time.Duration        // instead of a sixth of the lease
 	PeerTimeout time.Duration        // after which a silent node is unreachable
+	Table       protocol.TableConfig // instead of the default partition table
 }
 
 // ReadFile reads a configuration file. Unknown names are errors.

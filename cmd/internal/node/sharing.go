@@ -153,7 +153,7 @@ func (n *Node) sharing(waker *grain.Waker) (*cluster.Shared, error) {
 	k := &n.cfg.Cluster
 	out := &cluster.Shared{Store: n.database, Errors: grain.ErrorCodec{}, Listen: k.Actors, Zone: k.Zone, Version: version(), Format: kb.FormatNewest,
 		Routes: !n.cfg.is(roleHost), Timing: n.cfg.timing(), Changed: waker.Kick, Describe: n.describe, TenantKind: grain.KindTenant,
-		Gossip: cluster.GossipConfig{Bind: k.Gossip}, Clock: n.cfg.Doubles.Clock, PeerTimeout: n.cfg.Doubles.PeerTimeout}
+		Gossip: cluster.GossipConfig{Bind: k.Gossip}, Clock: n.cfg.Doubles.Clock, PeerTimeout: n.cfg.Doubles.PeerTimeout, Table: n.cfg.Doubles.Table}
 	before := n.inherited.member
 	out.Database, out.Boot, out.Routes = peerDatabase{n.database, n}, before.Boot, out.Routes || before.Drained
 	out.Gossip.Cluster, out.Gossip.Join = n.lineage.clusterID, slices.Concat(k.Join, before.Seeds)

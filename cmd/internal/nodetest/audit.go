@@ -122,7 +122,7 @@ func (c *Cluster) auditOwners(ctx context.Context, t testing.TB, views map[int64
 		return err
 	}
 	a := ownerAudit{t: t, views: views, last: make(map[journal.Identity]ownerRow), seen: make(map[string]bool),
-		tables: protocol.NewTables(protocol.DefaultTableConfig(), 8), places: make(map[int64]*protocol.Placement)}
+		tables: protocol.NewTables(Table, 8), places: make(map[int64]*protocol.Placement)}
 	var r ownerRow
 	_, err = pgx.ForEachRow(rows, []any{&r.id.Tenant, &r.id.Kind, &r.id.ID, &r.epoch, &r.activation, &r.node, &r.view, &r.head, &r.released},
 		func() error { return a.row(r) })

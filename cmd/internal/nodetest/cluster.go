@@ -41,6 +41,10 @@ type Member struct {
 	cluster *Cluster
 }
 
+// Table is the partition table of test clusters. Under the race detector the default, which the
+// end-to-end tests use, takes most of the CPU time of each view change.
+var Table = protocol.TableConfig{Partitions: 1021, Replication: 200, Load: protocol.DefaultLoad}
+
 // StartCluster starts n nodes, one after the other, on a database at a TCP
 // address that [Prepare] has seen. They are stopped at the end of the test, all
 // at once; then no log may hold a secret, and the database must be in order.
@@ -91,6 +95,7 @@ func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 	}}, c.edit, edit)...)
 	m.Name = m.cfg.Node
 	m.doubles.Clock, m.doubles.RenewEvery, m.doubles.PeerTimeout = c.clock.now, renewEvery, Lease
+	m.doubles.Table = Table
 	c.Nodes = append(c.Nodes, m)
 	return m
 }
