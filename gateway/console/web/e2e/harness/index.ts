@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import { AxeBuilder } from "@axe-core/playwright";
 import { test as base, expect, type Locator, type Page } from "@playwright/test";
+import { findViolations } from "./axe";
 import { type Caller, root, Server } from "./server";
 
 export { binary, Caller, env, root, Server } from "./server";
@@ -58,11 +58,6 @@ const looks = [
   [1440, "light"],
 ] as const;
 
-/** Axe is a large script, so a page that has loaded it keeps it. */
-async function axeFor(page: Page): Promise<AxeBuilder> {
-  return new AxeBuilder((await page.evaluate(() => "axe" in window)) ? { page, axeSource: ";" } : { page });
-}
-
 /** At both widths in light and dark: nothing sticks out, and axe finds nothing. Screenshots go to build/console/shots. */
 export async function looksRight(page: Page, name: string): Promise<void> {
   await expect(page.getByRole("status", { name: "Loading" })).toHaveCount(0);
@@ -78,24 +73,17 @@ export async function looksRight(page: Page, name: string): Promise<void> {
     }
     expect.soft(await page.evaluate(() => document.documentElement.scrollWidth), look).toBeLessThanOrEqual(width);
     // All rules once for each width; the dark differs in its colours only.
-    const axe = (await axeFor(page)).setLegacyMode().options({ resultTypes: ["violations"], preload: false });
-    const { violations } = await (colorScheme === "dark"
-      ? axe.withRules(["color-contrast", "link-in-text-block"])
-      : axe
-    ).analyze();
-    expect
-      .soft(
-        violations.flatMap((v) => v.nodes.map((n) => `${v.id}: ${n.html} ${n.failureSummary}`)),
-        look,
-      )
-      .toEqual([]);
+    const rules = colorScheme === "dark" ? ["color-contrast", "link-in-text-block"] : undefined;
+    expect.soft(await findViolations(page, rules), look).toEqual([]);
   }
 }
 
 /** Reaches an element by the Tab key alone, and presses a key there. */
 export async function tabTo(target: Locator, key?: string): Promise<void> {
   const { keyboard } = target.page();
-  for (let left = 150; left > 0 && !(await target.evaluate((element) => element === document.activeElement)); left--) {
+  const focused = () => target.evaluateAll((elements) => elements.some((each) => each === document.activeElement));
+  await target.waitFor({ state: "attached" });
+  for (let left = 150; left > 0 && !(await focused()); left--) {
     await keyboard.press("Tab");
   }
   await expect(target).toBeFocused();
