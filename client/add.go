@@ -94,7 +94,7 @@ func (k *KB) AddContent(ctx context.Context, name string, content io.Reader, edi
 }
 
 func (k *KB) spec(name string, edit []func(*granaryv1.DocumentSpec)) *granaryv1.DocumentSpec {
-	spec := &granaryv1.DocumentSpec{KnowledgeBase: k.ID, DisplayName: name, DocumentId: sources.ID(name)}
+	spec := &granaryv1.DocumentSpec{KnowledgeBase: k.ID, DisplayName: sources.Normalize(name), DocumentId: sources.ID(name)}
 	for _, change := range edit {
 		change(spec)
 	}

@@ -19,7 +19,7 @@ type File struct {
 	Origin string // address by which it is known again
 }
 
-// Files iterates over a file, or over the files in a folder except for hidden files, symbolic links and
+// Files iterates over a file, or over the files in a folder except for hidden and system files, symbolic links and
 // file types without text. It yields an error for an unreadable entry and continues.
 func Files(path string) iter.Seq2[File, error] {
 	return func(yield func(File, error) bool) {
@@ -38,7 +38,7 @@ func Files(path string) iter.Seq2[File, error] {
 			if err != nil {
 				return goOn(yield(File{Path: path}, err))
 			}
-			hidden := strings.HasPrefix(entry.Name(), ".") || entry.Name() == "node_modules"
+			hidden := strings.HasPrefix(entry.Name(), ".") || entry.Name() == "node_modules" || IsSystem(entry.Name())
 			switch {
 			case path == root:
 				return nil

@@ -1,6 +1,7 @@
 package sources_test
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"maps"
 	"os"
@@ -18,9 +19,11 @@ func TestNamesAreThoseThatAllClientsGive_L2(t *testing.T) {
 		t.Fatal(err)
 	}
 	var names struct {
-		IDs         map[string]string
-		Paths       map[string]string
-		Unsupported []string
+		IDs              map[string]string
+		Paths            map[string]string
+		Unsupported      []string
+		System, Ordinary []string
+		Files            []struct{ Hex, Name, Escaped string }
 	}
 	if err := json.Unmarshal(data, &names); err != nil {
 		t.Fatal(err)
@@ -38,6 +41,17 @@ func TestNamesAreThoseThatAllClientsGive_L2(t *testing.T) {
 			t.Errorf("EscapePath(%q) = %q, want %q", path, got, want)
 		}
 	}
+	for _, name := range slices.Concat(names.System, names.Ordinary) {
+		if got := sources.IsSystem(name); got != slices.Contains(names.System, name) {
+			t.Errorf("IsSystem(%q) = %v", name, got)
+		}
+	}
+	for _, file := range names.Files {
+		raw, _ := hex.DecodeString(file.Hex)
+		if name, escaped := sources.Normalize(string(raw)), sources.EscapePath(string(raw)); name != file.Name || escaped != file.Escaped {
+			t.Errorf("%q is named %q and escaped as %q", raw, name, escaped)
+		}
+	}
 	for _, ext := range names.Unsupported {
 		if !sources.Unsupported("x" + ext) {
 			t.Errorf("%s is supported", ext)
@@ -50,7 +64,7 @@ func TestFilesOfAFolderAreThoseWithText(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"b c.md", "a/deep.txt", ".hidden", ".git/config", "node_modules/x/readme.md", "photo.PNG"} {
+	for _, name := range []string{"b c.md", "a/deep.txt", ".hidden", ".git/config", "node_modules/x/readme.md", "photo.PNG", "#recycle/old.txt", "a/~$eep.docx"} {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)

@@ -8,7 +8,7 @@ from decimal import Decimal
 from pathlib import Path
 
 from granary_client import Granary, GranaryError, errors, v1
-from granary_client._sources import NO_TEXT, escape, stable_id
+from granary_client._sources import NO_TEXT, escape, is_skipped, normalize, stable_id
 
 from .server import async_granary, fail, granary
 
@@ -21,6 +21,10 @@ class Names(unittest.TestCase):
         self.assertEqual({name: stable_id(name) for name in names["ids"]}, names["ids"])
         self.assertEqual({path: escape(path.encode()) for path in names["paths"]}, names["paths"])
         self.assertEqual(sorted(NO_TEXT), names["unsupported"])
+        self.assertEqual([name for name in names["system"] + names["ordinary"] if is_skipped(name)], names["system"])
+        for file in names["files"]:
+            raw = bytes.fromhex(file["hex"])
+            self.assertEqual((normalize(raw.decode("utf-8", "surrogateescape")), escape(raw)), (file["name"], file["escaped"]))
 
 
 class Messages(unittest.TestCase):

@@ -1,5 +1,6 @@
+import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
-import { readdir, readFile, realpath, stat } from "node:fs/promises";
+import { lstat, readdir, readFile, realpath, stat } from "node:fs/promises";
 import { basename, dirname, extname, isAbsolute, join, normalize, parse, relative, resolve, sep } from "node:path";
 import { escapePath, hidden, idWithHash, noText } from "./names.js";
 import type { Item } from "./sources.js";
@@ -7,38 +8,63 @@ import type { Item } from "./sources.js";
 /** Expands a path into documents, named as `granary doc add` names them. */
 export async function filesOf(path: string): Promise<Item[]> {
   if ((await stat(path)).isDirectory()) {
-    const root = await realpath(path);
+    const root = bytesOf(await realpath(path));
     const found: Item[] = [];
     for await (const file of walk(root)) {
       found.push(item(file, file, slashes(relative(root, file))));
     }
     return found;
   }
-  return [item(path, join(await realpath(dirname(resolve(path))), basename(path)), displayPath(path))];
+  const real = join(await realpath(dirname(resolve(path))), basename(path));
+  return [item(bytesOf(path), bytesOf(real), bytesOf(displayPath(path)))];
 }
 
-function item(path: string, real: string, name: string): Item {
+/** A path with one character for each byte, so that names that are not UTF-8 survive. */
+type Bytes = string;
+
+function bytesOf(path: string): Bytes {
+  return Buffer.from(path).toString("latin1");
+}
+
+function bufferOf(path: Bytes): Buffer {
+  return Buffer.from(path, "latin1");
+}
+
+/** Decodes a path. A segment that is not UTF-8 is read as Windows-1252. */
+function decode(path: Bytes): string {
+  const segments = path.split("/").map(bufferOf);
+  return segments.map((bytes) => new TextDecoder(isUtf8(bytes) ? "utf-8" : "windows-1252").decode(bytes)).join("/");
+}
+
+/** Percent-encodes a path like `escapePath`, and also the bytes that are not UTF-8. */
+function escapeBytes(path: Bytes): string {
+  return escapePath(path).replace(
+    /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g,
+    (sequence) => {
+      const bytes = bufferOf(sequence);
+      return isUtf8(bytes) ? bytes.toString() : bytes.toString("hex").toUpperCase().replace(/../g, "%$&");
+    },
+  );
+}
+
+function item(path: Bytes, real: Bytes, name: Bytes): Item {
   return {
-    source: path,
-    name,
-    id: stableId(name),
-    origin: `file:///${escapePath(slashes(real).replace(/^\/+/, ""))}`,
-    content: async () => new Blob([await readFile(path)]),
+    source: decode(path),
+    name: decode(name).normalize(),
+    id: idWithHash(name, createHash("sha256").update(bufferOf(name)).digest("hex")),
+    origin: `file:///${escapeBytes(slashes(real).replace(/^\/+/, ""))}`,
+    content: async () => new Blob([await readFile(bufferOf(path))]),
   };
 }
 
-/** Walks a folder, skipping hidden files, symbolic links and non-text file extensions. */
-async function* walk(folder: string): AsyncGenerator<string> {
-  const entries = await readdir(folder, { withFileTypes: true });
-  entries.sort((a, b) => (a.name < b.name ? -1 : 1));
-  for (const entry of entries) {
-    const path = join(folder, entry.name);
-    if (hidden(entry.name)) {
-      continue;
-    }
+/** Walks a folder, skipping hidden and system files, symbolic links and non-text file extensions. */
+async function* walk(folder: Bytes): AsyncGenerator<Bytes> {
+  for (const name of (await readdir(bufferOf(folder), "latin1")).filter((each) => !hidden(each)).sort()) {
+    const path = join(folder, name);
+    const entry = await lstat(bufferOf(path));
     if (entry.isDirectory()) {
       yield* walk(path);
-    } else if (entry.isFile() && !noText.has(extname(entry.name).toLowerCase())) {
+    } else if (entry.isFile() && !noText.has(extname(name).toLowerCase())) {
       yield path;
     }
   }

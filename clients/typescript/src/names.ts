@@ -14,9 +14,13 @@ export function idWithHash(name: string, sha256: string): string {
   return `${readable.replace(/^[-._]+|[-._]+$/g, "") || "doc"}-${sha256.slice(0, 8)}`;
 }
 
+/** Lock files of office programs, recycle bins, and what Windows, macOS and NAS devices keep for themselves. */
+const system =
+  /^(~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|\$recycle\.bin|recycler|system volume information|network trash folder|temporary items|[#@]recycle|[#~]snapshot|@eadir|@recently-snapshot|@sharebin|@tmp|.*@syno(resource|eastream))$/i;
+
 /** Reports whether a folder entry with this name is skipped. */
 export function hidden(name: string): boolean {
-  return name.startsWith(".") || name === "node_modules";
+  return name.startsWith(".") || name === "node_modules" || system.test(name);
 }
 
 /** Extensions of files without extractable text. The server decides about all other files. */

@@ -16,8 +16,8 @@ import {
   Unavailable,
 } from "granary-client";
 import { DocumentState, TenantService } from "granary-client/v1";
-import { stableId } from "../dist/files.js";
-import { escapePath, noText } from "../dist/names.js";
+import { filesOf as filesOnDisk, stableId } from "../dist/files.js";
+import { escapePath, hidden, noText } from "../dist/names.js";
 import { filesOf } from "../dist/no-files.js";
 
 const server = process.env.GRANARY_WIRE;
@@ -37,6 +37,14 @@ test("documents are called as the command line calls them", async () => {
   for (const [name, id] of Object.entries(names.ids)) assert.equal(stableId(name), id);
   for (const [path, escaped] of Object.entries(names.paths)) assert.equal(escapePath(path), escaped);
   assert.deepEqual([...noText].sort(), names.unsupported);
+  assert.deepEqual([...names.system, ...names.ordinary].filter(hidden), names.system);
+  // macOS refuses names that are not UTF-8.
+  for (const { hex, name, escaped } of process.platform === "linux" ? names.files : []) {
+    await writeFile(Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(hex, "hex")]), "text");
+    const found = (await filesOnDisk(folder)).find((file) => file.name === name);
+    assert.ok(found.origin.endsWith(`/${escaped}`), found.origin);
+    assert.equal(await (await found.content()).text(), "text");
+  }
 });
 
 test("an access rule hides a document", async () => {

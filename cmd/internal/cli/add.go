@@ -37,7 +37,7 @@ func (a *app) docAdd() *cobra.Command {
 		Long: `Adds documents to a knowledge base. SOURCE is one of:
 
   file     the file, whatever its name
-  folder   all files below it, except hidden files and folders, node_modules, symbolic links,
+  folder   all files below it, except hidden and system files, node_modules, symbolic links,
            images, and file types that contain no text
   'glob'   the matching files, except hidden ones
   URL      a web page (http or https), which the server fetches

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -54,11 +55,15 @@ func (p place) path(origin string) (string, bool) {
 }
 
 // gone reports whether there is no file with an origin of this place any more. One that
-// cannot be seen for another reason may still be there.
+// cannot be seen for another reason may still be there. A system file counts as gone, so that a
+// sync deletes what an earlier release took from a recycle bin.
 func (p place) gone(origin string) bool {
 	path, ok := p.path(origin)
 	if !ok {
 		return false
+	}
+	if slices.ContainsFunc(strings.Split(strings.TrimPrefix(path, p.dir), string(filepath.Separator)), sources.IsSystem) {
+		return true
 	}
 	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)

@@ -30,7 +30,7 @@ type source struct {
 type sourceSet struct {
 	list        []source
 	places      []place // folders that files are taken from
-	hidden      int     // files of folders left out because their name, or a folder's, starts with a dot
+	hidden      int     // files of folders left out because they are hidden or system files
 	unsupported int     // files of folders left out for their extension, links and devices
 	seen        map[string]bool
 	origin      string // said to be the origin of what is added, instead of its path
@@ -139,7 +139,7 @@ func (set *sourceSet) addGlob(pattern string, recursive bool) {
 	}
 	for _, match := range matches {
 		// As in a shell, * does not match a leading dot.
-		if isHidden(filepath.Base(match)) && !isHidden(filepath.Base(pattern)) {
+		if isHidden(filepath.Base(match)) && !isHidden(filepath.Base(pattern)) || sources.IsSystem(filepath.Base(match)) {
 			set.hidden++
 			continue
 		}
@@ -167,13 +167,13 @@ func (set *sourceSet) addFolder(root string, recursive bool) {
 			return nil
 		}
 		if entry.IsDir() {
-			if !recursive || isHidden(entry.Name()) || entry.Name() == "node_modules" {
+			if !recursive || isHidden(entry.Name()) || entry.Name() == "node_modules" || sources.IsSystem(entry.Name()) {
 				return fs.SkipDir
 			}
 			return nil
 		}
 		switch {
-		case isHidden(entry.Name()):
+		case isHidden(entry.Name()), sources.IsSystem(entry.Name()):
 			set.hidden++
 		case !entry.Type().IsRegular(), sources.Unsupported(entry.Name()):
 			set.unsupported++
@@ -185,7 +185,7 @@ func (set *sourceSet) addFolder(root string, recursive bool) {
 }
 
 func (set *sourceSet) addFile(p place, rel, name string) {
-	set.add(source{name: name, id: sources.ID(name), from: p.origin(rel), file: filepath.Join(p.dir, rel)})
+	set.add(source{name: sources.Normalize(name), id: sources.ID(name), from: p.origin(rel), file: filepath.Join(p.dir, rel)})
 }
 
 func isHidden(name string) bool { return strings.HasPrefix(name, ".") }

@@ -7,6 +7,7 @@ import hashlib
 import io
 import os
 import re
+import unicodedata
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from decimal import Decimal
@@ -74,20 +75,45 @@ def items(source: Source, name: str = "") -> Iterator[Item]:
         yield from _folder(path.resolve())
         return
     path.stat()  # raises if the path is missing or inaccessible
-    place = path.parent.resolve()
-    yield Item(name=name or _display_path(path), id=stable_id(_display_path(path)), origin=_origin(place / path.name), file=path)
+    place, shown = path.parent.resolve(), _display_path(path)
+    yield Item(name=name or normalize(shown), id=stable_id(shown), origin=_origin(place / path.name), file=path)
 
 
 def _folder(root: Path) -> Iterator[Item]:
-    """Walks a folder, skipping hidden files, symbolic links and non-text file extensions."""
+    """Walks a folder, skipping hidden and system files, symbolic links and non-text file extensions."""
     for folder, folders, files in os.walk(root):
-        folders[:] = sorted(name for name in folders if not name.startswith(".") and name != "node_modules")
+        folders[:] = sorted(name for name in folders if not is_skipped(name) and name != "node_modules")
         for name in sorted(files):
             path = Path(folder, name)
-            if name.startswith(".") or path.suffix.lower() in NO_TEXT or path.is_symlink() or not path.is_file():
+            if is_skipped(name) or path.suffix.lower() in NO_TEXT or path.is_symlink() or not path.is_file():
                 continue
             below = path.relative_to(root).as_posix()
-            yield Item(name=below, id=stable_id(below), origin=_origin(path), file=path)
+            yield Item(name=normalize(below), id=stable_id(below), origin=_origin(path), file=path)
+
+
+_SYSTEM = re.compile(
+    r"~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|"
+    r"\$recycle\.bin|recycler|system volume information|network trash folder|temporary items|"
+    r"[#@]recycle|[#~]snapshot|@eadir|@recently-snapshot|@sharebin|@tmp|.*@syno(resource|eastream)",
+    re.IGNORECASE,
+)
+
+
+def is_skipped(name: str) -> bool:
+    """Reports whether a folder entry is hidden, or belongs to the system, a NAS or an office program."""
+    return name.startswith(".") or _SYSTEM.fullmatch(name) is not None
+
+
+def normalize(name: str) -> str:
+    """Converts a file name to NFC. A path segment that is not UTF-8 is read as Windows-1252."""
+
+    def decode(segment: bytes) -> str:
+        try:
+            return segment.decode()
+        except UnicodeDecodeError:
+            return segment.decode("cp1252", "replace")
+
+    return unicodedata.normalize("NFC", "/".join(map(decode, name.encode("utf-8", "surrogateescape").split(b"/"))))
 
 
 def _display_path(path: Path) -> str:

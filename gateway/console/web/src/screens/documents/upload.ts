@@ -37,7 +37,7 @@ export async function requestFor(kb: string, source: Source, sending: Sending) {
   const name = nameOf(source);
   // Pages without TLS have no crypto.subtle.
   const documentId = idWithHash(name, bytesToHex(sha256(utf8ToBytes(name))));
-  const spec = { knowledgeBase: kb, documentId, displayName: name.slice(-1024) };
+  const spec = { knowledgeBase: kb, documentId, displayName: name.normalize().slice(-1024) };
   if ("url" in source) {
     return { spec, source: { case: "url", value: source.url } as const };
   }
