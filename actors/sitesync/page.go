@@ -42,6 +42,8 @@ func (r *Run) record(p site.Page, err error) {
 	case r.ctx.Err() != nil, errors.Is(err, errHeld):
 	case err == nil:
 		r.result.Unchanged++ // the knowledge base subtracts the pages that the run added or changed
+	case errors.Is(err, errDuplicate):
+		r.duplicates = append(r.duplicates, p.URL)
 	case redirects:
 		if r.ownsDocument(d) {
 			r.redirected[redirect.to] = append(r.redirected[redirect.to], d)
@@ -120,6 +122,9 @@ type redirectError struct{ to string }
 
 func (e *redirectError) Error() string { return "the page redirects to " + e.to }
 
+// errDuplicate means that a new page is a copy of another page of the website.
+var errDuplicate = errors.New("the page is a duplicate")
+
 // errHeld means that the outcome of a page is decided at the end of the run.
 var errHeld = errors.New("the change is held")
 
@@ -145,6 +150,8 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document, approved *
 			return unstableError()
 		}
 		return &redirectError{to: got.FinalURL}
+	case d == nil && r.cfg.Crawler.IsDuplicate(r.ctx, list, p, got.MediaType, body):
+		return errDuplicate
 	case got.Unchanged, d != nil && got.SHA256 == d.Source.SHA256 && !d.IsDeadLetter():
 		return nil
 	}

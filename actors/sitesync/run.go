@@ -56,6 +56,7 @@ type Run struct {
 	gone         []string           // IDs of the documents whose pages are gone
 	missing      []string           // URLs that are listed but do not exist
 	needLogin    []string           // URLs without a document that redirect to a login page
+	duplicates   []string           // URLs without a document that are copies of another page
 	held         map[string]*change // by page URL
 	heldBytes    int
 	redirected   map[string][]*kb.Document // by the listed page that their pages redirect to
@@ -141,6 +142,9 @@ func (r *Run) run() {
 	r.result.Error = cmp.Or(r.unreachable, stopped, r.quotaErr)
 	if len(r.needLogin) > 0 {
 		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d skipped because of a redirect to a login page, such as %.500s", len(r.needLogin), slices.Min(r.needLogin)))
+	}
+	if len(r.duplicates) > 0 {
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d skipped as duplicates of other pages, such as %.500s", len(r.duplicates), slices.Min(r.duplicates)))
 	}
 	if len(r.missing) > 0 {
 		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d listed but not found, such as %.500s", len(r.missing), slices.Min(r.missing)))

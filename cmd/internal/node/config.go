@@ -165,6 +165,10 @@ type FetchConfig struct {
 	MaxBytes int64 `yaml:"max_bytes"`
 	// Contact of whoever runs the server, an address or URL. Sites see it in the User-Agent.
 	Contact string `yaml:"contact"`
+	// Proxy is the URL of an HTTP proxy for URL sources, websites and webhooks.
+	Proxy Secret `yaml:"proxy"`
+	// ProxyResolves sends host names that this node cannot resolve to the proxy, unchecked.
+	ProxyResolves bool `yaml:"proxy_resolves"`
 }
 
 // userAgent is how sites see this server: granary/1.2.3 (+https://example.com/bot).
@@ -210,6 +214,7 @@ type Completed struct {
 
 	networks  []netip.Prefix
 	nat64     []netip.Prefix
+	proxy     *url.URL
 	proxies   []netip.Prefix
 	apiKey    string // of the embedding service
 	rerankKey string
@@ -397,6 +402,13 @@ func (c *Completed) checkFetch() error {
 			return configErrorf("fetch.nat64_prefixes: %q must be an IPv6 prefix of 32, 40, 48, 56, 64 or 96 bits", s)
 		}
 		c.nat64 = append(c.nat64, p)
+	}
+	if c.Fetch.Proxy != "" {
+		u, err := url.Parse(string(c.Fetch.Proxy))
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+			return configErrorf("fetch.proxy: it must be a URL such as http://proxy.example.com:3128")
+		}
+		c.proxy = u
 	}
 	for _, p := range c.Fetch.Ports {
 		if p == 0 {

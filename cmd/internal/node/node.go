@@ -311,8 +311,11 @@ func (n *Node) newParser() (*parser, error) {
 
 func (n *Node) newFetcher() *fetch.Fetcher {
 	f := n.cfg.Fetch
+	if f.Proxy == "" && cmp.Or(os.Getenv("HTTP_PROXY"), os.Getenv("http_proxy"), os.Getenv("HTTPS_PROXY"), os.Getenv("https_proxy")) != "" {
+		n.log.Warn("URL sources, websites and webhooks ignore HTTP_PROXY and HTTPS_PROXY; set fetch.proxy to send them through a proxy")
+	}
 	return fetch.New(fetch.Config{AllowedNetworks: n.cfg.networks, NAT64: n.cfg.nat64, Ports: f.Ports, Timeout: f.Timeout, MaxBytes: f.MaxBytes,
-		UserAgent: f.userAgent()})
+		UserAgent: f.userAgent(), Proxy: n.cfg.proxy, ProxyResolves: f.ProxyResolves})
 }
 
 // newEmbedders returns the embedder of new knowledge bases, and that of those which were made

@@ -20,7 +20,7 @@ func (n *Node) openWebhookSender(ctx context.Context) error {
 	}
 	f := n.cfg.Fetch
 	poster := fetch.New(fetch.Config{AllowedNetworks: n.cfg.networks, NAT64: n.cfg.nat64, Ports: f.Ports, Timeout: webhookTimeout,
-		HeaderTimeout: webhookTimeout, UserAgent: f.userAgent()}).Poster()
+		HeaderTimeout: webhookTimeout, UserAgent: f.userAgent(), Proxy: n.cfg.proxy, ProxyResolves: f.ProxyResolves}).Poster()
 	n.webhooks = webhook.NewHTTPSender(webhook.NewSecrets(key), poster)
 	n.push("webhooks", func(context.Context) error {
 		poster.Close()

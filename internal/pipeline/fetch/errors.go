@@ -100,6 +100,9 @@ func transportError(parent context.Context, err error) error {
 		return e // from the redirect, address or size check
 	}
 	err = withoutURL(err)
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "proxyconnect" {
+		return fetchError(ReasonConnection, "the connection to the proxy failed; check fetch.proxy", true, e)
+	}
 	if isTLS(err) {
 		return fetchError(ReasonTLS, "a trusted TLS connection to the server could not be established", false, err)
 	}

@@ -7,13 +7,16 @@
 //     DNS rebinding therefore gains nothing.
 //   - A nonexistent host and one with only blocked addresses yield the same error, so internal
 //     names cannot be enumerated.
-//   - No proxy, cookies, credentials or referrer are used. At most MaxRedirects redirects are
-//     followed, each checked like the first URL.
+//   - With a configured proxy, every address of the host is checked before the request. The proxy
+//     resolves the name again, so it must block private addresses too.
+//   - No cookies, credentials or referrer are used. At most MaxRedirects redirects are followed,
+//     meta refreshes included, each checked like the first URL.
 //   - At most MaxBytes decoded bytes are written, regardless of headers and compression.
 //   - Every connection is closed when Fetch returns.
 package fetch
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -21,14 +24,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
-	"mime"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -41,11 +41,13 @@ type Config struct {
 	NAT64           []netip.Prefix // public NAT64 prefixes (RFC 6052); the embedded IPv4 address is checked
 	Ports           []uint16       // default 80, 443, 8080, 8443
 	MaxBytes        int64          // decoded bytes; default 64 MiB
-	MaxRedirects    int            // default 3; negative: none
+	MaxRedirects    int            // default 5; negative: none
 	Timeout         time.Duration  // of the whole fetch; default 60 s
 	HeaderTimeout   time.Duration  // from request to response header, each hop; default 15 s
 	UserAgent       string         // default "granary-fetch/1"
 	RootCAs         *x509.CertPool // default: those of the system
+	Proxy           *url.URL       // HTTP proxy for public destinations; default none
+	ProxyResolves   bool           // names that Lookup cannot resolve go to the proxy unchecked
 	// Lookup resolves a host name. Default: the system's resolver.
 	Lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }
@@ -91,7 +93,7 @@ func New(c Config) *Fetcher {
 		c.MaxBytes = 64 << 20
 	}
 	if c.MaxRedirects == 0 {
-		c.MaxRedirects = 3
+		c.MaxRedirects = 5
 	}
 	if c.Timeout <= 0 {
 		c.Timeout = time.Minute
@@ -109,9 +111,13 @@ func New(c Config) *Fetcher {
 	}
 	f := &Fetcher{cfg: c, policy: policy{allowed: slices.Clone(c.AllowedNetworks), nat64: slices.Clone(c.NAT64)}}
 	f.connect = (&net.Dialer{Timeout: dialTimeout, Control: f.control}).DialContext
+	var proxy func(*http.Request) (*url.URL, error) // never that of the environment
+	if c.Proxy != nil {
+		proxy = f.chooseProxy
+	}
 	f.client = &http.Client{
 		Transport: &http.Transport{
-			Proxy:                  nil, // a proxy would dial for us, unchecked
+			Proxy:                  proxy,
 			DialContext:            f.dial,
 			DisableKeepAlives:      true,
 			ResponseHeaderTimeout:  c.HeaderTimeout,
@@ -137,12 +143,37 @@ func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Validat
 	if err != nil {
 		return Meta{}, err
 	}
-	hopCtx, cancel := context.WithTimeout(ctx, f.cfg.Timeout)
+	fetchCtx, cancel := context.WithTimeout(ctx, f.cfg.Timeout)
 	defer cancel()
-	hopCtx = context.WithValue(hopCtx, fetchKey{}, hopCtx)
-	req, err := http.NewRequestWithContext(hopCtx, http.MethodGet, u.String(), nil)
+	fetchCtx = context.WithValue(fetchCtx, fetchKey{}, fetchCtx)
+	for refreshes := 0; ; refreshes++ {
+		resp, err := f.get(fetchCtx, u, known)
+		if err != nil {
+			return Meta{}, transportError(ctx, err)
+		}
+		meta, next, err := f.receive(ctx, resp, known, w)
+		_ = resp.Body.Close()
+		if next == nil {
+			if refreshes > 0 { // the next request goes to the first URL, to which they do not apply
+				meta.ETag, meta.LastModified = "", ""
+			}
+			return meta, err
+		}
+		if refreshes >= f.cfg.MaxRedirects {
+			return Meta{}, f.tooManyRedirects()
+		}
+		if u, err = f.parseURL(next.String()); err != nil {
+			return Meta{}, err
+		}
+		known = Validators{}
+	}
+}
+
+// get sends a request, and follows HTTP redirects.
+func (f *Fetcher) get(ctx context.Context, u *url.URL, known Validators) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return Meta{}, urlError("it is malformed", withoutURL(err))
+		return nil, urlError("it is malformed", withoutURL(err))
 	}
 	req.Header.Set("User-Agent", f.cfg.UserAgent)
 	if known.ETag != "" {
@@ -151,28 +182,37 @@ func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Validat
 	if known.LastModified != "" {
 		req.Header.Set("If-Modified-Since", known.LastModified)
 	}
-	resp, err := f.client.Do(req)
-	if err != nil {
-		return Meta{}, transportError(ctx, err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	meta := metaOf(resp)
+	return f.client.Do(req)
+}
+
+// receive writes the body of a response to w, unless it is a page that redirects to refresh.
+func (f *Fetcher) receive(ctx context.Context, resp *http.Response, known Validators, w io.Writer) (meta Meta, refresh *url.URL, err error) {
+	meta = metaOf(resp)
 	if resp.StatusCode == http.StatusNotModified && known != (Validators{}) {
 		meta.Unchanged = true
-		return meta, nil
+		return meta, nil, nil
 	}
 	if err := f.checkResponse(resp); err != nil {
-		return Meta{}, err
+		return Meta{}, nil, err
 	}
 	body := &countingReader{r: resp.Body, limit: f.cfg.MaxBytes, sum: sha256.New()}
-	if _, err := io.Copy(w, body); err != nil {
-		if body.err == nil {
-			return Meta{}, fmt.Errorf("fetch: store the document: %w", err)
+	var start []byte
+	if isHTML(resp) {
+		if start, err = io.ReadAll(io.LimitReader(body, refreshWindow)); err != nil {
+			return Meta{}, nil, transportError(ctx, err)
 		}
-		return Meta{}, transportError(ctx, body.err)
+		if refresh = findRefresh(resp, start); refresh != nil {
+			return Meta{}, refresh, nil
+		}
+	}
+	if _, err := io.Copy(w, io.MultiReader(bytes.NewReader(start), body)); err != nil {
+		if body.err == nil {
+			return Meta{}, nil, fmt.Errorf("fetch: store the document: %w", err)
+		}
+		return Meta{}, nil, transportError(ctx, body.err)
 	}
 	meta.Size, meta.SHA256 = body.n, hex.EncodeToString(body.sum.Sum(nil))
-	return meta, nil
+	return meta, nil, nil
 }
 
 // checkResponse accepts a response that carries the document in an encoding that the transport has decoded.
@@ -193,10 +233,14 @@ func tooLarge(limit int64) error {
 	return fetchError(ReasonTooLarge, fmt.Sprintf("the document exceeds the size limit of %d bytes", limit), false, nil)
 }
 
+func (f *Fetcher) tooManyRedirects() error {
+	return fetchError(ReasonTooManyRedirects, fmt.Sprintf("more than %d redirects", max(f.cfg.MaxRedirects, 0)), false, nil)
+}
+
 // redirect checks the next hop.
 func (f *Fetcher) redirect(req *http.Request, via []*http.Request) error {
 	if len(via) > max(f.cfg.MaxRedirects, 0) {
-		return fetchError(ReasonTooManyRedirects, fmt.Sprintf("more than %d redirects", max(f.cfg.MaxRedirects, 0)), false, nil)
+		return f.tooManyRedirects()
 	}
 	req.Header.Del("Referer")
 	return f.checkURL(req.URL)
@@ -214,6 +258,9 @@ func (f *Fetcher) dial(ctx context.Context, network, hostPort string) (net.Conn,
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(fetch, cancel)()
+	}
+	if f.isProxy(hostPort) {
+		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, hostPort)
 	}
 	host, port, err := net.SplitHostPort(hostPort)
 	if err != nil {
@@ -269,83 +316,4 @@ func (f *Fetcher) control(_, address string, _ syscall.RawConn) error {
 		return &refusedError{err}
 	}
 	return nil
-}
-
-// countingReader counts, hashes and caps the decoded body, and remembers its
-// own failures, to tell them from those of the writer.
-type countingReader struct {
-	r     io.Reader
-	limit int64
-	n     int64
-	sum   hash.Hash
-	err   error
-}
-
-func (c *countingReader) Read(b []byte) (int, error) {
-	n, err := c.r.Read(b)
-	if room := c.limit - c.n; int64(n) > room {
-		n, err = int(room), tooLarge(c.limit)
-	}
-	c.n += int64(n)
-	_, _ = c.sum.Write(b[:n]) // never fails
-	if err != nil && !errors.Is(err, io.EOF) {
-		c.err = err
-	}
-	return n, err
-}
-
-// metaOf reads the header of a response.
-func metaOf(resp *http.Response) Meta {
-	return Meta{
-		FinalURL:     resp.Request.URL.String(),
-		MediaType:    headerValue(resp, "Content-Type"),
-		FileName:     fileName(resp.Header.Get("Content-Disposition"), resp.Request.URL),
-		ETag:         headerValue(resp, "ETag"),
-		LastModified: lastModified(resp),
-	}
-}
-
-// lastModified returns Last-Modified only if it precedes Date. The header has one-second
-// resolution, so a later change could otherwise go unnoticed.
-func lastModified(resp *http.Response) string {
-	value := headerValue(resp, "Last-Modified")
-	changed, err := http.ParseTime(value)
-	sent, errSent := http.ParseTime(resp.Header.Get("Date"))
-	if err != nil || errSent != nil || !sent.After(changed) {
-		return ""
-	}
-	return value
-}
-
-// headerValue returns a header, or "" if it is implausibly long.
-func headerValue(resp *http.Response, name string) string {
-	v := resp.Header.Get(name)
-	if len(v) > 1024 {
-		return ""
-	}
-	return strings.ToValidUTF8(v, "")
-}
-
-// fileName returns a base name without path separators or control characters.
-func fileName(disposition string, u *url.URL) string {
-	name := u.Path
-	if _, params, err := mime.ParseMediaType(disposition); err == nil && params["filename"] != "" {
-		name = params["filename"]
-	}
-	name = path.Base(strings.ReplaceAll(name, `\`, "/"))
-	name = strings.Map(func(r rune) rune {
-		if r < ' ' || r >= 0x7F && r < 0xA0 || r == '\uFFFD' {
-			return -1
-		}
-		return r
-	}, strings.ToValidUTF8(name, ""))
-	if name == "." || name == ".." || name == "/" {
-		return ""
-	}
-	if len(name) > 255 { // keep the extension, which tells the type
-		ext := path.Ext(name)
-		ext = ext[:min(len(ext), 32)]
-		name = strings.ToValidUTF8(name[:255-len(ext)], "") + ext
-	}
-	return name
 }

@@ -215,8 +215,8 @@ func TestRedirectsAreCounted(t *testing.T) {
 	})
 	_, err := guarded(t, local(port)).Fetch(t.Context(), base, io.Discard)
 	wantReason(t, err, ReasonTooManyRedirects)
-	if hops != 4 {
-		t.Errorf("%d requests for 3 redirects", hops)
+	if hops != 6 {
+		t.Errorf("%d requests for 5 redirects", hops)
 	}
 }
 

@@ -19,6 +19,12 @@ func (j *job) parseHTML(t decoded) (*pipeline.Parsed, error) {
 	}
 	out := b.done(typeHTML)
 	out.Charset, out.Warnings = t.charset, t.warnings
+	if head.needsScripts {
+		out.Warnings = append(out.Warnings, warnNeedsScripts)
+		if len(out.Blocks) == 1 && len(out.Text) <= maxPlaceholder && placeholder.MatchString(out.Text) {
+			out.Text, out.Blocks = "", nil
+		}
+	}
 	head.describe(out)
 	return out, nil
 }
@@ -37,6 +43,7 @@ func (b *builder) htmlPage(src string, ofSite bool) (htmlHead, error) {
 	if pruned && len(b.blocks) == before {
 		return b.htmlPage(src, false)
 	}
+	head.needsScripts = b.job.depth == 0 && needsScripts(doc, b.text.String())
 	return head, nil
 }
 
@@ -117,8 +124,9 @@ func (j *job) parseDOM(src string) (*html.Node, error) {
 
 // htmlHead is what the page says of itself.
 type htmlHead struct {
-	title, lang string
-	meta        map[string]string
+	title, lang  string
+	meta         map[string]string
+	needsScripts bool
 }
 
 func (h htmlHead) describe(out *pipeline.Parsed) {

@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -74,5 +75,26 @@ p Open from 8:00 to 18:00 on weekdays`)
 	wantOutline(t, mustParse(t, "a.html", "", []byte(`<nav><a href=a>Only links</a></nav>`)), "p Only links")
 	if p := mustParse(t, "a.html", "", []byte(`<nav><a href=a>Home</a><p>`+long)); !strings.Contains(p.Text, "sifted") {
 		t.Errorf("a menu without its end tag took the page: %q", p.Text)
+	}
+}
+
+func TestAPageThatNeedsJavaScriptGetsAWarning_K4(t *testing.T) {
+	const script = `<script src="/app.js"></script>`
+	for body, want := range map[string]struct {
+		warned bool
+		text   string
+	}{
+		`<div id="app">Loading...</div>` + script:                                                           {true, ""},
+		`<noscript>You need to enable JavaScript to run this app.</noscript><div id="root"></div>` + script: {true, ""},
+		`<p>Acme help</p><app-root></app-root>` + script:                                                    {true, "Acme help"},
+		`<div id="app">The depot opens at seven.</div>` + script:                                            {false, "The depot opens at seven."},
+		`<p>The loading bay is at gate 4. Ring twice.</p>` + script:                                         {false, "The loading bay is at gate 4. Ring twice."},
+		`<p>Deliveries go to the loading bay.</p>` + script:                                                 {false, "Deliveries go to the loading bay."},
+		`<p>Loading...</p>`: {false, "Loading..."},
+	} {
+		p := mustParse(t, "a.html", "", []byte("<!doctype html><title>Help</title><body>"+body))
+		if slices.Contains(p.Warnings, warnNeedsScripts) != want.warned || p.Text != want.text {
+			t.Errorf("%s: text %q, warnings %q", body, p.Text, p.Warnings)
+		}
 	}
 }

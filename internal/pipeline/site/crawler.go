@@ -164,6 +164,9 @@ func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Val
 	switch final := canonicalURL(meta.FinalURL); {
 	case !l.scope.has(final):
 		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Message: fmt.Sprintf("the page redirects outside the site, to %.500s", meta.FinalURL)}
+	case final.RequestURI() != u.RequestURI() && !l.robots.allows(final.RequestURI()) && !loginPath.MatchString(final.Path):
+		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected,
+			Message: fmt.Sprintf("the page redirects to %.300s, which robots.txt disallows", final.EscapedPath())}
 	case final.Path == u.Path:
 	case meta.Unchanged && known != (fetch.Validators{}) && l.Has(meta.FinalURL): // the validators were those of another page
 		return c.Fetch(ctx, l, p, fetch.Validators{}, w)
@@ -178,6 +181,14 @@ func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Val
 func IsGone(err error) bool {
 	s, ok := errors.AsType[*fetch.StatusError](err)
 	return ok && (s.Code == http.StatusNotFound || s.Code == http.StatusGone)
+}
+
+// isUnavailable reports whether a server has no such file for us. S3 and CloudFront answer 403 for
+// a missing file, and some sites redirect every unknown path in a loop.
+func isUnavailable(err error) bool {
+	s, answered := errors.AsType[*fetch.StatusError](err)
+	return answered && s.Code >= 400 && s.Code < 500 && s.Code != http.StatusTooManyRequests && s.Code != http.StatusRequestTimeout ||
+		pipeline.ReasonOf(err) == fetch.ReasonTooManyRedirects
 }
 
 func notFound(message string) error {

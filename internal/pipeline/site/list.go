@@ -48,6 +48,8 @@ type Listing struct {
 	truncated bool // the site has more than maxPages
 	left      int  // sitemaps that may still be read
 	others    map[string]int
+	named     bool              // the site's address names the sitemap or feed
+	suspects  map[string]string // page → the page of which it may be a copy
 }
 
 // Has reports whether the listing has a page, forbidden ones included.
@@ -72,7 +74,8 @@ func (c *Crawler) List(ctx context.Context, address string, most int) (*Listing,
 	if most <= 0 {
 		most = MaxPages
 	}
-	l := &Listing{scope: scopeOf(u), seen: make(map[string]bool), maxPages: most, left: maxSitemaps, others: make(map[string]int)}
+	l := &Listing{scope: scopeOf(u), seen: make(map[string]bool), maxPages: most, left: maxSitemaps, others: make(map[string]int),
+		suspects: make(map[string]string)}
 	if err := c.readRobots(ctx, l, u); err != nil {
 		return nil, err
 	}
@@ -81,6 +84,9 @@ func (c *Crawler) List(ctx context.Context, address string, most int) (*Listing,
 	}
 	if len(l.Pages) == 0 && len(l.Forbidden) > 0 {
 		return nil, &pipeline.Error{Stage: "list", Reason: ReasonForbidden, Message: "robots.txt disallows every page of the site"}
+	}
+	if len(l.suspects) == 0 {
+		l.suspectSimilarURLs()
 	}
 	if l.truncated {
 		l.note("only the first %d pages are synced", l.maxPages)
@@ -107,9 +113,8 @@ func (c *Crawler) readRobots(ctx context.Context, l *Listing, u *url.URL) error 
 	at := &url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/robots.txt"}
 	body := &limitedBuffer{limit: maxRobots}
 	_, err := c.get(ctx, at, 0, fetch.Validators{}, body)
-	s, answered := errors.AsType[*fetch.StatusError](err)
 	switch {
-	case answered && s.Code >= 400 && s.Code < 500 && s.Code != 429:
+	case isUnavailable(err):
 		l.robots = &robots{}
 		return nil
 	case err != nil && !errors.Is(err, errFull):
@@ -123,11 +128,14 @@ func (c *Crawler) readRobots(ctx context.Context, l *Listing, u *url.URL) error 
 
 // listAll uses the first sitemap location that lists a page of the site. Without one, it follows links.
 func (c *Crawler) listAll(ctx context.Context, l *Listing, u *url.URL) error {
-	if namesSitemap(u) {
-		if err := c.sitemap(ctx, l, u, 0); err != nil {
+	if l.named = namesSitemap(u) || mayNameFeed(u); l.named {
+		err := c.sitemap(ctx, l, u, 0)
+		if err == nil {
+			return l.checkFound(u)
+		}
+		if l.named = namesSitemap(u) || !isNoSitemap(err) || len(l.seen) > 0; l.named {
 			return err
 		}
-		return l.checkFound(u)
 	}
 	root := &url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/"}
 	folder := root.ResolveReference(&url.URL{Path: "sitemap.xml"})
@@ -160,10 +168,10 @@ func (c *Crawler) discovered(ctx context.Context, l *Listing, address string) er
 		return nil
 	}
 	err := c.sitemap(ctx, l, at, 0)
-	if err == nil || !IsGone(err) && !isNoSitemap(err) {
+	if err == nil || !isUnavailable(err) && !isNoSitemap(err) {
 		return err
 	}
-	if absent := IsGone(err) || errors.Is(err, errOtherFile); !absent || slices.Contains(l.robots.sitemaps, address) {
+	if absent := isUnavailable(err) || errors.Is(err, errOtherFile); !absent || slices.Contains(l.robots.sitemaps, address) {
 		l.markPartial("%.200s is incomplete or missing: %s", at, messageOf(err))
 	}
 	return nil

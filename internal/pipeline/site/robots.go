@@ -1,8 +1,7 @@
 package site
 
 import (
-	"bufio"
-	"bytes"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -31,10 +30,9 @@ type rule struct {
 func readRobots(data []byte) *robots {
 	var ours, all, out robots
 	var named, named4all, inRules, found bool
-	lines := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xEF\xBB\xBF"))))
-	lines.Buffer(nil, maxRobots+1)
-	for lines.Scan() {
-		line, _, _ := strings.Cut(lines.Text(), "#")
+	text := strings.TrimPrefix(string(data), "\xEF\xBB\xBF")
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\r' || r == '\n' }) {
+		line, _, _ = strings.Cut(line, "#")
 		key, value, ok := strings.Cut(line, ":")
 		if !ok {
 			continue
@@ -122,17 +120,24 @@ func matches(pattern, path string) bool {
 	return !whole || rest == ""
 }
 
-// normalizeEscapes percent-encodes non-ASCII bytes and upper-cases existing escapes, so that paths
-// and rules are comparable.
+// unreserved are the characters that mean the same whether or not they are escaped (RFC 3986, 2.3).
+const unreserved = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~"
+
+// normalizeEscapes makes paths and rules comparable. It escapes spaces and non-ASCII bytes, decodes
+// unreserved characters, and upper-cases the other escapes.
 func normalizeEscapes(path string) string {
 	const digits = "0123456789ABCDEF"
 	var b strings.Builder
 	for i := 0; i < len(path); i++ {
 		switch c := path[i]; {
-		case c >= 0x80:
+		case c >= 0x80, c == ' ':
 			b.Write([]byte{'%', digits[c>>4], digits[c&15]})
 		case c == '%' && i+2 < len(path):
-			b.WriteString(strings.ToUpper(path[i : i+3]))
+			if plain, err := url.PathUnescape(path[i : i+3]); err == nil && strings.Contains(unreserved, plain) {
+				b.WriteString(plain)
+			} else {
+				b.WriteString(strings.ToUpper(path[i : i+3]))
+			}
 			i += 2
 		default:
 			b.WriteByte(c)

@@ -36,12 +36,17 @@ func serve(t *testing.T, files map[string]string) *served {
 	t.Helper()
 	s := &served{files: files}
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text, ok := s.files[r.URL.Path]
+		text, ok := s.files[r.URL.RequestURI()]
+		if !ok {
+			text, ok = s.files[r.URL.Path]
+		}
 		text = strings.ReplaceAll(text, "HOST", s.base)
 		to, redirects := strings.CutPrefix(text, "-> ")
 		switch {
 		case !ok:
 			http.NotFound(w, r)
+		case text == "forbidden":
+			w.WriteHeader(http.StatusForbidden)
 		case text == "broken":
 			w.WriteHeader(http.StatusInternalServerError)
 		case redirects:
@@ -113,13 +118,32 @@ func TestASiteIsListedByItsSitemaps_K2(t *testing.T) {
 			"/guide/":  `<a href="a">A</a> <a href="/guide/b#top">B</a> <a href="/other">O</a> <a href="?sort=up">S</a> <a href="c" rel="nofollow">C</a> <a href="secret">S</a>`,
 			"/guide/a": `<html><base href="/guide/more/"><a href="d">D</a><a href="../owl.png">Owl</a> <a href="gone">G</a>`, "/guide/b": `<a href="./">Up</a>`, "/guide/more/d": "D",
 			"/guide/owl.png": "\x89PNG\r\n\x1a\n"}, address: "/guide/", want: "/guide/ /guide/a /guide/b /guide/more/d /guide/more/gone", forbidden: "/guide/secret", partial: true},
+		"403 for a guess": {files: map[string]string{"/robots.txt": "Sitemap: HOST/map.xml", "/docs/sitemap.xml": "forbidden", "/map.xml": urlset("HOST/docs/a")},
+			address: "/docs/", want: "/docs/a"},
+		"403 for every guess": {files: map[string]string{"/robots.txt": "forbidden", "/sitemap.xml": "forbidden", "/": `<a href="a">A</a>`}, want: "/ /a", partial: true},
+		"403 for a named sitemap": {files: map[string]string{"/robots.txt": "Sitemap: HOST/1.xml\nSitemap: HOST/2.xml", "/1.xml": urlset("HOST/a"), "/2.xml": "forbidden"},
+			want: "/a", partial: true},
+		"robots.txt after five redirects": {files: map[string]string{"/robots.txt": "-> /1", "/1": "-> /2", "/2": "-> /3", "/3": "-> /4", "/4": "-> /5",
+			"/5": "User-agent: *\rDisallow: /%7Ejoe\r", "/sitemap.xml": urlset("HOST/a", "HOST/~joe")}, want: "/a", forbidden: "/~joe"},
+		"robots.txt in a loop": {files: map[string]string{"/robots.txt": "-> /robots.txt", "/sitemap.xml": urlset("HOST/a")}, want: "/a"},
+		"RSS": {files: map[string]string{"/blog/feed/": `<rss><channel><link>HOST/</link><image><url>HOST/i.png</url></image><item><link>HOST/2031/a?utm_source=rss</link></item></channel></rss>`},
+			address: "/blog/feed/", want: "/2031/a", partial: true},
+		"Atom": {files: map[string]string{"/feeds/all.xml": `<feed><entry><link rel="edit" href="HOST/e"/><link href="HOST/a"/></entry></feed>`},
+			address: "/feeds/all.xml", want: "/a", partial: true},
+		"a page named feed": {files: map[string]string{"/feed": `<html><a href="/feed/oats">Oats</a>`}, address: "/feed", want: "/feed /feed/oats", partial: true},
+		"meta refresh": {files: map[string]string{"/": `<html><meta http-equiv="Refresh" content="0;URL='en/'">`, "/en/": `<html><a href="a">A</a>`},
+			want: "/ /en/a", partial: true},
+		"wiki": {files: map[string]string{"/": `<html><a href="w?title=A">A</a> <a href="w?title=A&action=edit">E</a> <a href="w?title=Special:Random">R</a>
+			<a href="b?utm_source=x">B</a> <a href="cal?month=2031-05">C</a>`}, want: "/ /b /w?title=A", partial: true},
+		"endless pager": {files: map[string]string{"/": `<html>Posts <a href="?page=2">Next</a>`, "/?page=2": `<html>None <a href="?page=3">Next</a>`,
+			"/?page=3": `<html>None <a href="?page=4">Next</a>`}, want: "/ /?page=2 /?page=3", partial: true},
 		"too many links":         {files: map[string]string{"/": `<a href="a">A</a><a href="b">B</a>`, "/a": ""}, most: 2, want: "/ /a", partial: true},
 		"no links, and it fails": {files: map[string]string{"/": "broken"}, reason: fetch.ReasonStatus},
 		"all forbidden":          {files: map[string]string{"/robots.txt": "User-agent: granary\nDisallow: /", "/sitemap.xml": urlset("HOST/a")}, reason: ReasonForbidden},
 		"of another host":        {files: map[string]string{"/sitemap.xml": urlset("https://www.example.com/a")}, reason: ReasonSitemap},
 		"cut off":                {files: map[string]string{"/sitemap.xml": "<urlset><url><loc>HOST/a</loc></url><url>"}, address: "/sitemap.xml", reason: ReasonSitemap},
 		"endless entry":          {files: map[string]string{"/sitemap.xml": "<urlset><url><loc><![CDATA[" + strings.Repeat("<a>", maxEntry) + "]]></loc></url></urlset>"}, address: "/sitemap.xml", reason: ReasonSitemap},
-		"no sitemap, by address": {files: map[string]string{"/a.xml": "<rss/>"}, address: "/a.xml", reason: ReasonSitemap},
+		"no sitemap, by address": {files: map[string]string{"/a.xml": "<svg/>"}, address: "/a.xml", reason: ReasonSitemap},
 		"robots.txt fails":       {files: map[string]string{"/robots.txt": "broken", "/sitemap.xml": urlset("HOST/a")}, reason: fetch.ReasonStatus},
 		"sitemap fails":          {files: map[string]string{"/sitemap.xml": "broken"}, reason: fetch.ReasonStatus},
 	} {
@@ -235,4 +259,16 @@ func FuzzSitemap(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAPageThatRedirectsToADisallowedPathIsNotTaken_K2(t *testing.T) {
+	s := serve(t, map[string]string{"/robots.txt": "User-agent: *\nDisallow: /private", "/sitemap.xml": urlset("HOST/a"), "/a": "-> /private/a", "/private/a": "Secret"})
+	c := s.crawler()
+	l, err := c.List(t.Context(), s.base, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Fetch(t.Context(), l, l.Pages[0], fetch.Validators{}, io.Discard); pipeline.ReasonOf(err) != ReasonRedirected {
+		t.Errorf("got %v", err)
+	}
 }

@@ -177,7 +177,7 @@ func newDecoder(r io.Reader) *xml.Decoder {
 	return d
 }
 
-// parseXML reads a sitemap or a sitemap index.
+// parseXML reads a sitemap, a sitemap index or a feed.
 func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 	pace := &boundedReader{r: r, until: maxEntry}
 	d := newDecoder(pace)
@@ -186,7 +186,7 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 		pace.until = d.InputOffset() + maxEntry
 		t, err := d.Token()
 		if errors.Is(err, io.EOF) && root != "" {
-			if entries == 0 || invalid > 0 {
+			if !isFeed(root) && (entries == 0 || invalid > 0) {
 				l.markPartial("a sitemap is empty or has entries without a valid URL")
 			}
 			return nil
@@ -198,32 +198,54 @@ func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 		if !ok {
 			continue
 		}
-		name := start.Name.Local
-		if root == "" {
-			if root = name; root != "urlset" && root != "sitemapindex" {
-				return otherFileError("the file is not a sitemap")
+		switch name := start.Name.Local; {
+		case root == "":
+			root = name
+			err = l.checkRoot(root)
+		case isFeed(root) && (name == "item" || name == "entry"):
+			err = readFeedItem(d, start, l)
+		case !isFeed(root) && (name == "url" || name == "sitemap"):
+			var valid bool
+			entries++
+			if valid, err = readEntry(d, start, l, inner); !valid {
+				invalid++
 			}
-			continue
 		}
-		var e entry
-		if name != "url" && name != "sitemap" {
-			continue
+		if err != nil {
+			return err
 		}
-		if err := d.DecodeElement(&e, &start); err != nil {
-			return sitemapError("invalid XML")
-		}
-		if entries++; canonicalURL(e.Loc) == nil {
-			invalid++
-			continue
-		}
-		if name == "sitemap" {
-			if len(*inner) < maxSitemaps+1 {
-				*inner = append(*inner, e.Loc)
-			}
-			continue
-		}
-		l.add(Page{URL: e.Loc, Changed: parseLastMod(e.LastMod)})
 	}
+}
+
+// checkRoot accepts the root element of a sitemap, a sitemap index or a feed.
+func (l *Listing) checkRoot(root string) error {
+	switch {
+	case isFeed(root):
+		l.markPartial("a feed lists only recent pages, so older ones are kept until they are not found")
+		if l.named { // a feed's own path says nothing about that of its pages
+			l.scope.folder = "/"
+		}
+	case root != "urlset" && root != "sitemapindex":
+		return otherFileError("the file is not a sitemap or a feed")
+	}
+	return nil
+}
+
+// readEntry adds a page to the listing, or a sitemap to inner, if it has a valid URL.
+func readEntry(d *xml.Decoder, start xml.StartElement, l *Listing, inner *[]string) (valid bool, err error) {
+	var e entry
+	if err := d.DecodeElement(&e, &start); err != nil {
+		return false, sitemapError("invalid XML")
+	}
+	switch {
+	case canonicalURL(e.Loc) == nil:
+		return false, nil
+	case start.Name.Local == "url":
+		l.add(Page{URL: e.Loc, Changed: parseLastMod(e.LastMod)})
+	case len(*inner) < maxSitemaps+1:
+		*inner = append(*inner, e.Loc)
+	}
+	return true, nil
 }
 
 // parseLastMod returns the end of the period that a W3C date denotes; a day ends at midnight.

@@ -2,6 +2,7 @@ package site
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"mime"
 	"net/http"
@@ -58,19 +59,12 @@ func (s Summary) IsLogin() bool { return s.loginForm && s.Text < maxLoginText }
 
 // Summarize inspects the page that was served for a URL.
 func (s *Sample) Summarize(address, mediaType string) Summary {
-	text, complete := s.Bytes()
+	page, complete := s.scan(mediaType)
 	if !complete {
 		return Summary{}
 	}
-	out := Summary{Inspected: true}
-	if mediaType == "" {
-		mediaType = http.DetectContentType(text)
-	}
-	if kind, _, _ := mime.ParseMediaType(mediaType); kind == "text/html" || kind == "application/xhtml+xml" {
-		text, out.loginForm = scanHTML(text)
-	}
-	text = bytes.Join(bytes.Fields(text), nil)
-	out.Text = len(text)
+	text := bytes.Join(page.texts, nil)
+	out := Summary{Inspected: true, Text: len(text), loginForm: page.loginForm}
 	if u := canonicalURL(address); u != nil && u.Path != "/" { // error pages often repeat the path
 		text = bytes.ReplaceAll(text, []byte(u.Path), nil)
 	}
@@ -78,25 +72,58 @@ func (s *Sample) Summarize(address, mediaType string) Summary {
 	return out
 }
 
-// scanHTML returns the visible text of a page, and whether it has a login form.
-func scanHTML(page []byte) (text []byte, loginForm bool) {
-	tokens := html.NewTokenizer(bytes.NewReader(page))
+// htmlPage is what a scan finds in a page. A file that is not HTML has a single text.
+type htmlPage struct {
+	texts     [][]byte // the visible text nodes, without white space
+	title     string
+	canonical string // the target of the canonical link, as written
+	loginForm bool
+}
+
+func (p *htmlPage) addText(text []byte) {
+	if text = bytes.Join(bytes.Fields(text), nil); len(text) > 0 {
+		p.texts = append(p.texts, text)
+	}
+}
+
+// scan reads the page, unless it was too large to keep.
+func (s *Sample) scan(mediaType string) (page htmlPage, complete bool) {
+	data, complete := s.Bytes()
+	if mediaType == "" {
+		mediaType = http.DetectContentType(data)
+	}
+	if kind, _, _ := mime.ParseMediaType(mediaType); kind == "text/html" || kind == "application/xhtml+xml" {
+		return scanHTML(data), complete
+	}
+	page.addText(data)
+	return page, complete
+}
+
+func scanHTML(data []byte) (page htmlPage) {
+	tokens := html.NewTokenizer(bytes.NewReader(data))
 	var opened atom.Atom // the element whose start tag was the previous token
 	for tokens.Next() != html.ErrorToken {
 		t := tokens.Token()
 		switch {
+		case isCanonicalLink(t):
+			page.canonical = cmp.Or(page.canonical, strings.TrimSpace(attribute(t, "href")))
 		case t.Type != html.TextToken:
-			loginForm = loginForm || t.DataAtom == atom.Input && strings.EqualFold(attribute(t, "type"), "password")
+			page.loginForm = page.loginForm || t.DataAtom == atom.Input && strings.EqualFold(attribute(t, "type"), "password")
 		case opened == atom.Title:
-			loginForm = loginForm || loginTitle.MatchString(t.Data)
+			page.title = cmp.Or(page.title, t.Data)
+			page.loginForm = page.loginForm || loginTitle.MatchString(t.Data)
 		case opened != atom.Script && opened != atom.Style && opened != atom.Noscript:
-			text = append(text, t.Data...)
+			page.addText([]byte(t.Data))
 		}
 		if opened = 0; t.Type == html.StartTagToken {
 			opened = t.DataAtom
 		}
 	}
-	return text, loginForm
+	return page
+}
+
+func isCanonicalLink(t html.Token) bool {
+	return t.DataAtom == atom.Link && strings.EqualFold(strings.TrimSpace(attribute(t, "rel")), "canonical")
 }
 
 // isLoginRedirect reports whether a request for one URL ended on a login page at another.
