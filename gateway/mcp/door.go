@@ -55,6 +55,7 @@ func Door(cfg Config) inside.Door {
 					// that reach a server by a name of their own, have no credential.
 					DisableLocalhostProtection: true,
 				})}
+			routes[path+"/{$}"] = routes[path] // some clients append a slash
 		}
 		return routes
 	}}

@@ -154,6 +154,8 @@ func TestRequestsOfRealClientsAreServed_L1(t *testing.T) {
 		{"a name that the header does not have", "/mcp", `{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{"name":"fetch","arguments":{},` + meta + `}}`, newest, 400, `-32020`},
 		{"a method that is gone", "/mcp", `{"jsonrpc":"2.0","id":7,"method":"initialize","params":{` + meta + `}}`,
 			[]string{"MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "initialize"}, 404, `-32601`},
+		{"a slash at the end", "/mcp/", list, nil, 200, `"tools":[`},
+		{"a slash after the knowledge base", "/mcp/handbook/", list, nil, 200, `"tools":[`},
 		{"arguments are missing", "/mcp/handbook", `{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{"name":"search"}}`, nil, 200, `"isError":true`},
 		{"too much", "/mcp", `{"jsonrpc":"2.0","id":7,"method":"` + strings.Repeat("x", 1<<20) + `"}`, nil, 413, "1048576"},
 	} {

@@ -37,7 +37,7 @@ func (c Config) metadata(w http.ResponseWriter, r *http.Request) {
 // challenge says where a client learns how to log in.
 func (c Config) challenge(w http.ResponseWriter, r *http.Request, parts ...string) {
 	if len(c.Issuers) > 0 {
-		parts = append(parts, `resource_metadata="`+inside.BaseURL(c.PublicURL, r)+wellKnown+r.URL.EscapedPath()+`"`)
+		parts = append(parts, `resource_metadata="`+inside.BaseURL(c.PublicURL, r)+wellKnown+strings.TrimSuffix(r.URL.EscapedPath(), "/")+`"`)
 	}
 	if len(c.Scopes) > 0 {
 		parts = append(parts, `scope="`+strings.Join(c.Scopes, " ")+`"`)

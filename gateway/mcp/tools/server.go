@@ -103,6 +103,7 @@ func add[In any](s *mcp.Server, t *tools, one bool, name, title, about string, d
 			p.Type, p.Types = p.Types[i], nil
 		}
 	}
+	s.AddReceivingMiddleware(lenient(name, schema))
 	mcp.AddTool(s, &mcp.Tool{
 		Name: name, Title: title, Description: about, InputSchema: schema,
 		Annotations: &mcp.ToolAnnotations{Title: title, ReadOnlyHint: true, IdempotentHint: true, DestructiveHint: new(false), OpenWorldHint: new(false)},

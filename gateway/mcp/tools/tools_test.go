@@ -177,6 +177,15 @@ func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 	}
 }
 
+func TestExtraAndNullArgumentsAreIgnored_L1(t *testing.T) {
+	w := &world{bases: 1, version: 1}
+	want := read(w.call(t, "k0", "query", map[string]any{"query": "x"}))
+	out := w.call(t, "k0", "query", map[string]any{"query": "x", "toolCallId": "call_1", "filter": nil, "top_n": nil, "knowledge_base": nil})
+	if out.IsError || read(out) != want {
+		t.Errorf("got %q, want %q", read(out), want)
+	}
+}
+
 // L1: what a model can react to is an answer that says what to do.
 func TestMistakesAreAnswered_L1(t *testing.T) {
 	w := &world{bases: 2, version: 1}
