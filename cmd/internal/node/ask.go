@@ -35,7 +35,7 @@ type AnswersConfig struct {
 	Silence time.Duration `yaml:"silence"`
 	// MaxTokens is the longest answer. Default 2048.
 	MaxTokens int `yaml:"max_tokens"`
-	// MaxPromptBytes is how much of passages and conversation the model reads. Default 24 KiB.
+	// MaxPromptBytes is how much of passages and conversation the model reads. Default 24 KiB, for Ollama 8 KiB.
 	MaxPromptBytes int `yaml:"max_prompt_bytes"`
 	// AtOnce is how many answers this node has written at a time, PerTenant how many of them one
 	// tenant may have. Defaults 16 and 4.
@@ -51,7 +51,7 @@ func (c *Completed) defaultAnswers() {
 	a.Timeout = cmp.Or(a.Timeout, answer.DefaultTimeout)
 	a.Silence = cmp.Or(a.Silence, answer.DefaultIdleTimeout)
 	a.MaxTokens = cmp.Or(a.MaxTokens, answer.DefaultMaxTokens)
-	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, answer.DefaultMaxPrompt)
+	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, answer.DefaultMaxPrompt(answer.Provider(a.Provider)))
 	a.AtOnce = cmp.Or(a.AtOnce, 16)
 	a.PerTenant = cmp.Or(a.PerTenant, 4)
 }

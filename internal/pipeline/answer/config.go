@@ -34,8 +34,17 @@ const (
 	DefaultTimeout     = 5 * time.Minute
 	DefaultIdleTimeout = time.Minute
 	DefaultMaxTokens   = 2048
-	DefaultMaxPrompt   = 24 << 10
 )
+
+// DefaultMaxPrompt returns the default prompt limit of a provider, in bytes. Ollama's default context
+// window has 4,096 tokens, and it silently drops the start of a longer prompt: the system message and
+// the best passages.
+func DefaultMaxPrompt(p Provider) int {
+	if p == Ollama {
+		return 8 << 10
+	}
+	return 24 << 10
+}
 
 const (
 	maxTokensLimit = 1 << 17
@@ -68,7 +77,7 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, DefaultIdleTimeout)
 	c.MaxTokens = cmp.Or(c.MaxTokens, DefaultMaxTokens)
-	c.MaxPrompt = cmp.Or(c.MaxPrompt, DefaultMaxPrompt)
+	c.MaxPrompt = cmp.Or(c.MaxPrompt, DefaultMaxPrompt(c.Provider))
 	u, err := service.Address(c.BaseURL)
 	switch {
 	case err != nil:

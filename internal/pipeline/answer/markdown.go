@@ -16,8 +16,6 @@ var (
 	ends    = regexp.MustCompile(`^[.,;:!?…'"”’*_)]*(?:\s|$)`) // what may follow a citation without a space
 
 	link     = regexp.MustCompile(`^!?\[([^\[\]\n]*)\]\([ \t]*<?([^\s<>()\\]*)>?(?:[ \t]+["'][^"'\n]*["'])?[ \t]*\)`)
-	cited    = regexp.MustCompile(`^(?:` + citations.String() + `)`)
-	number   = regexp.MustCompile(`\d+`)
 	language = regexp.MustCompile("^[ \t]*(?:`{3,}|~{3,})[ \t]*([A-Za-z0-9+#_-]{0,20})")
 )
 
@@ -28,12 +26,14 @@ const removed = "(link removed)"
 type checker struct {
 	passages  int             // number of passages in the prompt
 	addresses map[string]bool // URLs that occur in the passages
+	texts     []string        // of the passages, without spaces
 	last      byte            // last byte of the previous statement
 }
 
 func newChecker(passages []Passage) *checker {
 	c := &checker{passages: len(passages), addresses: make(map[string]bool)}
 	for _, p := range passages {
+		c.texts = append(c.texts, strings.ReplaceAll(p.Text, " ", ""))
 		for _, a := range append(address.FindAllString(p.Text, -1), p.URL) {
 			c.addresses[trimURL(a)] = a != ""
 		}
@@ -77,6 +77,10 @@ func (c *checker) statement(written string) Statement {
 		line, next, whole := strings.Cut(rest, "\n")
 		if isFence(strings.TrimLeft(line, " \t")) {
 			rest = r.code(line, next)
+			continue
+		}
+		if footnote.MatchString(line) {
+			rest = next
 			continue
 		}
 		r.line(line)
@@ -169,7 +173,7 @@ func (r *markdownRewriter) next(s string) int {
 		if n := r.link(s); n > 0 {
 			return n
 		}
-		if mark := cited.FindString(s); mark != "" {
+		if mark := cited.FindString(s); mark != "" && !r.isQuoted(r.out, mark) {
 			return r.cite(mark, s[len(mark):])
 		}
 	case '`':
@@ -261,14 +265,8 @@ func (r *markdownRewriter) link(s string) int {
 
 // cite records the passages of a citation and omits the citation from the output.
 func (r *markdownRewriter) cite(mark, behind string) int {
-	names := mark
-	if at := strings.IndexByte(mark, ']'); at >= 0 {
-		names = mark[:at] // without its URL
-	} else if at := strings.Index(mark, "†"); at >= 0 {
-		names = mark[:at]
-	}
-	for _, text := range number.FindAllString(names, -1) {
-		if n, err := strconv.Atoi(text); err == nil && n >= 1 && n <= r.checker.passages && !slices.Contains(r.passages, n) {
+	for _, n := range citedNumbers(mark) {
+		if n >= 1 && n <= r.checker.passages && !slices.Contains(r.passages, n) {
 			r.passages = append(r.passages, n)
 		}
 	}

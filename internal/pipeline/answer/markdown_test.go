@@ -48,6 +48,33 @@ func TestL3_StatementsNameTheirPassages(t *testing.T) {
 	}
 }
 
+func TestL3_CitationsAreReadInTheFormsThatModelsWrite(t *testing.T) {
+	for mark, want := range map[string][]int{"[[1]]": {1}, "[^2]": {2}, "[Source 1]": {1}, "[sources: 1 and 2]": {1, 2},
+		"[Passage 2, Passage 1]": {2, 1}, "[1-2]": {1, 2}, "[ID:2]": {2}, "[doc1][#2]": {1, 2}} {
+		if got := statements("It opens at 8 " + mark + "."); len(got) != 1 || got[0].Text != "It opens at 8." || !slices.Equal(got[0].Passages, want) {
+			t.Errorf("%s: %#v", mark, got)
+		}
+	}
+}
+
+func TestL3_BracketsQuotedFromAPassageStayText(t *testing.T) {
+	passages := []Passage{{Text: "It reads argv[1] and m[1][2]. The default range is [1,2]. As a study shows [2]."}, {}}
+	for written, want := range map[string]Statement{
+		"It reads argv[1] [2].":  {"It reads argv[1].", []int{2}},
+		"It reads argv[1][2].":   {"It reads argv[1].", []int{2}},
+		"It reads rows[0] [1].":  {"It reads rows[0].", []int{1}},
+		"It reads m[1][2] [1].":  {"It reads m[1] [2].", []int{1}},
+		"The range is [1, 2][1]": {"The range is [1, 2]", []int{1}},
+		"It reads files[1].":     {"It reads files.", []int{1}},
+		"As a study shows [2].":  {"As a study shows.", []int{2}},
+		"[^1]: keys.md\n":        {"", nil},
+	} {
+		if got := newChecker(passages).statement(written); got.Text != want.Text || !slices.Equal(got.Passages, want.Passages) {
+			t.Errorf("%q: got %#v, want %#v", written, got, want)
+		}
+	}
+}
+
 func TestL3_WhatIsInNoPassageIsNoLinkAndHTMLStaysText(t *testing.T) {
 	for written, want := range map[string]string{
 		"See [the keys](" + knownAddress + ").":       "See [the keys](" + knownAddress + ").",

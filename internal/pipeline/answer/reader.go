@@ -2,7 +2,6 @@ package answer
 
 import (
 	"errors"
-	"regexp"
 	"strings"
 )
 
@@ -17,12 +16,6 @@ type Statement struct {
 // errStop stops reading an answer early.
 var errStop = errors.New("answer: stopped reading")
 
-var (
-	thinking = regexp.MustCompile(`(?i)^<(think(?:ing)?)>`)
-	mayThink = regexp.MustCompile(`(?i)^<(?:t(?:h(?:i(?:n(?:k(?:i(?:ng?)?)?)?)?)?)?)?$`) // a prefix of the tag
-	thought  = regexp.MustCompile(`(?i)</think(?:ing)?>`)
-)
-
 // decoration is the set of characters that may precede the first word of an answer.
 const decoration = " \t\r\n*_`\"'“”«»."
 
@@ -32,7 +25,10 @@ type reader struct {
 	emit     func(Statement) error
 	maxBytes int // read limit in bytes
 
-	head     string // initial output, buffered until it shows whether the model refuses
+	style    style // of the rest of this output
+	untagged bool  // the output had a closing tag without an opening one
+
+	head     string // initial output, buffered until it shows whether the model reasons or refuses
 	begun    bool
 	splitter statementSplitter
 
@@ -54,23 +50,35 @@ func (r *reader) add(piece string) error {
 	}
 	r.head += piece
 	text := strings.TrimLeft(r.head, decoration)
-	if thinking.MatchString(text) { // reasoning output is not part of the answer
-		end := thought.FindStringIndex(text)
-		if end == nil {
-			return nil
+	const tagBytes = len(" </thinking>")
+	if thought.MatchString(r.head[max(0, len(r.head)-len(piece)-tagBytes):]) {
+		if end := thought.FindStringIndex(r.head); end != nil { // reasoning is not part of the answer
+			r.untagged, r.style = r.untagged || !thinking.MatchString(text), stylePlain
+			r.head = r.head[end[1]:]
+			text = strings.TrimLeft(r.head, decoration)
 		}
-		r.head = text[end[1]:]
-		text = strings.TrimLeft(r.head, decoration)
 	}
 	switch {
 	case strings.HasPrefix(text, noAnswer):
 		r.refused = true
 		return errStop
-	case strings.HasPrefix(noAnswer, text), mayThink.MatchString(text):
+	case strings.HasPrefix(noAnswer, text), mayThink.MatchString(text), thinking.MatchString(text), r.mayBeReasoning():
 		return nil
 	}
 	r.begun = true
 	return r.statements(r.splitter.add(strings.TrimLeft(r.head, " \t\r\n")))
+}
+
+// mayBeReasoning reports whether the output so far must be buffered, because a closing tag may follow.
+func (r *reader) mayBeReasoning() bool {
+	if r.style != styleUnknown {
+		return r.style == styleUntagged
+	}
+	n := firstStatementLen(r.head, false)
+	if n > 0 && !citations.MatchString(r.head[:n]) {
+		r.style = styleUntagged
+	}
+	return n == 0 || r.style == styleUntagged
 }
 
 // end processes the remaining output after the model has finished.
@@ -83,6 +91,12 @@ func (r *reader) end() error {
 
 func (r *reader) statements(written []string) error {
 	for _, w := range written {
+		if end := thought.FindStringIndex(w); end != nil {
+			if r.untagged = true; r.emitted > 0 {
+				return errLateTag
+			}
+			w = strings.TrimLeft(w[end[1]:], " \t\r\n")
+		}
 		s := r.check.statement(w)
 		if strings.Contains(w, noAnswer) {
 			if r.cited == 0 {

@@ -13,7 +13,7 @@ const noAnswer = "NO_ANSWER"
 // (<|im_start|>, </s>, [INST]), and citations ([1]).
 var (
 	tags  = regexp.MustCompile(`<([^\s\d<=-])`)
-	marks = regexp.MustCompile(`(?i)([\[【])(\d|passage|/?[A-Z_]{3,}\])`)
+	marks = regexp.MustCompile(`(?i)([\[【])(` + citationLabel + `?\d|passage|/?[A-Z_]{3,}\])`)
 )
 
 // sanitize makes untrusted text safe to include in a prompt. The text stays readable, but special

@@ -11,13 +11,9 @@ import (
 // maxStatementBytes is the length at which a statement is cut unconditionally.
 const maxStatementBytes = 16 << 10
 
-// citations are the marks that the model writes for passages: [1], [1, 2], [passage 1], 【1】.
-var citations = regexp.MustCompile(`(?i)\[(?:passages? )?\d{1,3}(?:[,;] ?\d{1,3})*\]|【\d{1,3}[^】\n]{0,20}】`)
-
 var (
-	unfinished = regexp.MustCompile(`(?i)^(?:\[(?:p[a-z]{0,7} ?)?[\d,; ]{0,40}|【[^】\n]{0,23})$`) // a prefix of a citation
-	listItem   = regexp.MustCompile(`^(?:[-*+•]|\d{1,3}[.)])[ \t]+`)
-	closing    = regexp.MustCompile("(?m)^[ \t]*(?:`{3,}|~{3,})[ \t\r]*(?:\n|\\z)")
+	listItem = regexp.MustCompile(`^(?:[-*+•]|\d{1,3}[.)])[ \t]+`)
+	closing  = regexp.MustCompile("(?m)^[ \t]*(?:`{3,}|~{3,})[ \t\r]*(?:\n|\\z)")
 )
 
 // statementSplitter splits streamed text into statements: sentences with their trailing citations,

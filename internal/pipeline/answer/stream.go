@@ -9,6 +9,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"strings"
 	"time"
 
 	"granary.dev/granary/internal/pipeline/service"
@@ -42,6 +43,7 @@ type stream struct {
 
 var (
 	errTruncated = errors.New("the connection closed mid-response")
+	errNoOutage  = errors.New("the service is available")
 	errFailed    = errors.New("the service reported an error in its response")
 )
 
@@ -174,13 +176,29 @@ func (s *stream) event(data []byte) error {
 		if choice.FinishReason != "" {
 			s.finish = choice.FinishReason
 		}
-		s.truncated = s.truncated || choice.FinishReason == "length"
-		s.refused = s.refused || choice.FinishReason == "content_filter" || choice.Delta.Refusal != "" || choice.Message.Refusal != ""
+		s.refused = s.refused || choice.Delta.Refusal != "" || choice.Message.Refusal != ""
 		if text := string(choice.Delta.Content + choice.Message.Content); text != "" {
 			if err := s.reader.add(text); err != nil {
 				return err
 			}
 		}
 	}
+	return s.checkFinish()
+}
+
+// checkFinish returns an error if the finish reason says that the answer was broken off.
+func (s *stream) checkFinish() error {
+	switch finish := strings.ToLower(s.finish); finish {
+	case "length", "model_length", "max_tokens":
+		s.truncated = true
+	case "content_filter", "content_filtered", "safety", "recitation", "sensitive", "guardrail_intervened":
+		return filteredError(s.client, errNoOutage)
+	case "error", "abort", "aborted", "cancelled", "network_error", "insufficient_system_resource":
+		return s.client.Error("UNAVAILABLE", errFailed, "broke off its answer with the finish reason %q.", finish)
+	}
 	return nil
+}
+
+func filteredError(c *service.Client, cause error) error {
+	return c.Error("FILTERED", cause, "blocked the question or the answer with its content filter.")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +22,7 @@ type Writer struct {
 	breaker      *breaker.Breaker
 	variant      atomic.Int32 // index of the request variant that the service accepts
 	variantKnown atomic.Bool  // the service has accepted that variant
+	style        atomic.Int32 // how the model marks its reasoning
 }
 
 // New checks the configuration; it does not call the service.
@@ -71,7 +73,7 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: w.config.IdleTimeout, IsFailure: func(err error) bool { return emitErr == nil && isOutage(err) },
 		IsRetryable: func(err error) bool { return r.read == 0 && service.IsTransient(err) }}
 	err := w.breaker.WithRules(rules).Retry(ctx, func(ctx context.Context) (err error) {
-		r = &reader{check: newChecker(q.Passages[:given]), maxBytes: maxTokens*bytesPerToken + maxHeadBytes, emit: func(s Statement) error {
+		r = &reader{style: style(w.style.Load()), check: newChecker(q.Passages[:given]), maxBytes: maxTokens*bytesPerToken + maxHeadBytes, emit: func(s Statement) error {
 			emitErr = emit(s)
 			return emitErr
 		}}
@@ -81,11 +83,31 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 	if emitErr != nil {
 		return End{}, emitErr
 	}
-	if err != nil {
+	if err := w.conclude(r, got, maxTokens, err); err != nil {
 		return End{}, err
 	}
 	return End{Refused: r.refused || got.refused && r.emitted == 0, Cited: r.cited, Uncited: r.emitted - r.cited, Truncated: r.truncated || got.truncated,
 		Model: got.model, Input: got.input, Output: got.output}, nil
+}
+
+// conclude learns the model's style from an answer, and returns an error if there is no usable answer.
+// r is nil if the model was not called.
+func (w *Writer) conclude(r *reader, got outcome, maxTokens int, err error) error {
+	truncated := err == nil && (r.truncated || got.truncated)
+	switch {
+	case r != nil && r.untagged:
+		w.style.Store(int32(styleUntagged))
+	case err == nil && !truncated && !r.refused && !w.style.CompareAndSwap(int32(styleUntagged), int32(styleUnknown)):
+		w.style.Store(int32(stylePlain))
+	}
+	switch {
+	case errors.Is(err, errLateTag):
+		return w.client.Error("REASONING", err, "sent its reasoning as the answer. Discard this answer and ask again: its reasoning is now filtered.")
+	case truncated && r.emitted == 0 && !r.refused:
+		return w.client.Error("OUT_OF_TOKENS", errNoOutage,
+			"used all %d output tokens before it answered, probably on reasoning. Raise answers.max_tokens, and the request's max_tokens if it is lower.", maxTokens)
+	}
+	return err
 }
 
 // The read limit for a service that ignores the token limit. No language averages more bytes per
@@ -98,6 +120,9 @@ const (
 // isOutage reports whether an error means that the service is unavailable. A service that rejects
 // or rate-limits requests is available.
 func isOutage(err error) bool {
+	if errors.Is(err, errNoOutage) || errors.Is(err, errLateTag) {
+		return false
+	}
 	status, ok := errors.AsType[*service.StatusError](err)
 	return !ok || status.Code >= http.StatusInternalServerError
 }
@@ -133,29 +158,33 @@ var requests = []func(r request, maxTokens int) request{
 	},
 	func(r request, maxTokens int) request { r.Stream, r.MaxTokens = true, maxTokens; return r },
 	func(r request, maxTokens int) request { r.MaxTokens = maxTokens; return r },
+	func(r request, maxTokens int) request { r.MaxCompletionTokens = maxTokens; return r },
 }
 
-// negotiateAndSend sends the messages. Until a request has succeeded, it tries the next variant
-// after each rejection.
+// negotiateAndSend sends the messages. It tries the next variant after a rejection, until a request
+// has succeeded. After that it does so only if the service names an unsupported parameter, as when
+// an alias has moved to another model.
 func (w *Writer) negotiateAndSend(ctx context.Context, messages []message, maxTokens int, r *reader) (outcome, error) {
-	settled := w.variantKnown.Load()
-	for form := w.variant.Load(); ; form++ {
+	settled, form := w.variantKnown.Load(), int(w.variant.Load())
+	for tried := 1; ; tried, form = tried+1, (form+1)%len(requests) {
 		body, err := json.Marshal(requests[form](request{Model: w.config.Model, Messages: messages}, maxTokens))
 		if err != nil {
 			return outcome{}, fmt.Errorf("encode request: %w", err)
 		}
 		got, err := w.send(ctx, body, r)
 		status, refused := errors.AsType[*service.StatusError](err)
-		refused = refused && (status.Code == http.StatusBadRequest || status.Code == http.StatusUnprocessableEntity)
 		switch {
 		case err == nil:
-			w.variant.Store(form)
+			w.variant.Store(int32(form))
 			w.variantKnown.Store(true)
 			return got, nil
-		case !refused:
+		case !refused || status.NoCredit || status.BadKey || status.Code != http.StatusBadRequest && status.Code != http.StatusUnprocessableEntity:
 			return outcome{}, err
-		case settled || int(form) == len(requests)-1:
-			return outcome{}, w.client.Error("REJECTED", status, "rejected the request with status %d. Check whether answers.max_prompt_bytes exceeds the model's context window.", status.Code)
+		case strings.Contains(status.Detail, "content_filter"), strings.Contains(status.Detail, "content_policy"):
+			return outcome{}, filteredError(w.client, status)
+		case settled && !strings.Contains(status.Detail, "unsupported_"), tried == len(requests):
+			return outcome{}, w.client.Error("REJECTED", status,
+				"rejected the request with %v. If the prompt exceeds the model's context window, lower answers.max_prompt_bytes.", status)
 		}
 	}
 }
@@ -183,7 +212,8 @@ func (w *Writer) send(parent context.Context, body []byte, r *reader) (outcome, 
 	}
 	if err == nil || errors.Is(err, errStop) {
 		err = nil
-		if !r.refused && !r.truncated {
+		onlyReasoning := s.truncated && !r.begun && style(w.style.Load()) == styleUntagged && r.style == styleUntagged
+		if !r.refused && (!r.truncated || !r.begun) && !onlyReasoning {
 			err = r.end()
 		}
 		if errors.Is(err, errStop) {

@@ -167,14 +167,19 @@ func (c *Client) TransportError(parent, within context.Context, err error) error
 
 // statusError returns the error for a status other than 200.
 func (c *Client) statusError(resp *http.Response) error {
-	var cause error = readStatusError(resp.StatusCode, resp.Body)
+	status := readStatusError(resp.StatusCode, resp.Body)
+	var cause error = status
 	if after, ok := parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()); ok {
 		cause = &RetryAfterError{After: after, Err: cause}
 	}
 	switch code := resp.StatusCode; {
+	case status.NoCredit && code == http.StatusTooManyRequests:
+		return c.Error("RATE_LIMITED", cause, "says that the account has no credit or quota left. Check its billing.")
+	case status.NoCredit:
+		return c.Error("REJECTED", cause, "says that the account has no credit left. Check its billing.")
 	case code == http.StatusTooManyRequests:
 		return c.Error("RATE_LIMITED", cause, "is rate limiting requests.")
-	case code == http.StatusUnauthorized || code == http.StatusForbidden:
+	case status.BadKey:
 		return c.Error("UNAUTHORIZED", cause, "rejected the API key. Check %s.api_key_file or %s on the server.", c.Settings, c.keyVariable())
 	case code == http.StatusNotFound:
 		return c.Error("NOT_FOUND", cause, "does not have the model %q. Install the model there, or correct %s.model or %[2]s.url.", c.Model, c.Settings)

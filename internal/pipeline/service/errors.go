@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -81,7 +82,9 @@ func readStatusError(status int, body io.Reader) *StatusError {
 		detail
 	}
 	const read = 16 << 10
-	_ = json.NewDecoder(io.LimitReader(body, read)).Decode(&answer) // best effort
+	data, _ := io.ReadAll(io.LimitReader(body, read)) // best effort
+	// Gemini wraps its error in a list.
+	_ = json.NewDecoder(bytes.NewReader(bytes.TrimLeft(data, "[ \r\n"))).Decode(&answer)
 	var inner detail
 	_ = json.Unmarshal(answer.Error, &inner)
 	message, _ := inner.Message.(string)
@@ -91,6 +94,8 @@ func readStatusError(status int, body io.Reader) *StatusError {
 			out.Detail += " " + text
 		}
 	}
+	out.NoCredit = status == http.StatusPaymentRequired || strings.Contains(out.Detail, "insufficient_quota") || strings.Contains(message, "credit balance")
+	out.BadKey = status == http.StatusUnauthorized || status == http.StatusForbidden || strings.Contains(message, "API key not valid")
 	return out
 }
 
@@ -101,6 +106,8 @@ type StatusError struct {
 	// TooLarge marks a 429 for a request that exceeds the account's rate limit by itself, so that
 	// waiting cannot help. OpenAI says so only in the message.
 	TooLarge bool
+	// NoCredit and BadKey mark problems of the account, which services report with various statuses.
+	NoCredit, BadKey bool
 }
 
 // IsRejection reports whether a request may have been rejected because of its texts.

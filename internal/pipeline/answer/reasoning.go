@@ -1,0 +1,30 @@
+package answer
+
+import (
+	"errors"
+	"regexp"
+)
+
+// style is what a [Writer] has learned about how its model marks reasoning. Some chat templates put
+// the opening <think> into the prompt, so that the output has only the closing tag. Nothing then
+// shows that the output is reasoning until that tag arrives.
+type style int32
+
+const (
+	// styleUnknown streams an answer that starts with a cited statement, and buffers any other.
+	styleUnknown style = iota
+	// stylePlain streams every answer: the model marks its reasoning with both tags, or has none.
+	stylePlain
+	// styleUntagged buffers the output until the closing tag, or until its end.
+	styleUntagged
+)
+
+var (
+	thinking = regexp.MustCompile(`(?i)^<(think(?:ing)?)>`)
+	mayThink = regexp.MustCompile(`(?i)^<(?:t(?:h(?:i(?:n(?:k(?:i(?:ng?)?)?)?)?)?)?)?$`) // a prefix of the tag
+	// thought matches the closing tag, unless it is quoted.
+	thought = regexp.MustCompile("(?i)(?:^|[^`\"'])</think(?:ing)?>")
+)
+
+// errLateTag means that statements already sent turned out to be reasoning.
+var errLateTag = errors.New("the output had a closing </think> after it was streamed")
