@@ -161,6 +161,9 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 			return usagef("--expires: %s", err)
 		}
 		res, err := call(ctx, s, s.access.CreateApiKey, req)
+		if k := res.GetApiKey(); err == nil && (k.GetCallsPerMinute() != *rate || k.GetCreateScopedTokens() != *delegate) {
+			return fmt.Errorf("the server is too old for --rate-limit and --scoped-tokens, and created the key without them; run: granary key revoke %s", shortKey(k.GetName()))
+		}
 		return out.show(res, err, func() error {
 			k := res.GetApiKey()
 			out.notef("created API key %s: %s%s. Store the key now: it is not shown again", shortKey(k.GetName()), keyPermissions(k), untilText(k.GetExpireTime()))

@@ -43,6 +43,8 @@ You must be an admin of the knowledge bases, or use an API key created with --sc
 		switch {
 		case len(scope.GetKnowledgeBases()) == 0:
 			return usagef("--kb is required")
+		case f.Changed("user") && scope.GetUser() == "": // probably an unset variable
+			return usagef("--user must not be empty; omit it for an anonymous visitor")
 		case len(*filters) > 1 || len(*filters) == 1 && (*filters)[0] == "": // either would allow more than intended
 			return usagef("--filter must be one expression that is not empty; join conditions with AND")
 		case len(*filters) == 1:

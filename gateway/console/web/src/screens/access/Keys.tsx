@@ -1,5 +1,5 @@
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
-import { Alert, Badge, Button, NativeSelect, TextInput } from "@mantine/core";
+import { Alert, Badge, Button, Checkbox, NativeSelect, TextInput } from "@mantine/core";
 import { AccessService, type ApiKey } from "@v1/access_pb";
 import { type ReactNode, useState } from "react";
 import { useCaller } from "../../api/caller";
@@ -30,7 +30,13 @@ const columns: Columns<ApiKey> = {
       <Aside>{idOf(key.name)}</Aside>
     </>
   ),
-  Role: (key) => <Grants grants={key.grants} />,
+  Role: (key) => (
+    <>
+      <Grants grants={key.grants} />
+      {key.createScopedTokens && <Aside>can create scoped tokens</Aside>}
+      {key.callsPerMinute > 0 && <Aside>{key.callsPerMinute} calls per minute</Aside>}
+    </>
+  ),
   Created: (key) => (
     <>
       <When time={key.createTime} />
@@ -91,7 +97,13 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
       request={(form) => {
         const days = Number(form.get("days"));
         const expireTime = days ? timestampFromMs(Date.now() + days * 86_400_000) : undefined;
-        return { displayName: typed(form, "name"), grants: [grantIn(form)], expireTime };
+        return {
+          displayName: typed(form, "name"),
+          grants: [grantIn(form)],
+          expireTime,
+          callsPerMinute: Number(form.get("rate")),
+          createScopedTokens: form.has("delegate"),
+        };
       }}
     >
       <TextInput
@@ -105,6 +117,8 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
       <RoleField />
       <PlaceFields />
       <NativeSelect name="days" label="Expires" data={lifetimes} defaultValue="90" />
+      <TextInput name="rate" label="Calls per minute" type="number" min={1} max={1_000_000} placeholder="No limit" />
+      <Checkbox name="delegate" label="Can create tokens for any end user" />
     </CallDialog>
   );
 }

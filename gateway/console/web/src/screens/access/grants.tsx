@@ -9,11 +9,17 @@ import { Problem } from "../../ui/Loaded";
 
 type Place = Pick<AccessGrant, "workspace" | "knowledgeBase">;
 
-/** Of the ids of workspaces and knowledge bases. */
+/** The rule for workspace ids. */
 export const idRule = {
   pattern: "[a-z]([a-z0-9\\-]*[a-z0-9])?",
   maxLength: 63,
   title: "Lowercase letters, digits and hyphens, starting with a letter",
+};
+
+const knowledgeBaseIdRule = {
+  pattern: "[a-z0-9]([a-z0-9\\-]*[a-z0-9])?",
+  maxLength: 63,
+  title: "Lowercase letters, digits and hyphens",
 };
 
 const roles = [
@@ -66,7 +72,7 @@ export function PlaceFields(): ReactNode {
           label="Knowledge base"
           description="The ID. It does not have to exist yet."
           required
-          {...idRule}
+          {...knowledgeBaseIdRule}
         />
       )}
       <Problem error={all.error} />

@@ -51,9 +51,9 @@ export function CreateKb({ onClose }: { onClose(): void }): ReactNode {
       />
       <TextInput
         label="ID"
-        description="Used in the API: lowercase letters, digits and hyphens, starting with a letter"
+        description="Used in the API: lowercase letters, digits and hyphens"
         required
-        pattern="[a-z]([a-z0-9\-]*[a-z0-9])?"
+        pattern="[a-z0-9]([a-z0-9\-]*[a-z0-9])?"
         maxLength={63}
         value={id}
         onChange={(e) => setOwnId(e.target.value)}
