@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,7 @@ func TestThePythonClient_L2(t *testing.T) {
 	if !strings.Contains(found, "memory-high.md › High memory usage") || !strings.Contains(found, "document.indexed") {
 		t.Errorf("the README's example printed\n%s", found)
 	}
+	u.followEndUserGuide(t, at(home), "python", "python3", "-c")
 	tests, err := filepath.Abs("../../clients/python")
 	if err != nil {
 		t.Fatal(err)
@@ -77,6 +79,23 @@ func TestTheTypeScriptClient_L2(t *testing.T) {
 	found := u.program(t, w, "node", "--input-type=module", "--eval", readmeExample(t, folder, "js"))
 	if !strings.Contains(found, "memory-high.md › High memory usage") || !strings.Contains(found, "document.indexed") {
 		t.Errorf("the README's example printed\n%s", found)
+	}
+	u.followEndUserGuide(t, w, "ts", "node", "--input-type=module", "--eval")
+}
+
+// followEndUserGuide runs the guide's program in a language, and compares its output with the guide's (M1, M2, M3).
+func (u user) followEndUserGuide(t *testing.T, env []string, language, interpreter string, args ...string) {
+	t.Helper()
+	const guide = "../../docs/guides/end-user-search.md"
+	text, err := os.ReadFile(guide)
+	operator, err2 := os.ReadFile(filepath.Join(u.server.data, "dev-operator-token"))
+	if err := errors.Join(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	env = append(slices.Clone(env), "GRANARY_TOKEN=", "GRANARY_OPERATOR_TOKEN="+strings.TrimSpace(string(operator)))
+	printed := u.program(t, env, interpreter, append(args, onlyExample(t, guide, language))...)
+	if !strings.Contains(string(text), "## Check the result\n\n```\n"+printed+"```\n") {
+		t.Errorf("the guide's program printed\n%s", printed)
 	}
 }
 
@@ -154,6 +173,7 @@ func TestTheGoClientBearsABadWire_L2(t *testing.T) {
 	if err := kb.Wait(t.Context(), documents...); err == nil || !strings.Contains(err.Error(), "broken.docx") || strings.Contains(err.Error(), "one.txt") {
 		t.Errorf("waiting for a broken document: %v", err)
 	}
+	onboardsAndDelegates(t, u, idle)
 	var last goclient.Event
 	for event, err := range kb.Watch(t.Context(), func(r *granaryv1.WatchEventsRequest) { r.FromStart = true }) {
 		if err != nil {
@@ -172,6 +192,31 @@ func TestTheGoClientBearsABadWire_L2(t *testing.T) {
 			t.Errorf("behind revision 6: %d, %v", event.GetRevision(), err)
 		}
 		break
+	}
+}
+
+// onboardsAndDelegates goes from an operator's token to an end user's search with the Go client (M2, M3).
+func onboardsAndDelegates(t *testing.T, u user, transport *http.Transport) {
+	t.Helper()
+	as := func(token string, err error) *goclient.Client {
+		t.Helper()
+		c, err2 := goclient.New("http://"+u.server.addr, goclient.Token(strings.TrimSpace(token)), goclient.HTTP(&http.Client{Transport: transport}))
+		if err := errors.Join(err, err2); err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	operator, err := os.ReadFile(filepath.Join(u.server.data, "dev-operator-token"))
+	backend := as(as(string(operator), err).CreateTenant(t.Context(), "acme"))
+	if _, err := backend.CreateKB(t.Context(), "contracts"); err != nil {
+		t.Fatal(err)
+	}
+	page := as(backend.ScopedToken(t.Context(), &granaryv1.TokenScope{KnowledgeBases: []string{"contracts"}, User: "u17"}, 0))
+	if _, err := page.KB("contracts").Search(t.Context(), "contract"); err != nil {
+		t.Error(err)
+	}
+	if _, err := page.CreateKB(t.Context(), "other"); goclient.Reason(err) != "PERMISSION_DENIED" {
+		t.Errorf("a scoped token created a knowledge base: %v", err)
 	}
 }
 
@@ -216,13 +261,19 @@ func (u user) program(t *testing.T, env []string, name string, args ...string) s
 // readmeExample is the one block of a README in a language.
 func readmeExample(t *testing.T, folder, language string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(folder, "README.md"))
+	return onlyExample(t, filepath.Join(folder, "README.md"), language)
+}
+
+// onlyExample returns the one block of a page in a language.
+func onlyExample(t *testing.T, page, language string) string {
+	t.Helper()
+	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```$").FindAllSubmatch(text, -1)
 	if len(found) != 1 {
-		t.Fatalf("%s has %d examples", folder, len(found))
+		t.Fatalf("%s has %d examples", page, len(found))
 	}
 	return string(found[0][1])
 }

@@ -137,7 +137,11 @@ func (o *output) auditEvents(list []*granaryv1.AuditEvent) error {
 		if e.GetCount() > 1 {
 			what += fmt.Sprintf(" × %d", e.GetCount())
 		}
-		row := cells(stamp(e.GetTime()), dash(e.GetPrincipal()), dash(e.GetRemoteAddress()), strings.TrimSpace(what), dash(e.GetResource()))
+		who := dash(e.GetPrincipal())
+		if e.GetCredential() == "scoped_token" {
+			who += " via " + e.GetKeyId()
+		}
+		row := cells(stamp(e.GetTime()), who, dash(e.GetRemoteAddress()), strings.TrimSpace(what), dash(e.GetResource()))
 		rows = append(rows, append(row, code))
 	}
 	return o.table([]string{"TIME", "PRINCIPAL", "ADDRESS", "METHOD", "RESOURCE", "OUTCOME"}, rows)
