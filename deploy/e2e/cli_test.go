@@ -118,6 +118,7 @@ func TestCommandLineFromCreateToDelete(t *testing.T) {
 
 	t.Run("search", u.searches)
 	t.Run("glob", u.globs)
+	t.Run("scoped token", u.delegates)
 	t.Run("document", u.documents)
 	t.Run("usage", u.misuse)
 	t.Run("curl", u.curls)
@@ -277,5 +278,22 @@ func (u user) curls(t *testing.T) {
 	u.decode(string(out), &res)
 	if len(res.Hits) == 0 || res.Hits[0].DisplayName != "keys/signing.html" || !strings.Contains(res.Hits[0].Text, "ninety days") {
 		t.Errorf("found %+v", res)
+	}
+}
+
+// delegates creates a scoped token and uses it (M2).
+func (u user) delegates(t *testing.T) {
+	u.t = t
+	u.edit("backend.key", u.run(0, "", "key", "create", "--scoped-tokens", "--rate-limit", "600").out)
+	u.edit("u17.token", u.run(0, "", "token", "scoped", "--kb", "handbook", "--user", "u17", "--group", "ops", "--filter", `name : "race"`,
+		"--ttl", "1h", "--token-file", "backend.key").out)
+	u.wants(u.run(0, "", "whoami", "--token-file", "u17.token").out, "user:u17", "ops", `name : "race"`, "120 calls per minute")
+	if out := u.run(0, "", "search", "handbook", "parental leave or the mill race", "--token-file", "u17.token").out; !strings.Contains(out, "race.txt") ||
+		strings.Contains(out, "leave.md") {
+		t.Errorf("the token found\n%s", out)
+	}
+	u.wants(u.run(1, "", "doc", "list", "handbook", "--token-file", "u17.token").errOut, "PERMISSION_DENIED")
+	for _, flag := range []string{"--user", "--filter"} {
+		u.wants(u.run(2, "", "token", "scoped", "--kb", "handbook", flag, "").errOut, flag, "empty")
 	}
 }
