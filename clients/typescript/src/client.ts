@@ -102,10 +102,10 @@ export class Granary {
    * knowledge bases, ask, give feedback and open the documents that it finds.
    */
   async scopedToken(kbs: string | string[], options: ScopedTokenOptions = {}): Promise<string> {
-    const { user, groups, filter, origins, callsPerMinute, ttlMs } = options;
+    const { user = "", groups = [], filter = "", origins = [], callsPerMinute = 0, ttlMs } = options;
     const created = await this.service(AccessService).createScopedToken({
       scope: { knowledgeBases: [kbs].flat(), user, groups, filter, allowedOrigins: origins, callsPerMinute },
-      ttl: ttlMs === undefined ? undefined : durationFromMs(ttlMs),
+      ...(ttlMs === undefined ? {} : { ttl: durationFromMs(ttlMs) }),
     });
     return created.token;
   }
