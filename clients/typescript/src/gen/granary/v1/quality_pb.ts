@@ -623,7 +623,7 @@ export type TestRun = Message<"granary.v1.TestRun"> & {
 
   /**
    * The retrieval settings that were applied. keyword_weight is present only if it was set
-   * explicitly.
+   * explicitly, and typo_tolerance and synonyms only if they differ from their defaults.
    *
    * @generated from field: granary.v1.RetrievalConfig retrieval = 5;
    */

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/search.proto.
  */
 export const file_granary_v1_search: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL3NlYXJjaC5wcm90bxIKZ3JhbmFyeS52MSL1AQoIRmVlZGJhY2sSCgoCaWQYASABKAkSDgoGcmF0aW5nGAIgASgFEiYKBGtpbmQYAyABKA4yGC5ncmFuYXJ5LnYxLkZlZWRiYWNrS2luZBIPCgdjb21tZW50GAQgASgJEg0KBXF1ZXJ5GAUgASgJEhEKCXNlYXJjaF9pZBgGIAEoCRIQCghkb2N1bWVudBgHIAEoCRISCgVjaHVuaxgIIAEoBUgAiAEBEhEKCXByaW5jaXBhbBgJIAEoCRIvCgtjcmVhdGVfdGltZRgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCCAoGX2NodW5rImkKE0dpdmVGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJgoIZmVlZGJhY2sYAiABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrEhIKCnJlcXVlc3RfaWQYAyABKAkiPgoUR2l2ZUZlZWRiYWNrUmVzcG9uc2USJgoIZmVlZGJhY2sYASABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrInwKE0xpc3RGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkSJgoEa2luZBgEIAEoDjIYLmdyYW5hcnkudjEuRmVlZGJhY2tLaW5kIlcKFExpc3RGZWVkYmFja1Jlc3BvbnNlEiYKCGZlZWRiYWNrGAEgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjaxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiuQIKDVNlYXJjaFJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDQoFcXVlcnkYAiABKAkSLgoJcmV0cmlldmFsGAMgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDgoGZmlsdGVyGAQgASgJEhQKDG1pbl9yZXZpc2lvbhgFIAEoAxIPCgdleHBsYWluGAYgASgIEhAKCGxhbmd1YWdlGAcgASgJEhMKC2FsbG93X3N0YWxlGAggASgIEhIKCm5laWdoYm91cnMYCSABKAUSFgoOYXNfb2ZfcmV2aXNpb24YCiABKAMSEgoKZ2VuZXJhdGlvbhgLIAEoAxINCgV0cmlhbBgMIAEoCBIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIqsCCg5TZWFyY2hSZXNwb25zZRIdCgRoaXRzGAEgAygLMg8uZ3JhbmFyeS52MS5IaXQSEAoIcmV2aXNpb24YAiABKAMSLAoHYXBwbGllZBgDIAEoCzIbLmdyYW5hcnkudjEuRWZmZWN0aXZlQ29uZmlnEhUKDWZhbGxiYWNrX3VzZWQYBCABKAkSDwoHbWVzc2FnZRgFIAEoCRIkCgdleHBsYWluGAYgASgLMhMuZ3JhbmFyeS52MS5FeHBsYWluEg0KBXN0YWxlGAcgASgIEjEKCm9uX3RoZV93YXkYCCABKAsyHS5ncmFuYXJ5LnYxLkRvY3VtZW50c09uVGhlV2F5EhAKCGRvdWJ0ZnVsGAkgASgIEhgKEGN1cnJlbnRfcmV2aXNpb24YCiABKAMi2QEKFUV4cGxhaW5TZWFyY2hSZXNwb25zZRIkCgdleHBsYWluGAEgASgLMhMuZ3JhbmFyeS52MS5FeHBsYWluEhAKCHJldmlzaW9uGAIgASgDEiwKB2FwcGxpZWQYAyABKAsyGy5ncmFuYXJ5LnYxLkVmZmVjdGl2ZUNvbmZpZxIVCg1mYWxsYmFja191c2VkGAQgASgJEg8KB21lc3NhZ2UYBSABKAkSDQoFc3RhbGUYBiABKAgSEAoIZG91YnRmdWwYByABKAgSEQoJaGl0X2NvdW50GAggASgFIj4KEURvY3VtZW50c09uVGhlV2F5EhEKCW5vdF9mb3VuZBgBIAEoBRIWCg5mb3VuZF9ieV93b3JkcxgCIAEoBSKXBQoDSGl0EhAKCGRvY3VtZW50GAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgDEg0KBXRpdGxlGAQgASgJEg0KBWNodW5rGAUgASgFEgwKBHRleHQYBiABKAkSDQoFc2NvcmUYByABKAESJQoFcGFydHMYCCABKAsyFi5ncmFuYXJ5LnYxLlNjb3JlUGFydHMSEAoIaGVhZGluZ3MYCSADKAkSDQoFc3RhcnQYCiABKAMSCwoDZW5kGAsgASgDEgwKBHBhZ2UYDCABKAUSJQoKaGlnaGxpZ2h0cxgNIAMoCzIRLmdyYW5hcnkudjEuUmFuZ2USEAoIbGFuZ3VhZ2UYDiABKAkSEgoKbWVkaWFfdHlwZRgPIAEoCRIvCghtZXRhZGF0YRgQIAMoCzIdLmdyYW5hcnkudjEuSGl0Lk1ldGFkYXRhRW50cnkSEgoKc291cmNlX3VybBgRIAEoCRI6Cg50eXBlZF9tZXRhZGF0YRgSIAMoCzIiLmdyYW5hcnkudjEuSGl0LlR5cGVkTWV0YWRhdGFFbnRyeRIOCgZvcmlnaW4YEyABKAkSFAoMc25pcHBldF9odG1sGBQgASgJEiEKBmJlZm9yZRgVIAMoCzIRLmdyYW5hcnkudjEuQ2h1bmsSIAoFYWZ0ZXIYFiADKAsyES5ncmFuYXJ5LnYxLkNodW5rGi8KDU1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARpPChJUeXBlZE1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEigKBXZhbHVlGAIgASgLMhkuZ3JhbmFyeS52MS5NZXRhZGF0YVZhbHVlOgI4ASJPCgpTY29yZVBhcnRzEgwKBGJtMjUYASABKAESDwoHa2V5d29yZBgCIAEoARIOCgZ2ZWN0b3IYAyABKAESEgoKaGFzX3ZlY3RvchgEIAEoCCIjCgVSYW5nZRINCgVzdGFydBgBIAEoBRILCgNlbmQYAiABKAUi2wEKB0V4cGxhaW4SDAoEcGxhbhgBIAEoCRIOCgZyZWFzb24YAiABKAkSJgoFc3RlcHMYAyADKAsyFy5ncmFuYXJ5LnYxLkV4cGxhaW5TdGVwEg4KBmNodW5rcxgEIAEoAxIRCglkb2N1bWVudHMYBSABKAMSFwoPZWxpZ2libGVfY2h1bmtzGAYgASgDEhIKCmNhbmRpZGF0ZXMYByABKAMSDQoFdGVybXMYCCADKAkSDAoEbm9kZRgJIAEoCRIQCghsYW5ndWFnZRgKIAEoCRILCgN3YXkYCyABKAkiVAoLRXhwbGFpblN0ZXASDAoEbmFtZRgBIAEoCRInCgR0b29rGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg4KBmRldGFpbBgDIAEoCSp6CgxGZWVkYmFja0tpbmQSHQoZRkVFREJBQ0tfS0lORF9VTlNQRUNJRklFRBAAEhcKE0ZFRURCQUNLX0tJTkRfUklHSFQQARIXChNGRUVEQkFDS19LSU5EX1dST05HEAISGQoVRkVFREJBQ0tfS0lORF9NSVNTSU5HEAMy2QIKDVNlYXJjaFNlcnZpY2USRAoGU2VhcmNoEhkuZ3JhbmFyeS52MS5TZWFyY2hSZXF1ZXN0GhouZ3JhbmFyeS52MS5TZWFyY2hSZXNwb25zZSIDkAIBElIKDUV4cGxhaW5TZWFyY2gSGS5ncmFuYXJ5LnYxLlNlYXJjaFJlcXVlc3QaIS5ncmFuYXJ5LnYxLkV4cGxhaW5TZWFyY2hSZXNwb25zZSIDkAIBElYKDEdpdmVGZWVkYmFjaxIfLmdyYW5hcnkudjEuR2l2ZUZlZWRiYWNrUmVxdWVzdBogLmdyYW5hcnkudjEuR2l2ZUZlZWRiYWNrUmVzcG9uc2UiA5ACAhJWCgxMaXN0RmVlZGJhY2sSHy5ncmFuYXJ5LnYxLkxpc3RGZWVkYmFja1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkxpc3RGZWVkYmFja1Jlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_document]);
+  fileDesc("ChdncmFuYXJ5L3YxL3NlYXJjaC5wcm90bxIKZ3JhbmFyeS52MSL1AQoIRmVlZGJhY2sSCgoCaWQYASABKAkSDgoGcmF0aW5nGAIgASgFEiYKBGtpbmQYAyABKA4yGC5ncmFuYXJ5LnYxLkZlZWRiYWNrS2luZBIPCgdjb21tZW50GAQgASgJEg0KBXF1ZXJ5GAUgASgJEhEKCXNlYXJjaF9pZBgGIAEoCRIQCghkb2N1bWVudBgHIAEoCRISCgVjaHVuaxgIIAEoBUgAiAEBEhEKCXByaW5jaXBhbBgJIAEoCRIvCgtjcmVhdGVfdGltZRgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCCAoGX2NodW5rImkKE0dpdmVGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJgoIZmVlZGJhY2sYAiABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrEhIKCnJlcXVlc3RfaWQYAyABKAkiPgoUR2l2ZUZlZWRiYWNrUmVzcG9uc2USJgoIZmVlZGJhY2sYASABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrInwKE0xpc3RGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkSJgoEa2luZBgEIAEoDjIYLmdyYW5hcnkudjEuRmVlZGJhY2tLaW5kIlcKFExpc3RGZWVkYmFja1Jlc3BvbnNlEiYKCGZlZWRiYWNrGAEgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjaxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiuQIKDVNlYXJjaFJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDQoFcXVlcnkYAiABKAkSLgoJcmV0cmlldmFsGAMgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDgoGZmlsdGVyGAQgASgJEhQKDG1pbl9yZXZpc2lvbhgFIAEoAxIPCgdleHBsYWluGAYgASgIEhAKCGxhbmd1YWdlGAcgASgJEhMKC2FsbG93X3N0YWxlGAggASgIEhIKCm5laWdoYm91cnMYCSABKAUSFgoOYXNfb2ZfcmV2aXNpb24YCiABKAMSEgoKZ2VuZXJhdGlvbhgLIAEoAxINCgV0cmlhbBgMIAEoCBIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIvECCg5TZWFyY2hSZXNwb25zZRIdCgRoaXRzGAEgAygLMg8uZ3JhbmFyeS52MS5IaXQSEAoIcmV2aXNpb24YAiABKAMSLAoHYXBwbGllZBgDIAEoCzIbLmdyYW5hcnkudjEuRWZmZWN0aXZlQ29uZmlnEhUKDWZhbGxiYWNrX3VzZWQYBCABKAkSDwoHbWVzc2FnZRgFIAEoCRIkCgdleHBsYWluGAYgASgLMhMuZ3JhbmFyeS52MS5FeHBsYWluEg0KBXN0YWxlGAcgASgIEjEKCm9uX3RoZV93YXkYCCABKAsyHS5ncmFuYXJ5LnYxLkRvY3VtZW50c09uVGhlV2F5EhAKCGRvdWJ0ZnVsGAkgASgIEhgKEGN1cnJlbnRfcmV2aXNpb24YCiABKAMSKwoLY29ycmVjdGlvbnMYDiADKAsyFi5ncmFuYXJ5LnYxLkNvcnJlY3Rpb24SFwoPY29ycmVjdGVkX3F1ZXJ5GA8gASgJIjEKCkNvcnJlY3Rpb24SEAoIb3JpZ2luYWwYASABKAkSEQoJY29ycmVjdGVkGAIgASgJItkBChVFeHBsYWluU2VhcmNoUmVzcG9uc2USJAoHZXhwbGFpbhgBIAEoCzITLmdyYW5hcnkudjEuRXhwbGFpbhIQCghyZXZpc2lvbhgCIAEoAxIsCgdhcHBsaWVkGAMgASgLMhsuZ3JhbmFyeS52MS5FZmZlY3RpdmVDb25maWcSFQoNZmFsbGJhY2tfdXNlZBgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEg0KBXN0YWxlGAYgASgIEhAKCGRvdWJ0ZnVsGAcgASgIEhEKCWhpdF9jb3VudBgIIAEoBSI+ChFEb2N1bWVudHNPblRoZVdheRIRCglub3RfZm91bmQYASABKAUSFgoOZm91bmRfYnlfd29yZHMYAiABKAUilwUKA0hpdBIQCghkb2N1bWVudBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxINCgV0aXRsZRgEIAEoCRINCgVjaHVuaxgFIAEoBRIMCgR0ZXh0GAYgASgJEg0KBXNjb3JlGAcgASgBEiUKBXBhcnRzGAggASgLMhYuZ3JhbmFyeS52MS5TY29yZVBhcnRzEhAKCGhlYWRpbmdzGAkgAygJEg0KBXN0YXJ0GAogASgDEgsKA2VuZBgLIAEoAxIMCgRwYWdlGAwgASgFEiUKCmhpZ2hsaWdodHMYDSADKAsyES5ncmFuYXJ5LnYxLlJhbmdlEhAKCGxhbmd1YWdlGA4gASgJEhIKCm1lZGlhX3R5cGUYDyABKAkSLwoIbWV0YWRhdGEYECADKAsyHS5ncmFuYXJ5LnYxLkhpdC5NZXRhZGF0YUVudHJ5EhIKCnNvdXJjZV91cmwYESABKAkSOgoOdHlwZWRfbWV0YWRhdGEYEiADKAsyIi5ncmFuYXJ5LnYxLkhpdC5UeXBlZE1ldGFkYXRhRW50cnkSDgoGb3JpZ2luGBMgASgJEhQKDHNuaXBwZXRfaHRtbBgUIAEoCRIhCgZiZWZvcmUYFSADKAsyES5ncmFuYXJ5LnYxLkNodW5rEiAKBWFmdGVyGBYgAygLMhEuZ3JhbmFyeS52MS5DaHVuaxovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEiTwoKU2NvcmVQYXJ0cxIMCgRibTI1GAEgASgBEg8KB2tleXdvcmQYAiABKAESDgoGdmVjdG9yGAMgASgBEhIKCmhhc192ZWN0b3IYBCABKAgiIwoFUmFuZ2USDQoFc3RhcnQYASABKAUSCwoDZW5kGAIgASgFItsBCgdFeHBsYWluEgwKBHBsYW4YASABKAkSDgoGcmVhc29uGAIgASgJEiYKBXN0ZXBzGAMgAygLMhcuZ3JhbmFyeS52MS5FeHBsYWluU3RlcBIOCgZjaHVua3MYBCABKAMSEQoJZG9jdW1lbnRzGAUgASgDEhcKD2VsaWdpYmxlX2NodW5rcxgGIAEoAxISCgpjYW5kaWRhdGVzGAcgASgDEg0KBXRlcm1zGAggAygJEgwKBG5vZGUYCSABKAkSEAoIbGFuZ3VhZ2UYCiABKAkSCwoDd2F5GAsgASgJIlQKC0V4cGxhaW5TdGVwEgwKBG5hbWUYASABKAkSJwoEdG9vaxgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZkZXRhaWwYAyABKAkqegoMRmVlZGJhY2tLaW5kEh0KGUZFRURCQUNLX0tJTkRfVU5TUEVDSUZJRUQQABIXChNGRUVEQkFDS19LSU5EX1JJR0hUEAESFwoTRkVFREJBQ0tfS0lORF9XUk9ORxACEhkKFUZFRURCQUNLX0tJTkRfTUlTU0lORxADMtkCCg1TZWFyY2hTZXJ2aWNlEkQKBlNlYXJjaBIZLmdyYW5hcnkudjEuU2VhcmNoUmVxdWVzdBoaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2UiA5ACARJSCg1FeHBsYWluU2VhcmNoEhkuZ3JhbmFyeS52MS5TZWFyY2hSZXF1ZXN0GiEuZ3JhbmFyeS52MS5FeHBsYWluU2VhcmNoUmVzcG9uc2UiA5ACARJWCgxHaXZlRmVlZGJhY2sSHy5ncmFuYXJ5LnYxLkdpdmVGZWVkYmFja1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdpdmVGZWVkYmFja1Jlc3BvbnNlIgOQAgISVgoMTGlzdEZlZWRiYWNrEh8uZ3JhbmFyeS52MS5MaXN0RmVlZGJhY2tSZXF1ZXN0GiAuZ3JhbmFyeS52MS5MaXN0RmVlZGJhY2tSZXNwb25zZSIDkAIBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_document]);
 
 /**
  * Relevance feedback on a search (identified by query or search_id), a document, or both.
@@ -341,7 +341,8 @@ export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
   revision: bigint;
 
   /**
-   * The settings that were applied and the layer that each comes from.
+   * The settings that were applied and the layer that each comes from. The text of
+   * retrieval.synonyms is included only if the request sets explain or trial.
    *
    * @generated from field: granary.v1.EffectiveConfig applied = 3;
    */
@@ -395,6 +396,21 @@ export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
    * @generated from field: int64 current_revision = 10;
    */
   currentRevision: bigint;
+
+  /**
+   * The misspelled words that were corrected, in query order. Set retrieval.typo_tolerance to false
+   * to search for the query as typed.
+   *
+   * @generated from field: repeated granary.v1.Correction corrections = 14;
+   */
+  corrections: Correction[];
+
+  /**
+   * The query that was searched. Set only if there are corrections.
+   *
+   * @generated from field: string corrected_query = 15;
+   */
+  correctedQuery: string;
 };
 
 /**
@@ -403,6 +419,30 @@ export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
  */
 export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_search, 6);
+
+/**
+ * A misspelled word of a query, and the word that was searched instead.
+ *
+ * @generated from message granary.v1.Correction
+ */
+export type Correction = Message<"granary.v1.Correction"> & {
+  /**
+   * @generated from field: string original = 1;
+   */
+  original: string;
+
+  /**
+   * @generated from field: string corrected = 2;
+   */
+  corrected: string;
+};
+
+/**
+ * Describes the message granary.v1.Correction.
+ * Use `create(CorrectionSchema)` to create a new message.
+ */
+export const CorrectionSchema: GenMessage<Correction> = /*@__PURE__*/
+  messageDesc(file_granary_v1_search, 7);
 
 /**
  * The query plan of a search. All fields except hit_count are the same as in SearchResponse.
@@ -458,7 +498,7 @@ export type ExplainSearchResponse = Message<"granary.v1.ExplainSearchResponse"> 
  * Use `create(ExplainSearchResponseSchema)` to create a new message.
  */
 export const ExplainSearchResponseSchema: GenMessage<ExplainSearchResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 7);
+  messageDesc(file_granary_v1_search, 8);
 
 /**
  * Counts of pending documents: those that are queued or being processed. Failed documents are not
@@ -488,7 +528,7 @@ export type DocumentsOnTheWay = Message<"granary.v1.DocumentsOnTheWay"> & {
  * Use `create(DocumentsOnTheWaySchema)` to create a new message.
  */
 export const DocumentsOnTheWaySchema: GenMessage<DocumentsOnTheWay> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 8);
+  messageDesc(file_granary_v1_search, 9);
 
 /**
  * A search result: a chunk that matches the query.
@@ -638,7 +678,7 @@ export type Hit = Message<"granary.v1.Hit"> & {
  * Use `create(HitSchema)` to create a new message.
  */
 export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 9);
+  messageDesc(file_granary_v1_search, 10);
 
 /**
  * @generated from message granary.v1.ScoreParts
@@ -676,7 +716,7 @@ export type ScoreParts = Message<"granary.v1.ScoreParts"> & {
  * Use `create(ScorePartsSchema)` to create a new message.
  */
 export const ScorePartsSchema: GenMessage<ScoreParts> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 10);
+  messageDesc(file_granary_v1_search, 11);
 
 /**
  * @generated from message granary.v1.Range
@@ -698,7 +738,7 @@ export type Range = Message<"granary.v1.Range"> & {
  * Use `create(RangeSchema)` to create a new message.
  */
 export const RangeSchema: GenMessage<Range> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 11);
+  messageDesc(file_granary_v1_search, 12);
 
 /**
  * The query plan and timings of a search.
@@ -783,7 +823,7 @@ export type Explain = Message<"granary.v1.Explain"> & {
  * Use `create(ExplainSchema)` to create a new message.
  */
 export const ExplainSchema: GenMessage<Explain> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 12);
+  messageDesc(file_granary_v1_search, 13);
 
 /**
  * @generated from message granary.v1.ExplainStep
@@ -810,7 +850,7 @@ export type ExplainStep = Message<"granary.v1.ExplainStep"> & {
  * Use `create(ExplainStepSchema)` to create a new message.
  */
 export const ExplainStepSchema: GenMessage<ExplainStep> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 13);
+  messageDesc(file_granary_v1_search, 14);
 
 /**
  * A user's verdict on a search result.
