@@ -107,6 +107,11 @@ linters:
           list-mode: lax
           allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sitesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-restore:
+          files: ["**/actors/restore/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/kbgrain, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         internal:
           files: ["**/internal/{domain,pipeline,search,breaker,cache,tracing}/**", "!$test"]
           deny:

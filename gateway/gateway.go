@@ -59,6 +59,8 @@ type Config struct {
 	Reads *Reads
 	// Keys are those everything is stored under; nil: this server does not encrypt.
 	Keys Keys
+	// Backups backs up and restores the store; nil: its service answers UNIMPLEMENTED.
+	Backups Backups
 
 	// Answers writes answers from what searches find; nil: this server has no model for it.
 	// One tenant has at most AnswersAtOnce written at a time; 0: any number.
@@ -278,6 +280,7 @@ func (g *Gateway) operatorServer() *connect.Server {
 	granaryv1connect.RegisterClusterServiceHandler(s, operations{g})
 	granaryv1connect.RegisterAuditAdminServiceHandler(s, anyTrail{trails{g}})
 	granaryv1connect.RegisterEncryptionServiceHandler(s, encryption{operations{g}})
+	granaryv1connect.RegisterBackupServiceHandler(s, backups{operations{g}})
 	granaryv1connect.RegisterTenantAdminServiceHandler(s, tenantAdmin{operations{g}})
 	granaryv1connect.RegisterErasureAdminServiceHandler(s, erasures{g})
 	s.SetUnknownHandler(g.unknownMethod)
@@ -314,7 +317,7 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 				return []connecthttp.Option{connecthttp.WithReadMaxBytes(inlineMaxBytes)}
 			case granaryv1connect.DocumentServiceUploadDocumentProcedure, granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure,
 				granaryv1connect.ArchiveServiceImportTenantProcedure, granaryv1connect.FileServiceUploadFileProcedure,
-				granaryv1connect.FileServiceUploadPartProcedure:
+				granaryv1connect.FileServiceUploadPartProcedure, granaryv1connect.BackupServiceRestoreBackupProcedure:
 				return []connecthttp.Option{connecthttp.WithReadMaxBytes(streamMaxBytes)}
 			}
 			return nil

@@ -166,7 +166,8 @@ func (g *Gateway) deadline(next connect.ServerFunc) connect.ServerFunc {
 		case connect.StreamTypeClient:
 			limit = maxUploadTime
 			switch spec.Procedure {
-			case granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure, granaryv1connect.ArchiveServiceImportTenantProcedure:
+			case granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure, granaryv1connect.ArchiveServiceImportTenantProcedure,
+				granaryv1connect.BackupServiceRestoreBackupProcedure:
 				limit = maxImportTime
 			}
 		default:

@@ -63,7 +63,7 @@ func (g *kbGrain) recordUse(m *nodev1.KnowledgeBaseCall) {
 	if g.cfg.Full() {
 		return
 	}
-	if w, err := g.EnqueueCounters([]journal.Counter{{Name: lastUseCounter, Value: use.UnixMicro()}}); err == nil {
+	if w, err := g.EnqueueCounters([]journal.Counter{UseCounter(use)}); err == nil {
 		g.storingUse = true
 		w.Done = func(error) { g.storingUse = false }
 		g.Flush()

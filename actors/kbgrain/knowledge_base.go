@@ -55,7 +55,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 
 // checkErased succeeds once nothing is left of the knowledge base.
 func (g *kbGrain) checkErased(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	if g.kb.Phase() != kb.PhaseNone {
+	if g.kb.Phase() != kb.PhaseNone || g.work != nil && g.work.reservation.id != "" {
 		return wire.ErrorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the knowledge base is not erased yet").After(time.Second))
 	}
 	return wire.DoneReply()
@@ -69,6 +69,9 @@ func (g *kbGrain) decideCreate(m *nodev1.KnowledgeBaseCall) (decision, error) {
 func (g *kbGrain) create(r *granaryv1.CreateKnowledgeBaseRequest) (decision, error) {
 	if g.cfg.Format() < kb.FormatThird && !kb.ValidSlug(g.ID().ID) { // earlier releases could not address it
 		return decision{}, kb.UpgradeUnfinished()
+	}
+	if err := g.work.reservation.check(); err != nil {
+		return decision{}, err
 	}
 	config := wire.ConfigOf(r.GetConfig())
 	if err := g.work.settings.checkConfig(config, kb.Config{}); err != nil {

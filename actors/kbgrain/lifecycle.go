@@ -60,6 +60,10 @@ func (g *kbGrain) Resume(ctx actor.Context) {
 	case kb.PhaseNone:
 		return
 	}
+	if g.kb.Restoring() {
+		g.abortInterruptedRestore()
+		return
+	}
 	if !g.kb.Listed() {
 		g.ensureWork().registrar.register(func() {})
 	}

@@ -131,6 +131,9 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_GetTestRun]():           {kindRead, noUse, onceCreated((*kbGrain).getTestRun)},
 	key[nodev1.KnowledgeBaseCall_RecordTestRun]():        {kindWrite, noUse, decided((*kbGrain).decideRecordTestRun)},
 
+	// Restore from a backup. A reservation is proved by its commit.
+	key[nodev1.KnowledgeBaseCall_ReserveForRestore](): {kindWrite, noUse, (*kbGrain).reserveForRestore},
+
 	// Signals
 	key[nodev1.KnowledgeBaseCall_Wake]():          {kindSignal, noUse, (*kbGrain).handleWake},
 	key[nodev1.KnowledgeBaseCall_TenantChanged](): {kindSignal, noUse, (*kbGrain).handleTenantChanged},

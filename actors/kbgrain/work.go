@@ -35,6 +35,8 @@ type kbWork struct {
 	lookups   lookups
 	policies  policyHistory
 
+	reservation reservation
+
 	// The grain's own working state.
 	captured       []grain.Effect              // of the decision being enqueued
 	deferred       map[*deferredReply]struct{} // replies to committed writes that wait for a follow-up step
@@ -87,6 +89,7 @@ func newWork(g *kbGrain) *kbWork {
 	w.searchLog = searchLog{part: p}
 	w.sites = siteSyncs{part: p, host: g, settings: &w.settings}
 	w.drafts = draftSessions{part: p, host: g, settings: &w.settings, collector: &w.collector}
+	w.reservation = reservation{part: p}
 	w.lookups = lookups{tasks: &w.tasks}
 	return w
 }

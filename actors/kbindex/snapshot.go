@@ -43,6 +43,11 @@ func (ix *index) header(uid string) snapshotHeader {
 	return h
 }
 
+func (h snapshotHeader) encode() ([]byte, error) {
+	data, err := json.Marshal(h)
+	return append(binary.LittleEndian.AppendUint32(nil, uint32(len(data))), data...), err
+}
+
 func readSnapshotHeader(r io.Reader) (h snapshotHeader, err error) {
 	var length uint32
 	if err = binary.Read(r, binary.LittleEndian, &length); errors.Is(err, io.EOF) {
@@ -66,11 +71,10 @@ func (c *Config) writeSnapshot(ctx context.Context, fence journal.Fence, h snaps
 	if v.HasLegacyTerms() {
 		h.Docs = maps.Collect(v.Attempts)
 	}
-	head, err := json.Marshal(h)
+	head, err := h.encode()
 	if err != nil {
 		return err
 	}
-	head = append(binary.LittleEndian.AppendUint32(nil, uint32(len(head))), head...)
 	snapshot, written := v.Snapshot(), make(chan struct{})
 	r, w := io.Pipe()
 	go func() {

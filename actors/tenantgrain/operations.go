@@ -53,6 +53,7 @@ var operations = []operation{
 	define(kindWrite, (*tenantGrain).resumeTenant).forOperators(),
 	define(kindWrite, (*tenantGrain).deleteTenant).forOperators(),
 	define(kindWrite, (*tenantGrain).undeleteTenant).forOperators(),
+	define(kindWrite, (*tenantGrain).restoreTenant).forOperators(),
 
 	// API keys, role bindings and workspaces.
 	define(kindRead, query((*tenantGrain).getAccess)),

@@ -50,7 +50,7 @@ func (g *tenantGrain) purgeReceipt(ctx context.Context, request journal.Event, l
 
 // countFiles counts the file rows, which are removed last.
 func (g *tenantGrain) countFiles(ctx context.Context) (n int64, err error) {
-	q := journal.FileQuery{Limit: storeio.PageSize}
+	q := journal.FileQuery{Limit: storeio.PageSize, SkipData: true}
 	for {
 		page, err := g.cfg.Files.ListFiles(ctx, g.ID().Tenant, q)
 		if err != nil || len(page) == 0 {

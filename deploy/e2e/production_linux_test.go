@@ -15,7 +15,7 @@ import (
 // I2: the commands of the production guide lead to a search over TLS with an API key, the multi-tenant
 // guide continues from there, and the backup restores. Linux only: elsewhere Go ignores SSL_CERT_FILE.
 func TestProductionGuideWorksAsWritten_I2(t *testing.T) {
-	for _, tool := range []string{"bash", "curl", "openssl", "tar"} {
+	for _, tool := range []string{"bash", "curl", "openssl"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("there is no ", tool)
 		}
@@ -43,11 +43,11 @@ func TestProductionGuideWorksAsWritten_I2(t *testing.T) {
 	}
 	m.run(tenants("Meter usage and change plans", 0), tenants("Suspend or offboard a customer", 0))
 
-	s.stop()
 	m.run(step("Back up and restore", 0))
+	s.stop()
 	m.run("rm -r ../data ../etc/*.key\nmkdir ../data\n", step("Back up and restore", 1))
 	m.serve(serve)
-	m.expect("sixteen weeks", "granary ready --wait\ngranary search handbook leave --token-file backend.key")
+	m.expect("sixteen weeks", step("Back up and restore", 2)+"granary search handbook leave --token-file backend.key")
 }
 
 // guideMachine stands in for the reader's machine: a temporary directory and two loopback ports.

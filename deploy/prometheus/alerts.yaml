@@ -108,6 +108,15 @@ groups:
           summary: "Encryption or decryption failed on {{ $labels.instance }}: {{ $labels.cause }}."
           runbook_url: docs/runbooks/encryption-failed.md
 
+      - alert: GranaryBackupStale
+        expr: granary_backup_age_seconds > 2 * granary_backup_interval_seconds
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has no recent backup."
+          runbook_url: docs/runbooks/backup-stale.md
+
       - alert: GranaryErasureFailing
         expr: increase(granary_erasure_failures_total[15m]) > 5
         for: 15m

@@ -176,6 +176,21 @@ tests:
           - exp_labels: {job: granary, instance: n1, severity: critical}
             exp_annotations: {summary: 'Prometheus cannot scrape n1; no other alert can fire for it.', runbook_url: docs/runbooks/not-scraped.md}
 
+  - name: a backup that is late by a whole interval
+    interval: 1m
+    input_series:
+      - {series: 'granary_backup_age_seconds{job="granary", instance="n1"}', values: '0+60x200'}
+      - {series: 'granary_backup_age_seconds{job="granary", instance="n2"}', values: '0+60x70 0+60x70 0+60x70'}
+      - {series: 'granary_backup_interval_seconds{job="granary", instance="n1"}', values: '3600x200'}
+      - {series: 'granary_backup_interval_seconds{job="granary", instance="n2"}', values: '3600x200'}
+    alert_rule_test:
+      - {eval_time: 145m, alertname: GranaryBackupStale, exp_alerts: []}
+      - eval_time: 155m
+        alertname: GranaryBackupStale
+        exp_alerts:
+          - exp_labels: {job: granary, instance: n1, severity: warning}
+            exp_annotations: {summary: 'n1 has no recent backup.', runbook_url: docs/runbooks/backup-stale.md}
+
   - name: cluster-wide error rate and latency
     interval: 1m
     input_series:

@@ -166,7 +166,7 @@ func (w *blobWriter) commit(ctx context.Context, info journal.BlobInfo, note []b
 			w.tenant, w.id, info.Size, info.SHA256, created, data, note)
 	})
 	if err != nil && w.file != nil && !errors.Is(err, journal.ErrInDoubt) {
-		w.s.removeFile(w.id)
+		w.s.removeFile(w.tenant, w.id)
 	}
 	return err
 }
@@ -302,13 +302,16 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 		return err
 	}
 	crashpoint.Here("blob file")
-	s.removeFile(id)
+	s.removeFile(tenant, id)
 	return nil
 }
 
 // removeFile removes the file of a blob that has no row any more; a failure
 // leaves it to garbage collection or PurgeDeleted.
-func (s *Store) removeFile(id string) {
+func (s *Store) removeFile(tenant, id string) {
+	if s.pins.deferRemoval(tenant, id) {
+		return
+	}
 	if err := s.files.remove(id); err != nil {
 		s.files.swept.Store(false)
 		s.log.Warn("failed to remove the file of a deleted blob; garbage collection will remove it", "blob", id, "err", err)

@@ -102,7 +102,7 @@ func (s *Store) collectBlobs(ctx context.Context) error {
 			return err
 		}
 		for _, id := range files {
-			s.removeFile(id)
+			s.removeFile("", id)
 		}
 		if total += n; n < collectRows {
 			break
@@ -132,6 +132,9 @@ func (s *Store) collectFiles(ctx context.Context) error {
 			}
 			if !errors.Is(err, sql.ErrNoRows) {
 				return err
+			}
+			if s.pins.deferRemoval("", id) {
+				return nil
 			}
 		}
 		if err := removeDurably(path); err != nil {

@@ -6,6 +6,7 @@
 //	DIR/blobs/ab/…      blobs above 64 KiB, named by UUIDs of our own making
 //	DIR/tmp/…           blobs that are still being written
 //	DIR/reserve         room for the time when the disk is full, see reserve
+//	DIR/restoring/…     the store that a restore is building
 //	DIR/LOCK            held by the one process that uses the folder
 //
 // Authority: the owner row of each grain. An append is one conditional update

@@ -35,6 +35,9 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 	if err := checkIdentity(id); err != nil {
 		return err
 	}
+	if s.pins.holdsDeleted(id.Tenant) {
+		return errBackupRunning
+	}
 	var current int64
 	err := s.read.row(ctx, `SELECT coalesce(max(gen), 0) FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
 		[]any{id.Tenant, id.Kind, id.ID}, &current)
@@ -46,6 +49,9 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 	}
 	if err != nil {
 		return err
+	}
+	if s.pins.holdsDeleted(id.Tenant) { // the sweep may have deferred a removal
+		return errBackupRunning
 	}
 	return s.files.closeDeleted(id)
 }

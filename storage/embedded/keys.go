@@ -124,6 +124,10 @@ func (s *Store) HasContent(ctx context.Context) (there bool, err error) {
 // that what was overwritten is in neither. Readers that are open for longer than
 // busyMillis leave it to the next checkpoint.
 func (s *Store) emptyLog(ctx context.Context) error {
+	if s.pins.isPinned() { // waiting for the backup's snapshot would block all writes
+		s.log.Warn("a backup is running: wrapped copies of destroyed keys remain in the WAL until the next checkpoint")
+		return nil
+	}
 	db, err := openDB(s.writer.path, true, 1)
 	if err != nil {
 		return err

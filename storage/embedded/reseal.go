@@ -185,6 +185,11 @@ func (s *Store) fileHead(id string) ([]byte, error) {
 // PutSealedBlob implements journal.ResealStore. A file takes the other's place; who has
 // that open reads on. Of file and note either may be the new one after a crash.
 func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.SealedBlob, r io.Reader, note []byte) (done bool, err error) {
+	s.pins.changing.RLock()
+	defer s.pins.changing.RUnlock()
+	if s.pins.isPinned() {
+		return false, errBackupRunning
+	}
 	w := &blobWriter{s: s, tenant: tenant, id: b.ID}
 	if !s.files.begin(w) {
 		return false, errClosed()
@@ -216,7 +221,7 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.Seal
 		return err
 	})
 	if err == nil && gone && inFile {
-		s.removeFile(b.ID)
+		s.removeFile(tenant, b.ID)
 	}
 	return done, err
 }

@@ -1,7 +1,9 @@
 package embedded
 
 import (
+	"context"
 	"crypto/sha256"
+	"database/sql"
 	"encoding/hex"
 	"strings"
 
@@ -29,6 +31,17 @@ func scopeNumber(t *txn, sc journal.Scope) (int64, error) {
 
 func modelNumber(t *txn, name string) (int64, error) {
 	return numberOf(t, `SELECT number FROM models WHERE name = ?1`, `INSERT INTO models (name) VALUES (?1) RETURNING number`, name)
+}
+
+// Models lists the embedding models that chunks or vectors have used.
+func (s *Store) Models(ctx context.Context) (names []string, err error) {
+	err = s.read.each(ctx, `SELECT name FROM models WHERE name <> ''`, nil, func(rows *sql.Rows) error {
+		var name string
+		err := rows.Scan(&name)
+		names = append(names, name)
+		return classify(err)
+	})
+	return names, err
 }
 
 func numberOf(t *txn, find, add string, key ...any) (number int64, err error) {

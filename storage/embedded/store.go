@@ -39,6 +39,7 @@ type Store struct {
 	writer *writer
 	codec  *codec.Codec
 	files  *blobFiles
+	pins   filePins
 
 	bootGen int64 // generations at or below it belong to an earlier run
 	lastGen atomic.Int64
@@ -99,7 +100,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 }
 
 func (s *Store) open(ctx context.Context) error {
-	if err := privateDir(s.dir); err != nil {
+	if err := errors.Join(checkNoRestore(s.dir), privateDir(s.dir)); err != nil {
 		return err
 	}
 	var err error
@@ -112,7 +113,7 @@ func (s *Store) open(ctx context.Context) error {
 	if s.files, err = openBlobFiles(s.dir); err != nil {
 		return err
 	}
-	path := filepath.Join(s.dir, "granary.db")
+	path := filepath.Join(s.dir, databaseFile)
 	if err := s.openWriter(ctx, path, openReserve(s.dir, s.log)); err != nil {
 		return err
 	}

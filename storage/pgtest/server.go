@@ -181,6 +181,12 @@ func (s *Server) URL(database string) string {
 	return u.String()
 }
 
+// Program returns the path of one of the server's programs, such as pg_dump.
+func (s *Server) Program(name string) string { return filepath.Join(s.bin, name) }
+
+// PID returns the id of the running server's main process.
+func (s *Server) PID() int { return s.cmd.Process.Pid }
+
 // Password is the secret in its addresses, for tests that look for leaks.
 func (s *Server) Password() string { return s.password }
 

@@ -17,6 +17,7 @@ const (
 	forAccesses    purpose = "records of calls, written for several tenants at once, and of nobody's"
 	forUsage       purpose = "sums of what all tenants did, and when nodes served"
 	forCollection  purpose = "leftovers"
+	forBackup      purpose = "backups of all tenants"
 )
 
 // across gives connections whose role sees the rows of all tenants. Whatever a

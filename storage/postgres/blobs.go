@@ -15,11 +15,12 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/backup"
 )
 
 // blobPart is the size of one part of a blob, in bytes: what a reader and a
 // writer hold in memory.
-const blobPart = 512 << 10
+const blobPart = backup.BlobPartSize
 
 // CreateBlob implements journal.BlobStore.
 func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error) {

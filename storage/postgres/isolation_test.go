@@ -314,6 +314,7 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 		"PutKeys": {"forKeys"}, "DestroyKeys": {"forKeys"}, "ListKeys": {"forKeys"}, "KeyChanges": {"forKeys"}, "HasContent": {"forKeys"},
 		"PutAccesses": {"forAccesses"}, "AuditTenants": {"forAccesses"}, "audited": {"forAccesses"},
 		"Usage": {"forUsage"}, "EndUsage": {"forUsage"}, "PutLife": {"forUsage"}, "Lives": {"forUsage"},
+		"Backup": {"forBackup"}, "BackupSize": {"forBackup"},
 		"collectAhead": {"forCollection"}, "collectOn": {"forCollection"}, "finishErasures": {"forCollection"}, "purgeBlobs": {"forCollection"},
 	}
 	wide := []string{"Stats", "across", "open", "release", "shares"} // who may name the pool itself

@@ -18,6 +18,9 @@ func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]journ
 // ListFiles implements journal.FileStore.
 func (s *Store) ListFiles(ctx context.Context, tenant string, q journal.FileQuery) ([]journal.File, error) {
 	list, err := s.Inner.ListFiles(ctx, tenant, q)
+	if q.SkipData {
+		return list, err
+	}
 	return s.openFiles(ctx, tenant, list, err)
 }
 

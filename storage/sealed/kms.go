@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -111,6 +113,20 @@ func (k *kmsKeys) add(ctx context.Context) error {
 type HelperKMS struct {
 	Program string
 	URI     string
+}
+
+// FindKMSHelper returns the configured program. The default is granary-kms, beside this executable or in PATH.
+func FindKMSHelper(configured string) string {
+	if configured != "" {
+		return configured
+	}
+	if own, err := os.Executable(); err == nil {
+		beside := filepath.Join(filepath.Dir(own), "granary-kms")
+		if _, err := os.Stat(beside); err == nil {
+			return beside
+		}
+	}
+	return "granary-kms"
 }
 
 // helperTime bounds one call of the helper.

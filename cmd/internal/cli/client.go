@@ -81,6 +81,7 @@ type session struct {
 	groups  granaryv1connect.GroupServiceClient
 	admin   granaryv1connect.TenantAdminServiceClient
 	hooks   granaryv1connect.WebhookServiceClient
+	backups granaryv1connect.BackupServiceClient
 }
 
 // clientRun is the body of a client command.
@@ -161,6 +162,7 @@ func (a *app) session(server *url.URL, found foundToken) (*session, error) {
 	s.rules = granaryv1connect.NewAccessRuleServiceClient(client)
 	s.groups = granaryv1connect.NewGroupServiceClient(client)
 	s.admin = granaryv1connect.NewTenantAdminServiceClient(client)
+	s.backups = granaryv1connect.NewBackupServiceClient(client)
 	s.hooks = granaryv1connect.NewWebhookServiceClient(client)
 	return s, nil
 }

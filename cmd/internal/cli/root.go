@@ -147,7 +147,7 @@ binary is both the server and its command-line client.`,
 		a.tenantCommand(), a.usageCommand(), a.receiptCommand(), a.workspaceCommand(), a.keyCommand(), a.roleCommand(), a.webhookCommand(),
 		a.ruleCommand(), a.groupCommand(),
 		a.loginCommand(), a.logoutCommand(), a.whoamiCommand(),
-		a.clusterCommand(), a.auditCommand(), a.readyCommand(), a.versionCommand())
+		a.clusterCommand(), a.backupCommand(), a.auditCommand(), a.readyCommand(), a.versionCommand())
 	root.AddCommand(a.env.ExtraCommands...)
 	a.addScopedToken(root)
 	arrange(root)
@@ -186,7 +186,7 @@ func arrange(root *cobra.Command) {
 		{"Knowledge bases and documents:", "kb doc file draft sync site watch"}, {"Search:", "search ask feedback mcp"},
 		{"Authentication:", "login logout whoami"},
 		{"Tenant administration:", "tenant usage workspace role group rule key webhook audit receipt"},
-		{"Server and cluster:", "serve ready cluster token cert master-key model"},
+		{"Server and cluster:", "serve ready cluster backup token cert master-key model"},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, cmd := range root.Commands() {

@@ -15,6 +15,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/report"
+	"granary.dev/granary/storage/backup"
 )
 
 var update = flag.Bool("update", false, "regenerate the tables of docs/reference/metrics.md")
@@ -62,6 +63,7 @@ func gatherAll(t *testing.T) []*dto.MetricFamily {
 	t.Helper()
 	r := whole(t)
 	err := errors.Join(r.Disk(nil), r.Recovery(func() bool { return false }, func() int64 { return 0 }), r.Files("api", func() bool { return false }), r.Certificate("api", time.Now),
+		r.Backups(time.Hour, func() backup.Status { return backup.Status{} }),
 		r.Tracing(func() otlp.Stats { return otlp.Stats{} }), r.Usage(func() report.Recent { return report.Recent{} }))
 	if err != nil {
 		t.Fatal(err)

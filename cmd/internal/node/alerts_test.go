@@ -102,7 +102,7 @@ var metricName = regexp.MustCompile(`\b(?:granary|go|process)_[a-z0-9_]+`)
 func whatANodeShows(t *testing.T) nodetest.Scrape {
 	t.Helper()
 	n := nodetest.StartCluster(t, pg.Database(t), 1, func(cfg *node.Config) {
-		cfg.Metrics.Tenants = []string{"dev"}
+		cfg.Metrics.Tenants, cfg.Backup.Directory = []string{"dev"}, t.TempDir()
 		secured(development(t, "n1"))(cfg)
 	}).Nodes[0]
 	n.CreateKB(t, "handbook")

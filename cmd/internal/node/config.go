@@ -91,6 +91,7 @@ type Config struct {
 	Cluster        ClusterConfig  `yaml:"cluster"`
 	Metrics        MetricsConfig  `yaml:"metrics"`
 	Tracing        TracingConfig  `yaml:"tracing"`
+	Backup         BackupConfig   `yaml:"backup"`
 	// Breakers by service (cache, database, external_api, vector_store) or service:operation.
 	Breakers map[string]BreakerConfig `yaml:"breakers"`
 	// Encryption of everything that is stored. It is always on.
@@ -281,7 +282,7 @@ func (c Config) Complete() (Completed, error) {
 	out.defaultBounds()
 	out.defaultRedis()
 	out.defaultCluster()
-	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkOCR(), out.checkAnswers(), out.checkMemory(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkEncryption())
+	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkOCR(), out.checkAnswers(), out.checkMemory(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkBackup(), out.checkEncryption())
 }
 
 // defaultBounds fills times and sizes. How many parser processes there are, and how large, is

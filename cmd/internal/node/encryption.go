@@ -80,7 +80,7 @@ func (n *Node) masterKey(ctx context.Context, store journal.KeyStore) (*sealed.M
 	case len(n.cfg.masterKeys) > 0:
 		return sealed.FixedMaster(n.cfg.masterKeys)
 	case e.KMSURI != "":
-		return sealed.KMSMaster(ctx, store, guardedKMS{sealed.HelperKMS{Program: kmsHelper(e.KMSHelper), URI: e.KMSURI}, n.breakers.For(breaker.ExternalAPI, "key_service")}, e.KMSURI)
+		return sealed.KMSMaster(ctx, store, guardedKMS{sealed.HelperKMS{Program: sealed.FindKMSHelper(e.KMSHelper), URI: e.KMSURI}, n.breakers.For(breaker.ExternalAPI, "key_service")}, e.KMSURI)
 	case e.MasterKeyFile != "":
 		return sealed.OpenMaster(ctx, masterKeyFile(e.MasterKeyFile))
 	case n.cfg.shared(): // with Dev: all development servers on one database share one
@@ -121,7 +121,7 @@ func (n *Node) makeMasterKey(ctx context.Context, store journal.KeyStore, path s
 		return err
 	}
 	if there {
-		return fmt.Errorf("%w: the stored data is encrypted, but %s does not exist; restore it from your backup", sealed.ErrMasterKey, path)
+		return fmt.Errorf("%w: the stored data is encrypted, but %s does not exist; restore it from your backup of the key, or set encryption.master_key_file", sealed.ErrMasterKey, path)
 	}
 	text, err := sealed.NewMasterKey()
 	if err != nil {
@@ -161,20 +161,6 @@ func syncDir(path string) error {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// kmsHelper finds the program that speaks to key services.
-func kmsHelper(set string) string {
-	if set != "" {
-		return set
-	}
-	if own, err := os.Executable(); err == nil {
-		beside := filepath.Join(filepath.Dir(own), "granary-kms")
-		if _, err := os.Stat(beside); err == nil {
-			return beside
-		}
-	}
-	return "granary-kms"
 }
 
 // EncryptionStats counts how encryption failed since the start.

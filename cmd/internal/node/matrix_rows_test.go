@@ -172,6 +172,10 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 			&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: emptyTenantArchive()}},
 		}
 	},
+	"StreamBackup": one(func(*matrix) proto.Message { return &granaryv1.StreamBackupRequest{} }),
+	"RestoreBackup": one(func(*matrix) proto.Message { // an operator gets as far as MASTER_KEY_MISSING
+		return &granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: &granaryv1.RestoreBackupSpec{SourceTenant: "acme", MasterKey: "none"}}}
+	}),
 	"ExportTenant": one(func(*matrix) proto.Message { return &granaryv1.ExportTenantRequest{} }),
 
 	"GetErasureReceipt": one(func(m *matrix) proto.Message {

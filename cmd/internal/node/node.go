@@ -124,7 +124,7 @@ func Start(ctx context.Context, cfg Completed, logs io.Writer) (*Node, error) {
 func (n *Node) startParts(ctx context.Context) error {
 	ctx, n.cancelStart = context.WithCancel(ctx)
 	n.push("start", func(context.Context) error { n.cancelStart(); return nil })
-	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.pullModel, n.startBreakers, n.startCache, n.openStore, n.claimDatabase, n.openPause, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.startRecoveries, n.awaitTakeover, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
+	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.pullModel, n.startBreakers, n.startCache, n.openStore, n.claimDatabase, n.openPause, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.startRecoveries, n.awaitTakeover, n.startBackups, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -344,7 +344,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.gateway, err = gateway.New(gateway.Config{Answers: answers, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
+	n.gateway, err = gateway.New(gateway.Config{Answers: answers, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Backups: backups{n}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
 		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.webhooks, UploadKey: n.uploads, Logger: n.log,
 		CheckScopeFilter: checkScopeFilter, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
 		Audit: n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,

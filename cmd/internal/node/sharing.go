@@ -42,7 +42,10 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if n.sealed, err = n.seal(ctx, inner); err != nil {
+	if err = n.checkAbandonedStore(ctx, inner); err == nil {
+		n.sealed, err = n.seal(ctx, inner)
+	}
+	if err != nil {
 		return errors.Join(err, inner.Close())
 	}
 	n.store = n.sealed

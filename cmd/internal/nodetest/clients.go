@@ -35,6 +35,7 @@ type Clients struct {
 	Archives  granaryv1connect.ArchiveServiceClient
 	Erasures  granaryv1connect.ErasureServiceClient
 	Cluster   granaryv1connect.ClusterServiceClient
+	Backups   granaryv1connect.BackupServiceClient
 	Keys      granaryv1connect.EncryptionServiceClient
 	Admin     granaryv1connect.TenantAdminServiceClient // of all tenants, for operators
 	Audit     granaryv1connect.AuditServiceClient
@@ -66,6 +67,7 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Archives:  granaryv1connect.NewArchiveServiceClient(client),
 		Erasures:  granaryv1connect.NewErasureServiceClient(client),
 		Cluster:   granaryv1connect.NewClusterServiceClient(client),
+		Backups:   granaryv1connect.NewBackupServiceClient(client),
 		Keys:      granaryv1connect.NewEncryptionServiceClient(client),
 		Admin:     granaryv1connect.NewTenantAdminServiceClient(client),
 		Audit:     granaryv1connect.NewAuditServiceClient(client),

@@ -18,6 +18,7 @@ type FileQuery struct {
 	After    string // exclusive; "" starts at the beginning
 	Backward bool   // descending order
 	Limit    int
+	SkipData bool // the caller ignores Data, so the list also works after the tenant's keys are destroyed
 }
 
 // FileStore reads the files that tenant grains write through [Batch]. Files are erased with the

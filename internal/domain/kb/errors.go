@@ -33,6 +33,7 @@ const (
 	ReasonReceiptNotFound       = "RECEIPT_NOT_FOUND"
 	ReasonFileNotFound          = "FILE_NOT_FOUND"
 	ReasonArchiveInvalid        = "ARCHIVE_INVALID"
+	ReasonBackupInvalid         = "BACKUP_INVALID"
 	ReasonDocumentDuplicate     = "DOCUMENT_DUPLICATE"
 	ReasonDocumentState         = "DOCUMENT_STATE"
 	ReasonGenerationState       = "GENERATION_STATE"

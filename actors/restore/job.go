@@ -1,0 +1,150 @@
+// Package restore copies one tenant or knowledge base from the store of a backup into a running
+// cluster, under the same or a new name. It reads and writes through the encrypting stores, because
+// stored values are bound to their keys and names. Nothing is parsed or embedded again.
+//
+// A tenant gets its settings and access in one commit of its grain. A knowledge base gets its whole
+// journal, so its history is preserved:
+//
+//  1. Its grain reserves the name and lends its fence.
+//  2. The creation event is written with [kb.RestoreMarker], and a wake-up row.
+//  3. Sources, chunks, vectors, the index and the remaining events are copied.
+//  4. One commit removes the marker, and the grain reloads.
+//
+// Until step 4 the knowledge base is invisible. A grain that loads the marker erases it, so an
+// interrupted restore leaves no partial knowledge base.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Store is what a restore uses of both stores.
+type Store interface {
+	journal.Store
+	journal.BlobStore
+	journal.ChunkStore
+	journal.FileStore
+}
+
+// Config describes one restore.
+type Config struct {
+	From, To Store
+	Asker    grain.Asker
+	// Header is the operator's internal header, with the target tenant.
+	Header *nodev1.Header
+	// SourceTenant is the tenant in From.
+	SourceTenant string
+	// Models lists the embedding models that have vectors in From.
+	Models []string
+	// DefaultTier applies to a tenant that has none of its own.
+	DefaultTier kb.Tier
+	// AcceptsKey reports whether this server issued an API key id for the target tenant.
+	AcceptsKey func(id string) bool
+}
+
+// job is one running restore.
+type job struct {
+	Config
+	id     string // makes the calls to grains idempotent
+	result *granaryv1.RestoreBackupResponse
+}
+
+const (
+	// askPatience is how long a call is retried while its grain is unavailable or busy.
+	askPatience = 30 * time.Second
+	askBackoff  = 100 * time.Millisecond
+	pageSize    = 256
+)
+
+func (j *job) tenant() string { return j.Header.GetTenant() }
+
+func (j *job) warn(format string, args ...any) {
+	j.result.Warnings = append(j.result.Warnings, fmt.Sprintf(format, args...))
+}
+
+// header returns the header of a call. A step that is not empty becomes its idempotency key.
+func (j *job) header(step string) *nodev1.Header {
+	h := proto.CloneOf(j.Header)
+	h.Remaining, h.IdempotencyKey = nil, ""
+	if step != "" {
+		h.IdempotencyKey = j.id + "/" + step
+	}
+	return h
+}
+
+func (j *job) askTenant(ctx context.Context, step string, m *nodev1.TenantCall) (*nodev1.TenantReply, error) {
+	m.Header = j.header(step)
+	return ask[*nodev1.TenantReply](ctx, j, grain.KindTenant, j.tenant(), m)
+}
+
+func (j *job) askKnowledgeBase(ctx context.Context, id string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+	m.Header = j.header("")
+	return ask[*nodev1.KnowledgeBaseReply](ctx, j, grain.KindKB, id, m)
+}
+
+func ask[Reply interface{ GetError() *nodev1.Error }](ctx context.Context, j *job, kind, id string, m proto.Message) (Reply, error) {
+	for start := time.Now(); ; {
+		callCtx, cancel := context.WithTimeout(ctx, askPatience)
+		message, err := j.Asker.Ask(callCtx, kind, j.tenant(), id, m)
+		cancel()
+		reply, _ := message.(Reply)
+		if err == nil && reply.GetError() != nil {
+			err = wire.ErrorOf(reply.GetError())
+		}
+		e, _ := errors.AsType[*kb.Error](err)
+		if e == nil || e.Code != kb.CodeUnavailable && e.Reason != kb.ReasonBusy || time.Since(start) > askPatience {
+			return reply, err
+		}
+		if err := grain.Sleep(ctx, askBackoff); err != nil {
+			return reply, err
+		}
+	}
+}
+
+// replay visits the events of a journal in the backup after a position, and verifies their hash chain.
+func (j *job) replay(ctx context.Context, id journal.Identity, chain journal.Chain, visit func(journal.Event) error) error {
+	for {
+		page, err := j.From.Events(ctx, id, chain.Seq, pageSize)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		for _, e := range page {
+			if err := chain.Follow(id, e); err != nil {
+				return err
+			}
+			if err := visit(e); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// fold reads a grain's state in the backup. It calls load with the snapshot, if there is one, and then apply.
+func (j *job) fold(ctx context.Context, id journal.Identity, load func([]byte) error, apply func(journal.Event, kb.Event) error) error {
+	snapshot, err := j.From.LoadSnapshot(ctx, id)
+	if err == nil {
+		err = load(snapshot.State)
+	}
+	if err != nil && !errors.Is(err, journal.ErrNotFound) {
+		return err
+	}
+	return j.replay(ctx, id, journal.Chain{Seq: snapshot.Seq, Hash: snapshot.Hash}, func(e journal.Event) error {
+		event, err := kb.DecodeEvent(e.Type, e.Data)
+		if err != nil {
+			return err
+		}
+		return apply(e, event)
+	})
+}

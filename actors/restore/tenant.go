@@ -1,0 +1,150 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func newJob(cfg Config) *job {
+	return &job{Config: cfg, id: uuid.NewString(), result: &granaryv1.RestoreBackupResponse{Tenant: "tenants/" + cfg.Header.GetTenant()}}
+}
+
+// Tenant restores a tenant with its files and knowledge bases. The target tenant must be empty. If
+// a step fails, the completed ones remain, and the error says how to continue.
+func Tenant(ctx context.Context, cfg Config) (*granaryv1.RestoreBackupResponse, error) {
+	j := newJob(cfg)
+	source, err := j.readTenant(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := j.restoreSettings(ctx, source); err != nil {
+		return nil, err
+	}
+	err = j.restoreFiles(ctx)
+	entries, _ := source.List("", math.MaxInt)
+	for i := 0; err == nil && i < len(entries); i++ {
+		var state *kb.KB
+		if state, err = j.readKnowledgeBase(ctx, entries[i].ID); state != nil {
+			err = j.restoreKnowledgeBase(ctx, state, entries[i].ID)
+		}
+	}
+	if err != nil {
+		return nil, j.explainPartial(err, len(entries))
+	}
+	return j.result, nil
+}
+
+func (j *job) explainPartial(err error, total int) error {
+	cause, ok := errors.AsType[*kb.Error](err)
+	if !ok {
+		cause = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%v", err)
+	}
+	return kb.Errorf(cause.Code, cause.Reason, "The restore stopped after the tenant's settings and %d of %d knowledge bases. "+
+		"Restore the others one by one, or erase the tenant and start again. Cause: %s", len(j.result.GetKnowledgeBases()), total, cause.Message)
+}
+
+func (j *job) readTenant(ctx context.Context) (*kb.Tenant, error) {
+	t := kb.NewTenant(j.SourceTenant, j.DefaultTier)
+	err := j.fold(ctx, journal.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant}, func(snapshot []byte) (err error) {
+		t, err = kb.RestoreTenant(j.SourceTenant, j.DefaultTier, snapshot)
+		return err
+	}, func(e journal.Event, event kb.Event) error { return t.Apply(e.Seq, event) })
+	if err == nil && (!t.Known() || t.State() == kb.TenantPurging) {
+		err = kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "The backup has no tenant %q.", j.SourceTenant).With("tenant", j.SourceTenant)
+	}
+	return t, err
+}
+
+func (j *job) restoreSettings(ctx context.Context, source *kb.Tenant) error {
+	state, err := source.Freeze()()
+	if err != nil {
+		return err
+	}
+	request := &nodev1.RestoreTenant{State: state}
+	keys, _ := source.Keys("", math.MaxInt)
+	for _, k := range keys {
+		if j.AcceptsKey(k.ID) {
+			request.KeyIds = append(request.KeyIds, k.ID)
+		}
+	}
+	if n := len(keys) - len(request.GetKeyIds()); n > 0 {
+		j.warn("API keys not restored: %d. A key works only for its original tenant name and cluster; create new ones.", n)
+	}
+	if slices.ContainsFunc(source.Webhooks(), func(w kb.Webhook) bool { return w.Disabled == "" }) {
+		j.warn("The tenant's webhooks are disabled. Rotate their secrets if the tenant name or the cluster has changed, then enable them.")
+	}
+	if source.State() == kb.TenantLocked || source.SuspendReason() != "" {
+		j.warn("The tenant is suspended, as it was in the backup.")
+	}
+	_, err = j.askTenant(ctx, "tenant", &nodev1.TenantCall{Operation: &nodev1.TenantCall_RestoreTenant{RestoreTenant: request}})
+	return err
+}
+
+func (j *job) restoreFiles(ctx context.Context) error {
+	for after := ""; ; {
+		rows, err := j.From.ListFiles(ctx, j.SourceTenant, journal.FileQuery{After: after, Limit: pageSize})
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		if err := inParallel(ctx, rows, j.restoreFile); err != nil {
+			return err
+		}
+		after = rows[len(rows)-1].ID
+	}
+}
+
+// restoreFile adds a file to the target tenant, unless it is there.
+func (j *job) restoreFile(ctx context.Context, row journal.File) error {
+	if existing, err := j.To.Files(ctx, j.tenant(), []string{row.ID}); err != nil || len(existing) > 0 {
+		return err
+	}
+	f, err := kb.ReadFile(row.Data)
+	if err != nil {
+		return err
+	}
+	blob, err := j.copyBlob(ctx, f.Blob)
+	if err != nil {
+		return err
+	}
+	spec := &granaryv1.FileSpec{DisplayName: f.Name, Purpose: f.Purpose, MediaType: f.MediaType}
+	if !f.ExpireAt.IsZero() {
+		spec.Expiration = &granaryv1.FileSpec_ExpireTime{ExpireTime: wire.Timestamp(f.ExpireAt)}
+	}
+	_, err = j.askTenant(ctx, "file/"+f.ID, &nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
+		Spec:     spec,
+		Source:   &nodev1.SourceRef{Blob: blob, SizeBytes: f.Size, Sha256: f.SHA256},
+		Archived: &granaryv1.File{Name: "files/" + f.ID, CreateTime: wire.Timestamp(f.Created), Creator: f.By},
+	}}})
+	return err
+}
+
+// copyBlob returns the id of the copy. It is garbage-collected unless a grain claims it.
+func (j *job) copyBlob(ctx context.Context, id string) (string, error) {
+	r, _, err := j.From.OpenBlob(ctx, j.SourceTenant, id)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = r.Close() }() // read-only
+	w, err := j.To.CreateBlob(ctx, j.tenant())
+	if err != nil {
+		return "", err
+	}
+	defer w.Abort()
+	if _, err := io.Copy(w, r); err != nil {
+		return "", err
+	}
+	info, err := w.Commit(ctx)
+	return info.ID, err
+}

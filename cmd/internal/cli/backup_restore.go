@@ -1,0 +1,184 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"granary.dev/granary/storage/backup"
+	"granary.dev/granary/storage/embedded"
+	"granary.dev/granary/storage/postgres"
+	"granary.dev/granary/storage/sealed"
+)
+
+// keyFlags say where a backup's master key is.
+type keyFlags struct {
+	file, kmsURI, kmsHelper string
+	text                    sealed.Secret // once read
+}
+
+func addKeyFlags(cmd *cobra.Command) *keyFlags {
+	k := &keyFlags{}
+	f := cmd.Flags()
+	f.StringVar(&k.file, "master-key-file", "", "file with the master key that the server had at the time of the backup (default: $GRANARY_MASTER_KEY)")
+	f.StringVar(&k.kmsURI, "kms-uri", "", "KMS key that wraps the master key, if the server used encryption.kms_uri")
+	f.StringVar(&k.kmsHelper, "kms-helper", "", "program that calls the KMS (default: granary-kms)")
+	return k
+}
+
+// keyring returns nil if no key is given.
+func (k *keyFlags) keyring(env Env) (keys *sealed.BackupKeyring, err error) {
+	switch k.text = sealed.Secret(env.Getenv("GRANARY_MASTER_KEY")); {
+	case k.file != "" && k.kmsURI != "":
+		return nil, usagef("--master-key-file and --kms-uri are mutually exclusive")
+	case k.kmsURI != "":
+		k.text = nil
+		return &sealed.BackupKeyring{KMS: sealed.HelperKMS{Program: sealed.FindKMSHelper(k.kmsHelper), URI: k.kmsURI}}, nil
+	case k.file != "":
+		if k.text, err = os.ReadFile(k.file); err != nil {
+			return nil, fmt.Errorf("--master-key-file: %w", err)
+		}
+	case len(k.text) == 0:
+		return nil, nil
+	}
+	master, err := sealed.FixedMaster(k.text)
+	return &sealed.BackupKeyring{Master: master}, err
+}
+
+// restoreOptions are the arguments of granary backup restore.
+type restoreOptions struct {
+	path           string
+	key            *keyFlags
+	keys           *sealed.BackupKeyring // nil if no key is given
+	data, store    string
+	tenant, kb, as string
+}
+
+func (a *app) backupRestore() *cobra.Command {
+	cmd := a.clientWith(&cobra.Command{
+		Use:   "restore FILE",
+		Short: "Restore a whole backup, or one tenant or knowledge base",
+		Long: `Restores without parsing or embedding again. The whole file is verified before anything changes.
+
+With --data or --store, restores everything into an empty data directory or PostgreSQL database, on
+which no server may be running. This needs the master key. The result is a new cluster that is
+paused until you run "granary cluster resume".
+
+With --tenant or --kb, restores only that into a running server. This needs an operator token, and
+the master key only for another target tenant, or if the server does not have it. Nothing is
+overwritten: if the name is in use, choose another with --as.
+
+A restore brings back data that was erased and API keys that were revoked after the backup.`,
+		Example: `  granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary
+  granary backup restore granary.backup --master-key-file master.key --store postgres://granary@db/granary
+  granary backup restore granary.backup --tenant acme
+  granary backup restore granary.backup --tenant acme --kb handbook --as handbook-monday`,
+		Args: exactArgs("FILE"),
+	}, operatorCredential())
+	o := &restoreOptions{key: addKeyFlags(cmd)}
+	f := cmd.Flags()
+	f.StringVar(&o.store, "store", "", "URL of the empty PostgreSQL database to restore into (default: $GRANARY_STORE)")
+	f.StringVar(&o.tenant, "tenant", "", "restore only this tenant, or look for --kb in it")
+	f.StringVar(&o.kb, "kb", "", "restore only this knowledge base")
+	f.StringVar(&o.as, "as", "", "new name of the tenant, or with --kb of the knowledge base; TENANT/NAME selects another tenant")
+	data := cmd.PersistentFlags().Lookup("data")
+	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if o.path = args[0]; data.Changed {
+			o.data = a.flags.dataDir
+		}
+		if info, err := os.Stat(o.path); o.path == "-" || err == nil && !info.Mode().IsRegular() {
+			return usagef("FILE must be a regular file, because it is read twice")
+		}
+		if o.keys, err = o.key.keyring(a.env); err != nil {
+			return backupFailure(err)
+		}
+		if o.tenant == "" && o.kb == "" {
+			return backupFailure(a.restoreAll(cmd.Context(), o))
+		}
+		return a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
+			return backupFailure(restorePart(ctx, s, out, o))
+		})(cmd, args)
+	}
+	return cmd
+}
+
+func (o *restoreOptions) checkForFullRestore(env Env) error {
+	if o.data == "" {
+		o.store = cmp.Or(o.store, env.Getenv("GRANARY_STORE"))
+	}
+	switch {
+	case o.as != "":
+		return usagef("--as requires --tenant or --kb")
+	case (o.data == "") == (o.store == ""):
+		return usagef("name one target: --data DIR or --store URL for everything, or --tenant or --kb for a running server")
+	case o.keys == nil:
+		return usagef("--master-key-file or --kms-uri is required")
+	}
+	return nil
+}
+
+// restoreAll restores into an empty store.
+func (a *app) restoreAll(ctx context.Context, o *restoreOptions) error {
+	out, err := a.output()
+	if err = cmp.Or(err, o.checkForFullRestore(a.env)); err != nil {
+		return err
+	}
+	database := postgres.Config{URL: postgres.Secret(o.store)}
+	if o.data != "" {
+		err = embedded.CheckEmpty(o.data)
+	} else {
+		err = postgres.CheckEmpty(ctx, database)
+	}
+	if err != nil {
+		return err
+	}
+	summary, err := verifyFile(ctx, out, o.path, o.keys)
+	if err != nil {
+		return err
+	}
+	err = readFile(out, "restoring", o.path, func(in io.Reader) error {
+		r, err := backup.NewReader(in)
+		if err != nil {
+			return err
+		}
+		if r.Expect(summary); o.data != "" {
+			return embedded.Restore(ctx, o.data, r)
+		}
+		return postgres.Restore(ctx, database, r)
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(out.backupSummary(summary, "the backup is restored"), o.finish(out, summary))
+}
+
+// finish puts the master key where the original server kept it, and prints the next steps.
+func (o *restoreOptions) finish(out *output, summary *backup.Summary) error {
+	var err error
+	keyFile := filepath.Join(o.data, "master-key")
+	switch _, statErr := os.Stat(keyFile); {
+	case o.key.kmsURI != "":
+		out.notef("start the server with encryption.kms_uri set to the same KMS key")
+	case o.data != "" && summary.KeyInDataDirectory && errors.Is(statErr, fs.ErrNotExist):
+		err = backup.WriteFile(keyFile, func(f *os.File) error {
+			_, err := f.Write(o.key.text)
+			return err
+		})
+		out.notef("the original server kept its master key in its data directory, so the key was copied to %s", keyFile)
+	default:
+		out.notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
+	}
+	out.notef("webhooks and scheduled syncs are paused; when this server replaces the original, run: granary cluster resume")
+	if summary.Qdrant {
+		out.notef("Qdrant is not part of the backup; after resuming, run for each knowledge base that uses it: granary kb check NAME --repair")
+	}
+	return err
+}

@@ -1,0 +1,249 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/internal/nodetest"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/qdranttest"
+)
+
+// createUnderWrites takes a backup while documents are added to a new knowledge base. It returns those that
+// were acknowledged before the backup began.
+func (w *backupWorld) createUnderWrites(s *nodetest.Server, kb string) (path string, acknowledged []string) {
+	s.CreateKB(w, kb)
+	for i := range 3 {
+		acknowledged = append(acknowledged, s.AddText(w, kb, "early", fmt.Sprint("Early document ", i)).GetName())
+	}
+	ctx, stop := context.WithCancel(w.Context())
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for i := 0; i < 20 && ctx.Err() == nil; i++ {
+			_, err := s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: kb},
+				Source: &granaryv1.CreateDocumentRequest_Text{Text: fmt.Sprint("Concurrent document ", i)}})
+			if err != nil {
+				w.Errorf("a write during the backup: %v", err)
+			}
+		}
+	})
+	defer writer.Wait()
+	defer stop()
+	return w.create(s), acknowledged
+}
+
+func TestO1_BackupUnderWritesRestoresIntoEitherStore(t *testing.T) {
+	t.Parallel()
+	w := newBackupWorld(t)
+	s := w.start("")
+	w.populate(s)
+	want, embedded := w.observe(s.Clients, "farm"), w.embedded.Load()
+	s.Restart() // saves the index
+	for i, target := range [][]string{{"--data", t.TempDir()}, {"--store", pg.EmptyDatabase(t)}, {"--data", filepath.Join(t.TempDir(), "new")}} {
+		kb := fmt.Sprint("busy", i)
+		path, acknowledged := w.createUnderWrites(s, kb)
+		s.Stop()
+		if data, err := os.ReadFile(path); err != nil || bytes.Contains(data, []byte("Grain is kept")) || bytes.Contains(data, w.large[:32]) {
+			t.Fatalf("the backup has plaintext, or cannot be read: %v", err)
+		}
+		if out := w.run(nil, "verify", path); !strings.Contains(out, kb+",farm") {
+			t.Errorf("verify does not list the knowledge bases: %s", out)
+		}
+		w.run(nil, append([]string{"restore", path, "--master-key-file", w.masterKey}, target...)...)
+
+		s = w.start(target[1])
+		w.expectSame(nodetest.Dial(t, s.URL, w.apiKey), "farm", want)
+		for _, name := range acknowledged {
+			if d := s.Settle(t, name); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {
+				t.Errorf("%v: %v", target[0], d)
+			}
+		}
+		w.awaitReceipts(s.Clients, 1)
+		w.expectAuditVerifies(s.Clients)
+		hooks, err := s.Webhooks.ListWebhooks(t.Context(), &granaryv1.ListWebhooksRequest{})
+		if w.must(nil, err); len(hooks.GetWebhooks()) != 1 || !slices.Contains(healthReasons(t, s), "CLUSTER_PAUSED") {
+			t.Errorf("%v: webhooks %v, health %v", target[0], hooks, healthReasons(t, s))
+		}
+	}
+	if again := w.embedded.Load() - embedded; again != 0 || embedded == 0 {
+		t.Errorf("%d of %d chunks were embedded again", again, embedded)
+	}
+}
+
+func TestO1_BadBackupKeyOrTargetIsRefusedAndChangesNothing(t *testing.T) {
+	t.Parallel()
+	w := newBackupWorld(t)
+	s := w.start("")
+	s.CreateKB(t, "farm")
+	path := w.create(s)
+	data, err := os.ReadFile(path)
+	w.must(nil, err)
+	flipped := slices.Clone(data)
+	flipped[len(data)/2] ^= 1
+	forged := w.rewrite(path, func(table string, row []any) {
+		if table == "accesses" {
+			row[5] = "somebody else"
+		}
+	})
+	dir, url := filepath.Join(t.TempDir(), "new"), pg.EmptyDatabase(t)
+	for want, args := range map[string][]string{
+		"BACKUP_INVALID: the file is truncated":              {w.writeFile(data[:len(data)-1]), "--master-key-file", w.masterKey},
+		"BACKUP_INVALID: the file is":                        {w.writeFile(flipped), "--master-key-file", w.masterKey},
+		"BACKUP_INVALID: the file was altered: its signatur": {forged, "--master-key-file", w.masterKey},
+		"BACKUP_INVALID: the file is not a Granary backup":   {w.masterKey, "--master-key-file", w.masterKey},
+		"MASTER_KEY_MISSING: wrong master key":               {path, "--master-key-file", w.newMasterKey()},
+	} {
+		w.expectFailure(nil, want, append([]string{"verify"}, args...)...)
+		for _, target := range [][]string{{"--data", dir}, {"--store", url}, {"--kb", "farm", "--as", "copy"}} {
+			w.expectFailure(s, want, slices.Concat([]string{"restore"}, args, target)...)
+		}
+	}
+	conn, err := pgx.Connect(t.Context(), url)
+	w.must(nil, err)
+	defer conn.Close(t.Context())
+	var tables int
+	w.must(nil, conn.QueryRow(t.Context(), `SELECT count(*) FROM pg_tables WHERE schemaname = 'public'`).Scan(&tables))
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) || tables != 0 {
+		t.Errorf("refused restores left %d tables, and the directory: %v", tables, err)
+	}
+
+	restore := []string{"restore", path, "--master-key-file", w.masterKey}
+	w.expectFailure(nil, "TARGET_NOT_EMPTY", append(restore, "--data", s.Data)...)
+	w.expectFailure(nil, "TARGET_NOT_EMPTY", append(restore, "--data", filepath.Dir(path))...)
+	w.must(conn.Exec(t.Context(), `CREATE TABLE orders ()`))
+	w.expectFailure(nil, "TARGET_NOT_EMPTY", append(restore, "--store", url)...)
+	w.must(conn.Exec(t.Context(), `DROP TABLE orders`))
+
+	// A server does not start an empty database beside an embedded store, and leaves it fit for the restore.
+	s.Stop()
+	cfg := node.Config{Dev: true, Data: s.Data, Listen: "127.0.0.1:0", Store: node.Secret(url), Metrics: node.MetricsConfig{Listen: "none"},
+		Cluster: node.ClusterConfig{Gossip: nodetest.FreeAddr(t), Actors: nodetest.FreeAddr(t)}}
+	w.configure(&cfg)
+	completed, err := cfg.Complete()
+	w.must(nil, err)
+	if _, err := node.Start(t.Context(), completed, io.Discard); err == nil || !strings.Contains(err.Error(), "granary.db") || !strings.Contains(err.Error(), "granary backup restore") {
+		t.Fatalf("store beside an embedded store: %v", err)
+	}
+	w.run(nil, append(restore, "--store", url)...)
+	w.expectFailure(nil, "TARGET_NOT_EMPTY", append(restore, "--store", url)...)
+	migrated := w.start(url, func(c *node.Config) { c.Data = s.Data })
+	if w.must(migrated.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "farm"})); !migrated.Logged("embedded store that is ignored") {
+		t.Error("the log does not mention the leftover embedded store")
+	}
+}
+
+func TestO1_KnowledgeBaseAndTenantRestoreIntoARunningServer(t *testing.T) {
+	t.Parallel()
+	w, ctx := newBackupWorld(t), t.Context()
+	s := w.start("")
+	w.populate(s)
+	want, embedded := w.observe(s.Clients, "farm"), w.embedded.Load()
+	s.Restart() // saves the index
+	path := w.create(s)
+
+	w.expectFailure(s, "KNOWLEDGE_BASE_EXISTS", "restore", path, "--kb", "farm")
+	w.expectFailure(s, "TENANT_EXISTS", "restore", path, "--tenant", "dev")
+	w.expectFailure(s, "KNOWLEDGE_BASE_NOT_FOUND", "restore", path, "--kb", "barn")
+	w.expectFailure(s, "TENANT_NOT_FOUND", "restore", path, "--tenant", "acme")
+	// A value that does not decrypt stops the restore halfway. What it wrote is erased.
+	w.expectFailure(s, "BACKUP_INVALID", "restore", w.rewrite(path, func(table string, row []any) {
+		if table == "vectors" {
+			row[len(row)-1] = append(slices.Clone(row[len(row)-1].([]byte)), 0)
+		}
+	}), "--kb", "farm", "--as", "copy")
+	if _, err := s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: "copy"}); err == nil {
+		t.Error("a partly restored knowledge base is visible")
+	}
+	w.run(s, "restore", path, "--tenant", "dev", "--kb", "farm", "--as", "copy")
+
+	// The copy shares nothing with the original, and the original returns under its own name.
+	w.must(s.KBs.DeleteKnowledgeBase(ctx, &granaryv1.DeleteKnowledgeBaseRequest{Name: "farm"}))
+	w.awaitReceipts(s.Clients, 3)
+	w.expectSame(s.Clients, "copy", want)
+	w.must(s.Files.DeleteFile(ctx, &granaryv1.DeleteFileRequest{Name: w.file}))
+	if got := w.observe(s.Clients, "copy"); strings.Contains(got, "sacks") {
+		t.Errorf("a restored document outlives its file:\n%s", got)
+	}
+	w.awaitReceipts(s.Clients, 5)
+	w.run(s, "restore", path, "--kb", "farm")
+	s.Restart()
+	w.expectSame(s.Clients, "farm", want)
+	s.Settle(t, s.AddText(t, "farm", "new", "A write after the restore.").GetName())
+	w.expectAuditVerifies(s.Clients)
+
+	w.expectFailure(s, "MASTER_KEY_MISSING", "restore", path, "--kb", "farm", "--as", "acme/farm")
+	if out := w.run(s, "restore", path, "--tenant", "dev", "--as", "acme", "--master-key-file", w.masterKey); !strings.Contains(out, "API keys not restored: 1") {
+		t.Errorf("no warning about the API key: %s", out)
+	}
+	acme := w.admin(s, "acme")
+	w.expectSame(acme, "farm", want)
+	roles, err := acme.Access.ListRoleBindings(ctx, &granaryv1.ListRoleBindingsRequest{})
+	w.must(nil, err)
+	hooks, err := acme.Webhooks.ListWebhooks(ctx, &granaryv1.ListWebhooksRequest{})
+	w.must(nil, err)
+	usage, err := acme.Tenants.GetUsage(ctx, &granaryv1.GetUsageRequest{})
+	w.must(nil, err)
+	counted := slices.ContainsFunc(usage.GetUsage().GetQuotas(), func(q *granaryv1.Quota) bool { return q.GetUsed() > int64(len(w.large)) })
+	if len(roles.GetBindings()) != 1 || len(hooks.GetWebhooks()) != 1 || !hooks.GetWebhooks()[0].GetDisabled() || !counted {
+		t.Errorf("the restored tenant has %v, %v and %v", roles, hooks, usage)
+	}
+
+	// An erased tenant returns under its own name, with its API keys.
+	w.must(s.Operator.Admin.DeleteTenant(ctx, &granaryv1.DeleteTenantRequest{Name: "dev", UndeleteFor: durationpb.New(0)}))
+	nodetest.Await(t, "the tenant is erased, although it has a file", func() bool { return s.Logged("tenant erased") })
+	w.run(s, "restore", path, "--tenant", "dev")
+	s.Restart()
+	w.expectSame(nodetest.Dial(t, s.URL, w.apiKey), "farm", want)
+	if again := w.embedded.Load() - embedded; again != 0 {
+		t.Errorf("%d chunks were embedded again", again)
+	}
+}
+
+func TestO1_TenantRestoresIntoAnotherClusterWithItsVectorsInQdrant(t *testing.T) {
+	t.Parallel()
+	w := newBackupWorld(t)
+	s := w.start("", inQdrant(qdranttest.New(t, "").Addr()), func(c *node.Config) { c.Qdrant.Timeout = time.Minute })
+	w.populate(s)
+	want, path, key := w.observe(s.Clients, "farm"), w.create(s), w.masterKey
+	s.Stop()
+
+	w.masterKey = w.newMasterKey()
+	qdrant := qdranttest.New(t, "")
+	c := nodetest.StartCluster(t, pg.Database(t), 2, w.configure, inQdrant(qdrant.Addr()), func(c *node.Config) { c.Qdrant.Timeout = time.Minute })
+	w.expectFailure(c.Nodes[0].Server, "MASTER_KEY_MISSING", "restore", path, "--tenant", "dev")
+	w.run(c.Nodes[0].Server, "restore", path, "--tenant", "dev", "--master-key-file", key)
+	remote := c.KBs(c.Nodes[1], "dev", "copy", 1)[0]
+	w.run(c.Nodes[0].Server, "restore", path, "--kb", "farm", "--as", remote, "--master-key-file", key)
+	w.expectSame(c.Nodes[1].Clients, "farm", want)
+	w.expectSame(c.Nodes[0].Clients, remote, want)
+	if qdrant.Points() == 0 {
+		t.Error("Qdrant has no vectors")
+	}
+}
+
+func TestO1_ScheduledBackupRestoresWithTheKeyInTheDataDirectory(t *testing.T) {
+	t.Parallel()
+	w, backups, target := newBackupWorld(t), t.TempDir(), t.TempDir()
+	s := nodetest.Start(t, func(c *node.Config) { c.Backup.Directory = backups })
+	nodetest.Await(t, "the metric shows a backup", func() bool { return s.Metrics(t).Sum("granary_backup_size_bytes") > 0 })
+	files, err := filepath.Glob(filepath.Join(backups, "*"))
+	if w.must(nil, err); len(files) != 1 || s.Metrics(t).Sum("granary_backup_age_seconds") > time.Hour.Seconds() {
+		t.Fatalf("backups: %v", files)
+	}
+	w.run(nil, "restore", files[0], "--master-key-file", filepath.Join(s.Data, "master-key"), "--data", target)
+	nodetest.Start(t, func(c *node.Config) { c.Data = target })
+}

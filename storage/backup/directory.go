@@ -1,0 +1,144 @@
+package backup
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+const (
+	filePrefix    = "granary-"
+	fileSuffix    = ".backup"
+	partialSuffix = ".partial"
+	timeLayout    = "20060102T150405Z"
+	// A partial file that was modified within activeFor is being written. After abandonedAfter it is deleted.
+	activeFor      = 5 * time.Minute
+	abandonedAfter = time.Hour
+)
+
+// WriteFile writes a backup to a temporary file beside path. It renames the file only after write
+// has succeeded and the data is on disk, so a failure leaves an existing file unchanged.
+func WriteFile(path string, write func(*os.File) error) (err error) {
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*"+partialSuffix)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			_ = os.Remove(f.Name()) // the first error matters more
+		}
+	}()
+	if err = write(f); err == nil {
+		err = f.Sync()
+	}
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
+	}
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// Directory holds the scheduled backups of one store. The file names are its only state, so nodes
+// can share it. It ignores all other files, including the backups of other stores.
+type Directory struct {
+	Path    string
+	StoreID string
+}
+
+// File is a complete backup in a [Directory].
+type File struct {
+	Path    string
+	Created time.Time
+	Bytes   int64
+}
+
+// List returns the backups, oldest first, and whether another one is being written.
+func (d Directory) List(now time.Time) (files []File, busy bool, err error) {
+	err = d.each(func(path, rest string, info fs.FileInfo) error {
+		if created, err := time.Parse(timeLayout+fileSuffix, rest); err == nil {
+			files = append(files, File{Path: path, Created: created, Bytes: info.Size()})
+		}
+		busy = busy || strings.HasSuffix(rest, partialSuffix) && now.Sub(info.ModTime()) < activeFor
+		return nil
+	})
+	return files, busy, err
+}
+
+// Add writes a backup and reads it back with verify. Only then does the file get its name.
+func (d Directory) Add(now time.Time, write func(io.Writer) error, verify func(io.Reader) error) (path string, err error) {
+	if err := os.MkdirAll(d.Path, 0o700); err != nil {
+		return "", err
+	}
+	err = d.each(func(path, rest string, info fs.FileInfo) error {
+		if strings.HasSuffix(rest, partialSuffix) && now.Sub(info.ModTime()) > abandonedAfter {
+			return removeFile(path)
+		}
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	path = filepath.Join(d.Path, d.prefix()+now.UTC().Format(timeLayout)+fileSuffix)
+	return path, WriteFile(path, func(f *os.File) error {
+		if err := write(f); err != nil {
+			return err
+		}
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		return verify(f)
+	})
+}
+
+// Prune deletes all but the newest keep backups.
+func (d Directory) Prune(keep int) error {
+	files, _, err := d.List(time.Time{})
+	for _, f := range files[:max(0, len(files)-keep)] {
+		err = errors.Join(err, removeFile(f.Path))
+	}
+	return err
+}
+
+func (d Directory) prefix() string { return filePrefix + d.StoreID + "-" }
+
+// each visits the store's files in order of their names. rest is the name without the prefix.
+func (d Directory) each(visit func(path, rest string, info fs.FileInfo) error) error {
+	entries, err := os.ReadDir(d.Path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, e := range entries {
+		rest, ours := strings.CutPrefix(e.Name(), d.prefix())
+		if !ours {
+			continue
+		}
+		info, err := e.Info()
+		if err == nil {
+			err = visit(filepath.Join(d.Path, e.Name()), rest, info)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // another node may have deleted it
+			return err
+		}
+	}
+	return nil
+}
+
+func removeFile(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

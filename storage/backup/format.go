@@ -1,0 +1,106 @@
+// Package backup reads and writes backup files, and verifies them. The format is the same for both
+// stores, see docs/reference/backup-format.md.
+//
+// A backup holds the rows of one database snapshot as they are stored, so tenant content stays
+// encrypted. Each store maps its schema to [Tables]. Readers and writers hold one frame in memory.
+//
+// A reader returns no row before its frame has passed its checksum. Only the trailer proves that
+// the file is complete, so a consumer must not publish anything until the reader has ended without
+// an error.
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"time"
+)
+
+// Tables returns the tables of a backup in their order. Keys come first, so that a reader can check
+// them early, and each table follows those that it refers to.
+func Tables() []string {
+	return []string{
+		"tenant_keys", "owner", "events", "snapshots", "idempotency", "wakeups", "counters", "dead_letters",
+		"files", "file_uses", "receipts", "shelf", "accesses", "audit_streams", "audit_checkpoints",
+		"usage_days", "usage_users", "usage_ended", "usage_lives",
+		"attempts", "chunks", "vectors", "blobs", "blob_parts", "indexes", "index_parts",
+	}
+}
+
+// BlobPartSize is the size of each row of blob_parts except a blob's last, in bytes.
+const BlobPartSize = 512 << 10
+
+// Version is the version of the file format.
+const Version = 1
+
+// Header describes a backup.
+type Header struct {
+	Version int `json:"version"`
+	// Created precedes the snapshot: the backup has every write acknowledged before it.
+	Created time.Time `json:"created"`
+	// ServerVersion is the release that wrote the backup.
+	ServerVersion string `json:"server_version"`
+	// DataFormat is the newest format of journals that this release writes.
+	DataFormat int `json:"data_format"`
+	// Store is "embedded" or "postgres".
+	Store string `json:"store"`
+	// EstimatedBytes is the approximate size of the file, for progress bars.
+	EstimatedBytes int64 `json:"estimated_bytes"`
+	// KeyInDataDirectory is set if the server kept its master key in its data directory.
+	KeyInDataDirectory bool `json:"key_in_data_directory,omitempty"`
+	// Qdrant is set if the server was configured to use Qdrant.
+	Qdrant bool `json:"qdrant,omitempty"`
+}
+
+// Table is the name and the columns of the rows that follow it.
+type Table struct {
+	Name    string   `json:"name"`
+	Columns []string `json:"columns"`
+}
+
+// trailer ends a backup.
+type trailer struct {
+	SHA256    []byte `json:"sha256"`              // of all bytes before the trailer's frame
+	Signature []byte `json:"signature,omitempty"` // MAC of SHA256 under the store's own keys
+}
+
+const magic = "GRANARY BACKUP\n"
+
+// Kinds of frames.
+const (
+	frameHeader  = 'H'
+	frameTable   = 'T'
+	frameRows    = 'R'
+	frameTrailer = 'E'
+)
+
+// Tags of values.
+const (
+	tagNull = iota
+	tagInt
+	tagBytes
+	tagRepeat // the bytes that this column has in the previous row of the frame
+)
+
+const (
+	frameHeadSize = 5         // kind and length
+	frameTarget   = 256 << 10 // a frame ends with the row that reaches this size
+	maxFrame      = 512 << 20
+	maxColumns    = 256
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+var (
+	// ErrInvalid means that a file is not a backup, or is truncated or altered.
+	ErrInvalid = errors.New("invalid backup")
+	// ErrNewer means that a backup has data that this release cannot read.
+	ErrNewer = errors.New("the backup was written by a newer version of granary; use that version or a later one")
+	// ErrNotEmpty means that the target of a restore already has data.
+	ErrNotEmpty = errors.New("the target is not empty")
+)
+
+// Invalidf returns an error that wraps [ErrInvalid].
+func Invalidf(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
+}

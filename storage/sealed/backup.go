@@ -1,0 +1,80 @@
+package sealed
+
+import (
+	"context"
+	"crypto/hmac"
+	"errors"
+	"fmt"
+
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// ID identifies the store by its own key. A restored store has the ID of the original.
+func (s *Store) ID() string { return s.own.primary }
+
+// SignBackup returns the MAC of a backup's digest. Forging it requires the master key.
+func (s *Store) SignBackup(digest []byte) []byte { return s.own.signBackup(digest) }
+
+func (k *keys) signBackup(digest []byte) []byte { return k.mac("backup", string(digest)) }
+
+// BackupKeyring checks the key records and the signature of a backup. Set Master or KMS.
+type BackupKeyring struct {
+	Master *Master
+	KMS    KMS // unwraps the master keys that the backup contains
+	own    *keys
+}
+
+// BackupKeyring returns a keyring with the store's master keys.
+func (s *Store) BackupKeyring() *BackupKeyring { return &BackupKeyring{Master: s.ring.master} }
+
+// Master returns the store's master keys.
+func (s *Store) Master() *Master { return s.ring.master }
+
+// Add checks that a record can be unwrapped. Errors: ErrMasterKey, journal.ErrCorrupt.
+func (b *BackupKeyring) Add(ctx context.Context, rec journal.KeyRecord) error {
+	if rec.Tenant == journal.MasterKeys {
+		return b.unwrapMaster(ctx, rec)
+	}
+	data, err := b.unwrap(ctx, rec)
+	if err == nil && rec.Tenant == journal.StoreKeys {
+		b.own, err = decodeKeys(rec.Tenant, data)
+	}
+	return err
+}
+
+func (b *BackupKeyring) unwrapMaster(ctx context.Context, rec journal.KeyRecord) error {
+	if b.KMS == nil {
+		return nil
+	}
+	text, err := b.KMS.Unwrap(ctx, rec.Wrapped, kmsBind)
+	if err != nil {
+		return fmt.Errorf("%w: the KMS cannot unwrap it (it was wrapped by %s): %w", ErrMasterKey, rec.Master, err)
+	}
+	b.Master, err = FixedMaster(text)
+	return err
+}
+
+func (b *BackupKeyring) unwrap(ctx context.Context, rec journal.KeyRecord) ([]byte, error) {
+	if b.Master == nil {
+		return nil, fmt.Errorf("%w: the backup was encrypted without a KMS", ErrMasterKey)
+	}
+	data, err := b.Master.unwrap(ctx, rec.Master, rec.Wrapped, wrapPlace(rec.Tenant, rec.Version))
+	if errors.Is(err, errTampered) {
+		err = fmt.Errorf("%w: keys of %s: %w", journal.ErrCorrupt, rec.Tenant, err)
+	}
+	return data, err
+}
+
+// Authenticates reports whether the store whose keys were added signed the digest.
+func (b *BackupKeyring) Authenticates(digest, signature []byte) bool {
+	return b.own != nil && hmac.Equal(signature, b.own.signBackup(digest))
+}
+
+// Rewrap returns a record wrapped with another master key.
+func (b *BackupKeyring) Rewrap(ctx context.Context, rec journal.KeyRecord, to *Master) (journal.KeyRecord, error) {
+	data, err := b.unwrap(ctx, rec)
+	if err == nil {
+		rec.Wrapped, rec.Master, err = to.wrap(data, wrapPlace(rec.Tenant, rec.Version))
+	}
+	return rec, err
+}
