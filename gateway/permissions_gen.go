@@ -36,6 +36,8 @@ var permissions = map[string]permission{
 	"/granary.v1.AuditService/GetCheckpoint":                 {RoleAdmin, scopeTenant},
 	"/granary.v1.AuditService/ListAuditEvents":               {RoleAdmin, scopeTenant},
 	"/granary.v1.AuditService/VerifyAudit":                   {RoleAdmin, scopeTenant},
+	"/granary.v1.BackupService/RestoreBackup":                {RoleOperator, scopeCluster},
+	"/granary.v1.BackupService/StreamBackup":                 {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/AcknowledgeRewind":           {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/DrainNode":                   {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/FinishUpgrade":               {RoleOperator, scopeCluster},

@@ -1026,6 +1026,33 @@ class AuditAdminService:
         return self._connection.receive("granary.v1.AuditAdminService/VerifyTenantAudit", request, v1.VerifyAuditResponse, silence)
 
 
+class BackupService:
+    """Backs up a running server or cluster, and restores single tenants and knowledge bases into one.
+    Requires an operator credential. The file format is documented in docs/reference/backup-format.md.
+    A full restore needs no server: see granary backup restore.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def stream_backup(self, request: v1.StreamBackupRequest, *, silence: float | None = None) -> AsyncGenerator[v1.StreamBackupResponse, None]:
+        """Streams a backup of all tenants. It is a consistent snapshot that includes every write
+        acknowledged before the call; writes are not blocked. Tenant content stays encrypted. An
+        interrupted backup cannot be resumed: start it again.
+        """
+        return self._connection.receive("granary.v1.BackupService/StreamBackup", request, v1.StreamBackupResponse, silence)
+
+    async def restore_backup(self, requests: AsyncIterable[v1.RestoreBackupRequest], *, timeout: float | None = None) -> v1.RestoreBackupResponse:
+        """Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
+        The first message carries the spec and all others carry the backup. Nothing changes until the
+        whole backup is received and verified. Existing data is never overwritten. Errors:
+        INVALID_ARGUMENT (BACKUP_INVALID), FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED),
+        NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
+        KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
+        """
+        return await self._connection.send("granary.v1.BackupService/RestoreBackup", requests, v1.RestoreBackupResponse, timeout)
+
+
 class EncryptionService:
     """Manages the keys for encryption at rest. Key material is never returned. Requires an operator
     credential. Works on any node and on a standalone server.
@@ -1121,6 +1148,7 @@ class Services:
         self.ask = AskService(connection)
         self.audit = AuditService(connection)
         self.audit_admin = AuditAdminService(connection)
+        self.backup = BackupService(connection)
         self.encryption = EncryptionService(connection)
         self.erasure = ErasureService(connection)
         self.erasure_admin = ErasureAdminService(connection)

@@ -24,6 +24,7 @@ from .cluster import NodeState, GossipState, HealthState, BreakerState, SharedCa
 from .archive import Compression, ExportKnowledgeBaseRequest, ExportKnowledgeBaseResponse, ImportSpec, ImportKnowledgeBaseRequest, ImportKnowledgeBaseResponse, ExportTenantRequest, ExportTenantResponse, ImportTenantSpec, ImportTenantRequest, ImportTenantResponse, ImportedKnowledgeBase
 from .ask import AnswerOutcome, AskRequest, Turn, AskResponse, AnswerStatement, Citation, AnswerEnd
 from .audit import AuditFilter, ListAuditEventsRequest, ListTenantAuditEventsRequest, ListAuditEventsResponse, AuditEvent, ExportAuditRequest, ExportTenantAuditRequest, ExportAuditResponse, GetCheckpointRequest, GetTenantCheckpointRequest, GetCheckpointResponse, VerifyAuditRequest, VerifyTenantAuditRequest, VerifyAuditResponse, AuditReport, AuditProblem, AuditErasure
+from .backup import StreamBackupRequest, StreamBackupResponse, RestoreBackupSpec, RestoreBackupRequest, RestoredKnowledgeBase, RestoreBackupResponse
 from .encryption import TenantKeys, ListKeysRequest, ListKeysResponse, RotateKeyRequest, RotateKeyResponse, RotateMasterKeyRequest, RotateMasterKeyResponse, ReencryptTenantRequest, ReencryptTenantResponse
 from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
 
@@ -419,6 +420,12 @@ __all__ = [
     "AuditReport",
     "AuditProblem",
     "AuditErasure",
+    "StreamBackupRequest",
+    "StreamBackupResponse",
+    "RestoreBackupSpec",
+    "RestoreBackupRequest",
+    "RestoredKnowledgeBase",
+    "RestoreBackupResponse",
     "TenantKeys",
     "ListKeysRequest",
     "ListKeysResponse",

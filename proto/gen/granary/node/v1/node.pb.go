@@ -2123,6 +2123,7 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_TenantChanged
 	//	*KnowledgeBaseCall_ReadExport
 	//	*KnowledgeBaseCall_BeginImport
+	//	*KnowledgeBaseCall_ReserveForRestore
 	//	*KnowledgeBaseCall_EndImport
 	//	*KnowledgeBaseCall_Erased
 	//	*KnowledgeBaseCall_UpdateDocument
@@ -2462,6 +2463,15 @@ func (x *KnowledgeBaseCall) GetBeginImport() *BeginImport {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_BeginImport); ok {
 			return x.BeginImport
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetReserveForRestore() *ReserveForRestore {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ReserveForRestore); ok {
+			return x.ReserveForRestore
 		}
 	}
 	return nil
@@ -2998,6 +3008,10 @@ type KnowledgeBaseCall_BeginImport struct {
 	BeginImport *BeginImport `protobuf:"bytes,25,opt,name=begin_import,json=beginImport,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_ReserveForRestore struct {
+	ReserveForRestore *ReserveForRestore `protobuf:"bytes,200,opt,name=reserve_for_restore,json=reserveForRestore,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_EndImport struct {
 	EndImport *EndImport `protobuf:"bytes,26,opt,name=end_import,json=endImport,proto3,oneof"`
 }
@@ -3237,6 +3251,8 @@ func (*KnowledgeBaseCall_TenantChanged) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_ReadExport) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_BeginImport) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ReserveForRestore) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_EndImport) isKnowledgeBaseCall_Operation() {}
 
@@ -3752,6 +3768,7 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_TestRun
 	//	*KnowledgeBaseReply_TestRuns
 	//	*KnowledgeBaseReply_ExportPage
+	//	*KnowledgeBaseReply_RestoreReservation
 	//	*KnowledgeBaseReply_StorageHeld
 	//	*KnowledgeBaseReply_Use
 	//	*KnowledgeBaseReply_Draft
@@ -4110,6 +4127,15 @@ func (x *KnowledgeBaseReply) GetExportPage() *ExportPage {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetRestoreReservation() *RestoreReservation {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_RestoreReservation); ok {
+			return x.RestoreReservation
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseReply) GetStorageHeld() *StorageHeld {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_StorageHeld); ok {
@@ -4357,6 +4383,10 @@ type KnowledgeBaseReply_ExportPage struct {
 	ExportPage *ExportPage `protobuf:"bytes,23,opt,name=export_page,json=exportPage,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_RestoreReservation struct {
+	RestoreReservation *RestoreReservation `protobuf:"bytes,200,opt,name=restore_reservation,json=restoreReservation,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_StorageHeld struct {
 	StorageHeld *StorageHeld `protobuf:"bytes,21,opt,name=storage_held,json=storageHeld,proto3,oneof"`
 }
@@ -4468,6 +4498,8 @@ func (*KnowledgeBaseReply_TestRun) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_TestRuns) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_ExportPage) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_RestoreReservation) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_StorageHeld) isKnowledgeBaseReply_Result() {}
 
@@ -5810,6 +5842,7 @@ type TenantCall struct {
 	//	*TenantCall_RecountUsage
 	//	*TenantCall_CheckStorage
 	//	*TenantCall_ImportSettings
+	//	*TenantCall_RestoreTenant
 	//	*TenantCall_HoldDraft
 	//	*TenantCall_AddFile
 	//	*TenantCall_DeleteFile
@@ -6232,6 +6265,15 @@ func (x *TenantCall) GetImportSettings() *ImportSettings {
 	return nil
 }
 
+func (x *TenantCall) GetRestoreTenant() *RestoreTenant {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_RestoreTenant); ok {
+			return x.RestoreTenant
+		}
+	}
+	return nil
+}
+
 func (x *TenantCall) GetHoldDraft() *HoldDraft {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_HoldDraft); ok {
@@ -6515,6 +6557,10 @@ type TenantCall_ImportSettings struct {
 	ImportSettings *ImportSettings `protobuf:"bytes,39,opt,name=import_settings,json=importSettings,proto3,oneof"`
 }
 
+type TenantCall_RestoreTenant struct {
+	RestoreTenant *RestoreTenant `protobuf:"bytes,200,opt,name=restore_tenant,json=restoreTenant,proto3,oneof"`
+}
+
 type TenantCall_HoldDraft struct {
 	HoldDraft *HoldDraft `protobuf:"bytes,71,opt,name=hold_draft,json=holdDraft,proto3,oneof"`
 }
@@ -6646,6 +6692,8 @@ func (*TenantCall_RecountUsage) isTenantCall_Operation() {}
 func (*TenantCall_CheckStorage) isTenantCall_Operation() {}
 
 func (*TenantCall_ImportSettings) isTenantCall_Operation() {}
+
+func (*TenantCall_RestoreTenant) isTenantCall_Operation() {}
 
 func (*TenantCall_HoldDraft) isTenantCall_Operation() {}
 
@@ -7123,6 +7171,187 @@ func (x *CheckStorage) GetBytes() int64 {
 	return 0
 }
 
+// ReserveForRestore reserves an unused knowledge base name for a restore from a backup, or renews or
+// ends the reservation. The restore writes to the store under the grain's fence.
+type ReserveForRestore struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the restore.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Ends the reservation. The grain then loads what was written.
+	End           bool `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReserveForRestore) Reset() {
+	*x = ReserveForRestore{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReserveForRestore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReserveForRestore) ProtoMessage() {}
+
+func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
+func (*ReserveForRestore) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *ReserveForRestore) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ReserveForRestore) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+// RestoreReservation is the fence of a reserved knowledge base.
+type RestoreReservation struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Epoch      int64                  `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Activation string                 `protobuf:"bytes,2,opt,name=activation,proto3" json:"activation,omitempty"`
+	Node       string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	// The version for a LeaseStorage call on behalf of this activation.
+	StorageVersion int64 `protobuf:"varint,4,opt,name=storage_version,json=storageVersion,proto3" json:"storage_version,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RestoreReservation) Reset() {
+	*x = RestoreReservation{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreReservation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreReservation) ProtoMessage() {}
+
+func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
+func (*RestoreReservation) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *RestoreReservation) GetEpoch() int64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *RestoreReservation) GetActivation() string {
+	if x != nil {
+		return x.Activation
+	}
+	return ""
+}
+
+func (x *RestoreReservation) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RestoreReservation) GetStorageVersion() int64 {
+	if x != nil {
+		return x.StorageVersion
+	}
+	return 0
+}
+
+// RestoreTenant gives an empty tenant the settings and access of a tenant in a backup.
+type RestoreTenant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The backed-up tenant's state, encoded like a snapshot.
+	State []byte `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	// Ids of the API keys that are valid for this tenant on this server.
+	KeyIds        []string `protobuf:"bytes,2,rep,name=key_ids,json=keyIds,proto3" json:"key_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreTenant) Reset() {
+	*x = RestoreTenant{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreTenant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreTenant) ProtoMessage() {}
+
+func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
+func (*RestoreTenant) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *RestoreTenant) GetState() []byte {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+func (x *RestoreTenant) GetKeyIds() []string {
+	if x != nil {
+		return x.KeyIds
+	}
+	return nil
+}
+
 // Grants places for documents under processing to a node, as LeaseStorage does bytes. A
 // node that is silent for the lease's time has given all back.
 type LeasePlaces struct {
@@ -7141,7 +7370,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7153,7 +7382,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7166,7 +7395,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -7219,7 +7448,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7231,7 +7460,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7244,7 +7473,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -7319,7 +7548,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7331,7 +7560,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7344,7 +7573,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -7762,7 +7991,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7774,7 +8003,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7787,7 +8016,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -7970,7 +8199,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\x99*\n" +
+	"\x04Done\"\xf0*\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -8005,7 +8234,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0etenant_changed\x18\x11 \x01(\v2\x1f.granary.node.v1.TenantSettingsH\x00R\rtenantChanged\x12>\n" +
 	"\vread_export\x18\x17 \x01(\v2\x1b.granary.node.v1.ReadExportH\x00R\n" +
 	"readExport\x12A\n" +
-	"\fbegin_import\x18\x19 \x01(\v2\x1c.granary.node.v1.BeginImportH\x00R\vbeginImport\x12;\n" +
+	"\fbegin_import\x18\x19 \x01(\v2\x1c.granary.node.v1.BeginImportH\x00R\vbeginImport\x12U\n" +
+	"\x13reserve_for_restore\x18\xc8\x01 \x01(\v2\".granary.node.v1.ReserveForRestoreH\x00R\x11reserveForRestore\x12;\n" +
 	"\n" +
 	"end_import\x18\x1a \x01(\v2\x1a.granary.node.v1.EndImportH\x00R\tendImport\x126\n" +
 	"\x06erased\x18\x1c \x01(\v2\x1c.granary.node.v1.CheckErasedH\x00R\x06erased\x12L\n" +
@@ -8089,7 +8319,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\x85\x17\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xde\x17\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12.\n" +
@@ -8129,7 +8359,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\btest_run\x18{ \x01(\v2\x13.granary.v1.TestRunH\x00R\atestRun\x12?\n" +
 	"\ttest_runs\x18| \x01(\v2 .granary.v1.ListTestRunsResponseH\x00R\btestRuns\x12>\n" +
 	"\vexport_page\x18\x17 \x01(\v2\x1b.granary.node.v1.ExportPageH\x00R\n" +
-	"exportPage\x12A\n" +
+	"exportPage\x12W\n" +
+	"\x13restore_reservation\x18\xc8\x01 \x01(\v2#.granary.node.v1.RestoreReservationH\x00R\x12restoreReservation\x12A\n" +
 	"\fstorage_held\x18\x15 \x01(\v2\x1c.granary.node.v1.StorageHeldH\x00R\vstorageHeld\x12(\n" +
 	"\x03use\x18\x16 \x01(\v2\x14.granary.node.v1.UseH\x00R\x03use\x12)\n" +
 	"\x05draft\x18G \x01(\v2\x11.granary.v1.DraftH\x00R\x05draft\x128\n" +
@@ -8246,7 +8477,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xf1\x1d\n" +
+	"retryAfter\"\xbb\x1e\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -8298,7 +8529,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\flease_places\x18$ \x01(\v2\x1c.granary.node.v1.LeasePlacesH\x00R\vleasePlaces\x12F\n" +
 	"\rrecount_usage\x18% \x01(\v2\x1f.granary.v1.RecountUsageRequestH\x00R\frecountUsage\x12D\n" +
 	"\rcheck_storage\x18& \x01(\v2\x1d.granary.node.v1.CheckStorageH\x00R\fcheckStorage\x12J\n" +
-	"\x0fimport_settings\x18' \x01(\v2\x1f.granary.node.v1.ImportSettingsH\x00R\x0eimportSettings\x12;\n" +
+	"\x0fimport_settings\x18' \x01(\v2\x1f.granary.node.v1.ImportSettingsH\x00R\x0eimportSettings\x12H\n" +
+	"\x0erestore_tenant\x18\xc8\x01 \x01(\v2\x1e.granary.node.v1.RestoreTenantH\x00R\rrestoreTenant\x12;\n" +
 	"\n" +
 	"hold_draft\x18G \x01(\v2\x1a.granary.node.v1.HoldDraftH\x00R\tholdDraft\x125\n" +
 	"\badd_file\x18P \x01(\v2\x18.granary.node.v1.AddFileH\x00R\aaddFile\x12@\n" +
@@ -8348,7 +8580,20 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"HeldDrafts\x12\x16\n" +
 	"\x06drafts\x18\x01 \x03(\tR\x06drafts\"$\n" +
 	"\fCheckStorage\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\"{\n" +
+	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\"5\n" +
+	"\x11ReserveForRestore\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"\x87\x01\n" +
+	"\x12RestoreReservation\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x03R\x05epoch\x12\x1e\n" +
+	"\n" +
+	"activation\x18\x02 \x01(\tR\n" +
+	"activation\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12'\n" +
+	"\x0fstorage_version\x18\x04 \x01(\x03R\x0estorageVersion\">\n" +
+	"\rRestoreTenant\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\fR\x05state\x12\x17\n" +
+	"\akey_ids\x18\x02 \x03(\tR\x06keyIds\"{\n" +
 	"\vLeasePlaces\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\tR\x06holder\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x12\n" +
@@ -8411,7 +8656,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_node_proto_rawDescData
 }
 
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(*Header)(nil),                              // 0: granary.node.v1.Header
 	(*ScopedCaller)(nil),                        // 1: granary.node.v1.ScopedCaller
@@ -8476,435 +8721,441 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*HoldDraft)(nil),                           // 60: granary.node.v1.HoldDraft
 	(*HeldDrafts)(nil),                          // 61: granary.node.v1.HeldDrafts
 	(*CheckStorage)(nil),                        // 62: granary.node.v1.CheckStorage
-	(*LeasePlaces)(nil),                         // 63: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 64: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 65: granary.node.v1.TenantReply
-	(*QueryEmbedding)(nil),                      // 66: granary.node.v1.QueryEmbedding
-	nil,                                         // 67: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 68: granary.node.v1.ReadEventsResult.DocumentsEntry
-	(*durationpb.Duration)(nil),                 // 69: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 70: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 71: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 72: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 73: granary.v1.Document
-	(*v1.Event)(nil),                            // 74: granary.v1.Event
-	(*v1.Progress)(nil),                         // 75: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 76: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 77: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 78: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 79: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 80: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 81: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 82: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 83: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 84: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 85: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 86: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 87: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 88: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 89: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 90: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 91: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 92: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 93: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 94: granary.v1.SearchRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 95: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 96: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 97: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 98: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 99: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 100: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 101: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 102: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 103: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 104: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 105: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 106: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 107: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 108: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 109: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 110: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 111: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 112: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 113: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 114: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 115: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 116: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 117: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 118: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 119: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 120: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 121: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 122: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 123: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 124: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 125: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 126: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 127: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 128: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 129: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 130: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 131: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 132: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 133: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 134: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 135: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListDocumentsResponse)(nil),            // 136: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 137: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 138: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 139: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 140: granary.v1.SearchResponse
-	(*v1.AccessRule)(nil),                       // 141: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 142: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 143: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 144: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 145: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 146: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 147: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 148: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 149: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 150: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 151: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 152: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 153: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 154: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 155: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 156: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 157: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 158: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 159: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 160: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 161: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 162: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 163: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 164: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 165: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 166: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 167: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 168: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 169: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 170: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 171: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 172: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 173: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 174: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 175: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 176: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 177: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 178: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 179: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 180: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 181: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 182: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 183: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 184: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 185: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 186: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 187: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 188: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 189: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 190: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 191: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 192: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 193: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 194: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 195: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 196: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 197: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 198: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 199: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 200: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 201: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 202: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 203: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 204: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 205: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 206: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 207: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 208: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 209: granary.v1.File
-	(*v1.Tenant)(nil),                           // 210: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 211: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 212: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 213: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 214: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 215: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 216: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 217: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 218: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 219: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 220: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 221: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 222: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 223: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 224: granary.v1.ListWebhookDeliveriesResponse
+	(*ReserveForRestore)(nil),                   // 63: granary.node.v1.ReserveForRestore
+	(*RestoreReservation)(nil),                  // 64: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 65: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 66: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 67: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 68: granary.node.v1.TenantReply
+	(*QueryEmbedding)(nil),                      // 69: granary.node.v1.QueryEmbedding
+	nil,                                         // 70: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 71: granary.node.v1.ReadEventsResult.DocumentsEntry
+	(*durationpb.Duration)(nil),                 // 72: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 73: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 74: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 75: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 76: granary.v1.Document
+	(*v1.Event)(nil),                            // 77: granary.v1.Event
+	(*v1.Progress)(nil),                         // 78: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 79: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 80: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 81: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 82: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 83: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 84: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 85: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 86: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 87: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 88: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 89: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 90: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 91: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 92: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 93: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 94: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 95: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 96: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 97: granary.v1.SearchRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 98: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 99: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 100: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 101: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 102: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 103: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 104: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 105: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 106: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 107: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 108: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 109: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 110: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 111: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 112: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 113: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 114: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 115: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 116: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 117: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 118: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 119: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 120: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 121: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 122: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 123: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 124: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 125: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 126: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 127: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 128: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 129: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 130: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 131: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 132: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 133: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 134: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 135: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 136: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 137: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 138: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListDocumentsResponse)(nil),            // 139: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 140: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 141: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 142: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 143: granary.v1.SearchResponse
+	(*v1.AccessRule)(nil),                       // 144: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 145: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 146: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 147: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 148: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 149: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 150: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 151: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 152: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 153: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 154: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 155: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 156: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 157: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 158: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 159: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 160: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 161: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 162: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 163: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 164: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 165: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 166: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 167: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 168: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 169: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 170: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 171: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 172: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 173: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 174: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 175: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 176: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 177: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 178: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 179: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 180: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 181: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 182: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 183: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 184: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 185: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 186: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 187: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 188: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 189: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 190: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 191: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 192: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 193: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 194: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 195: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 196: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 197: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 198: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 199: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 200: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 201: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 202: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 203: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 204: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 205: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 206: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 207: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 208: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 209: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 210: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 211: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 212: granary.v1.File
+	(*v1.Tenant)(nil),                           // 213: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 214: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 215: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 216: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 217: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 218: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 219: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 220: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 221: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 222: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 223: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 224: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 225: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 226: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 227: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	69,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	72,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	3,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	1,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	4,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	4,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	70,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	71,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	67,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	73,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	74,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	70,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	9,   // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	69,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	72,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	72,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	75,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	10,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	11,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	73,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	72,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	76,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	75,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	10,  // 15: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	69,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	71,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	74,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	75,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	68,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	76,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	72,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	74,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	77,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	78,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	71,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	79,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	23,  // 22: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	72,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	75,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	10,  // 24: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	73,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	77,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	78,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	79,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	80,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	81,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	76,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	80,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	81,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	82,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	83,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	84,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	0,   // 31: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	66,  // 32: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	77,  // 33: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	82,  // 34: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	83,  // 35: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	84,  // 36: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	69,  // 32: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	80,  // 33: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	85,  // 34: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	86,  // 35: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	87,  // 36: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	11,  // 37: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	85,  // 38: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	86,  // 39: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	87,  // 40: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	88,  // 41: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	89,  // 42: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	90,  // 43: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	91,  // 44: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	92,  // 45: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	93,  // 46: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	94,  // 47: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	95,  // 48: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	96,  // 49: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	97,  // 50: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	98,  // 51: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	99,  // 52: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	88,  // 38: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	89,  // 39: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	90,  // 40: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	91,  // 41: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	92,  // 42: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	93,  // 43: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	94,  // 44: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	95,  // 45: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	96,  // 46: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	97,  // 47: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	98,  // 48: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	99,  // 49: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	100, // 50: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	101, // 51: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	102, // 52: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	6,   // 53: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	17,  // 54: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	20,  // 55: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
 	37,  // 56: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
 	21,  // 57: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
 	24,  // 58: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	25,  // 59: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	19,  // 60: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	100, // 61: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	101, // 62: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	102, // 63: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	103, // 64: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	104, // 65: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	105, // 66: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	106, // 67: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	107, // 68: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	108, // 69: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	109, // 70: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	110, // 71: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	14,  // 72: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	111, // 73: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	112, // 74: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	113, // 75: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	114, // 76: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	115, // 77: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	26,  // 78: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	116, // 79: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	117, // 80: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	118, // 81: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	119, // 82: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	120, // 83: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	121, // 84: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	27,  // 85: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	122, // 86: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	28,  // 87: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	123, // 88: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	124, // 89: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	32,  // 90: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	34,  // 91: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	125, // 92: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	126, // 93: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	127, // 94: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	16,  // 95: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	128, // 96: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	129, // 97: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	130, // 98: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	131, // 99: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	132, // 100: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	12,  // 101: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	133, // 102: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	13,  // 103: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	134, // 104: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	135, // 105: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	0,   // 106: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	8,   // 107: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	76,  // 108: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	15,  // 109: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	73,  // 110: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	136, // 111: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	137, // 112: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	138, // 113: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	31,  // 114: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	139, // 115: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	140, // 116: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	141, // 117: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	142, // 118: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	143, // 119: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	7,   // 120: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	18,  // 121: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	29,  // 122: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	144, // 123: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	145, // 124: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	146, // 125: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	147, // 126: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	148, // 127: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	149, // 128: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	150, // 129: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	151, // 130: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	78,  // 131: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	152, // 132: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	153, // 133: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	154, // 134: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	155, // 135: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	81,  // 136: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	156, // 137: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	22,  // 138: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	33,  // 139: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	35,  // 140: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	157, // 141: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	158, // 142: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	159, // 143: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	160, // 144: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	161, // 145: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	162, // 146: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	163, // 147: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	164, // 148: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	165, // 149: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	166, // 150: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	167, // 151: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	168, // 152: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	169, // 153: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	38,  // 154: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	170, // 155: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	171, // 156: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	172, // 157: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	169, // 158: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	3,   // 159: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	71,  // 160: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	45,  // 161: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	4,   // 162: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	71,  // 163: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	173, // 164: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	174, // 165: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	49,  // 166: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	71,  // 167: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	71,  // 168: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	69,  // 169: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	69,  // 170: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 171: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	175, // 172: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	176, // 173: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	50,  // 174: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	51,  // 175: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	52,  // 176: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	177, // 177: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	20,  // 178: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	43,  // 179: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	48,  // 180: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	47,  // 181: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	178, // 182: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	179, // 183: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	180, // 184: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	181, // 185: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	5,   // 186: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	182, // 187: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	183, // 188: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	184, // 189: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	185, // 190: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	186, // 191: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	187, // 192: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	188, // 193: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	189, // 194: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	190, // 195: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	173, // 196: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	191, // 197: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	192, // 198: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	193, // 199: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	194, // 200: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	195, // 201: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	196, // 202: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	46,  // 203: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	197, // 204: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	53,  // 205: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	198, // 206: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	58,  // 207: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	63,  // 208: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	199, // 209: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	62,  // 210: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	57,  // 211: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	60,  // 212: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	56,  // 213: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	200, // 214: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	40,  // 215: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	201, // 216: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	202, // 217: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	203, // 218: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	204, // 219: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	41,  // 220: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	205, // 221: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	206, // 222: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	207, // 223: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	39,  // 224: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	208, // 225: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	10,  // 226: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	209, // 227: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	167, // 228: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	189, // 229: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	181, // 230: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	8,   // 231: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	71,  // 232: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	69,  // 233: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	8,   // 234: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	210, // 235: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	37,  // 236: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	211, // 237: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	29,  // 238: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	44,  // 239: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	212, // 240: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	213, // 241: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	214, // 242: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	215, // 243: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	216, // 244: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	217, // 245: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	189, // 246: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	218, // 247: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	219, // 248: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	54,  // 249: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	220, // 250: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	59,  // 251: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	64,  // 252: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	221, // 253: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	61,  // 254: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	42,  // 255: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	222, // 256: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	223, // 257: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	224, // 258: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	73,  // 259: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	260, // [260:260] is the sub-list for method output_type
-	260, // [260:260] is the sub-list for method input_type
-	260, // [260:260] is the sub-list for extension type_name
-	260, // [260:260] is the sub-list for extension extendee
-	0,   // [0:260] is the sub-list for field type_name
+	63,  // 59: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	25,  // 60: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	19,  // 61: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	103, // 62: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	104, // 63: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	105, // 64: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	106, // 65: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	107, // 66: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	108, // 67: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	109, // 68: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	110, // 69: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	111, // 70: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	112, // 71: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	113, // 72: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	14,  // 73: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	114, // 74: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	115, // 75: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	116, // 76: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	117, // 77: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	118, // 78: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	26,  // 79: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	119, // 80: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	120, // 81: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	121, // 82: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	122, // 83: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	123, // 84: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	124, // 85: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	27,  // 86: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	125, // 87: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	28,  // 88: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	126, // 89: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	127, // 90: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	32,  // 91: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	34,  // 92: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	128, // 93: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	129, // 94: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	130, // 95: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	16,  // 96: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	131, // 97: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	132, // 98: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	133, // 99: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	134, // 100: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	135, // 101: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	12,  // 102: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	136, // 103: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	13,  // 104: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	137, // 105: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	138, // 106: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	0,   // 107: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	8,   // 108: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	79,  // 109: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	15,  // 110: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	76,  // 111: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	139, // 112: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	140, // 113: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	141, // 114: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	31,  // 115: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	142, // 116: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	143, // 117: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	144, // 118: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	145, // 119: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	146, // 120: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	7,   // 121: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	18,  // 122: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	29,  // 123: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	147, // 124: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	148, // 125: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	149, // 126: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	150, // 127: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	151, // 128: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	152, // 129: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	153, // 130: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	154, // 131: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	81,  // 132: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	155, // 133: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	156, // 134: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	157, // 135: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	158, // 136: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	84,  // 137: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	159, // 138: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	22,  // 139: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	64,  // 140: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	33,  // 141: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	35,  // 142: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	160, // 143: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	161, // 144: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	162, // 145: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	163, // 146: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	164, // 147: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	165, // 148: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	166, // 149: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	167, // 150: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	168, // 151: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	169, // 152: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	170, // 153: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	171, // 154: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	172, // 155: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	38,  // 156: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	173, // 157: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	174, // 158: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	175, // 159: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	172, // 160: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	3,   // 161: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	74,  // 162: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	45,  // 163: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	4,   // 164: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	74,  // 165: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	176, // 166: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	177, // 167: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	49,  // 168: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	74,  // 169: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	74,  // 170: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	72,  // 171: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	72,  // 172: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	0,   // 173: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	178, // 174: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	179, // 175: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	50,  // 176: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	51,  // 177: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	52,  // 178: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	180, // 179: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	20,  // 180: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	43,  // 181: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	48,  // 182: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	47,  // 183: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	181, // 184: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	182, // 185: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	183, // 186: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	184, // 187: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	5,   // 188: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	185, // 189: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	186, // 190: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	187, // 191: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	188, // 192: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	189, // 193: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	190, // 194: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	191, // 195: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	192, // 196: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	193, // 197: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	176, // 198: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	194, // 199: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	195, // 200: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	196, // 201: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	197, // 202: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	198, // 203: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	199, // 204: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	46,  // 205: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	200, // 206: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	53,  // 207: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	201, // 208: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	58,  // 209: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	66,  // 210: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	202, // 211: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	62,  // 212: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	57,  // 213: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	65,  // 214: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	60,  // 215: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	56,  // 216: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	203, // 217: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	40,  // 218: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	204, // 219: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	205, // 220: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	206, // 221: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	207, // 222: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	41,  // 223: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	208, // 224: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	209, // 225: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	210, // 226: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	39,  // 227: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	211, // 228: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	10,  // 229: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	212, // 230: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	170, // 231: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	192, // 232: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	184, // 233: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	8,   // 234: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	74,  // 235: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	72,  // 236: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	8,   // 237: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	213, // 238: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	37,  // 239: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	214, // 240: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	29,  // 241: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	44,  // 242: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	215, // 243: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	216, // 244: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	217, // 245: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	218, // 246: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	219, // 247: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	220, // 248: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	192, // 249: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	221, // 250: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	222, // 251: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	54,  // 252: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	223, // 253: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	59,  // 254: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	67,  // 255: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	224, // 256: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	61,  // 257: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	42,  // 258: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	225, // 259: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	226, // 260: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	227, // 261: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	76,  // 262: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	263, // [263:263] is the sub-list for method output_type
+	263, // [263:263] is the sub-list for method input_type
+	263, // [263:263] is the sub-list for extension type_name
+	263, // [263:263] is the sub-list for extension extendee
+	0,   // [0:263] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -8939,6 +9190,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_TenantChanged)(nil),
 		(*KnowledgeBaseCall_ReadExport)(nil),
 		(*KnowledgeBaseCall_BeginImport)(nil),
+		(*KnowledgeBaseCall_ReserveForRestore)(nil),
 		(*KnowledgeBaseCall_EndImport)(nil),
 		(*KnowledgeBaseCall_Erased)(nil),
 		(*KnowledgeBaseCall_UpdateDocument)(nil),
@@ -9020,6 +9272,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_TestRun)(nil),
 		(*KnowledgeBaseReply_TestRuns)(nil),
 		(*KnowledgeBaseReply_ExportPage)(nil),
+		(*KnowledgeBaseReply_RestoreReservation)(nil),
 		(*KnowledgeBaseReply_StorageHeld)(nil),
 		(*KnowledgeBaseReply_Use)(nil),
 		(*KnowledgeBaseReply_Draft)(nil),
@@ -9074,6 +9327,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_RecountUsage)(nil),
 		(*TenantCall_CheckStorage)(nil),
 		(*TenantCall_ImportSettings)(nil),
+		(*TenantCall_RestoreTenant)(nil),
 		(*TenantCall_HoldDraft)(nil),
 		(*TenantCall_AddFile)(nil),
 		(*TenantCall_DeleteFile)(nil),
@@ -9088,7 +9342,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[65].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[68].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -9122,7 +9376,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   69,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
