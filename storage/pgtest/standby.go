@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -57,8 +58,26 @@ func (s *Server) Detach(ctx context.Context) error {
 	if err := s.Do(ctx, "postgres", "ALTER SYSTEM SET primary_conninfo = ''"); err != nil {
 		return err
 	}
-	return s.Do(ctx, "postgres", `SELECT pg_reload_conf();
-		DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_stat_wal_receiver) LOOP PERFORM pg_sleep(0.01), pg_stat_clear_snapshot(); END LOOP; END $$`)
+	if err := s.Do(ctx, "postgres", "SELECT pg_reload_conf()"); err != nil {
+		return err
+	}
+	return s.await(ctx, "SELECT NOT EXISTS (SELECT FROM pg_stat_wal_receiver)")
+}
+
+// await polls a condition. A loop inside the server would hold a snapshot, which can block recovery.
+func (s *Server) await(ctx context.Context, condition string) error {
+	conn, err := pgx.Connect(ctx, s.URL("postgres"))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close(ctx) }()
+	for {
+		var done bool
+		if err := conn.QueryRow(ctx, condition).Scan(&done); done || err != nil {
+			return err
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // CatchUp waits until a standby has replayed everything that primary has committed.
@@ -72,7 +91,7 @@ func (s *Server) CatchUp(ctx context.Context, primary *Server) error {
 	if err := conn.QueryRow(ctx, "SELECT pg_current_wal_flush_lsn()::text").Scan(&lsn); err != nil {
 		return err
 	}
-	return s.Do(ctx, "postgres", "DO $$ BEGIN WHILE pg_last_wal_replay_lsn() < '"+lsn+"' LOOP PERFORM pg_sleep(0.01); END LOOP; END $$")
+	return s.await(ctx, "SELECT pg_last_wal_replay_lsn() >= '"+lsn+"'")
 }
 
 // Promote turns a standby into a primary.

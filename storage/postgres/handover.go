@@ -64,7 +64,7 @@ func tryFirst(c *pgconn.Config, first hostPort) {
 	all := append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
 	isFirst := func(f *pgconn.FallbackConfig) bool { return hostPort{f.Host, f.Port} == first }
 	front := slices.DeleteFunc(slices.Clone(all), func(f *pgconn.FallbackConfig) bool { return !isFirst(f) })
-	all = append(front, slices.DeleteFunc(all, isFirst)...)
+	all = slices.Concat(front, slices.DeleteFunc(all, isFirst))
 	c.Host, c.Port, c.TLSConfig, c.Fallbacks = all[0].Host, all[0].Port, all[0].TLSConfig, all[1:]
 }
 
