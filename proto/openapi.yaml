@@ -59,6 +59,15 @@ tags:
     description: |-
       Manages API keys, role bindings and workspaces in the caller's tenant. A caller can grant only
       permissions that it holds itself. Changes take effect on every node within one second.
+  - name: GroupService
+    description: |-
+      Manages the tenant's group directory. Access rules and role bindings refer to a group as
+      group:{id}. The directory adds to the groups that a token states. Changes take effect on every
+      node within one second.
+  - name: AccessRuleService
+    description: |-
+      Manages document-level permissions: the named access rules of a knowledge base. Documents get a
+      rule from DocumentSpec.access or UpdateDocument.
   - name: ArchiveService
     description: |-
       Exports and imports knowledge bases and tenants. The archive format is documented in
@@ -610,6 +619,11 @@ paths:
                   type: string
                   pattern: ^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$
                   maxLength: 64
+                access:
+                  $ref: "#/components/schemas/AccessRule"
+                  description: |-
+                    Restricts who sees the document. If unset, a new document has no rule, and an existing one
+                    keeps its rule. A document created from a file of the tenant cannot have one.
                 file:
                   description: The files.
                   type: array
@@ -3200,6 +3214,319 @@ paths:
                 type: object
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.GroupService/SetGroup:
+    post:
+      tags:
+        - GroupService
+      operationId: setGroup
+      summary: Creates a group, or replaces all its members
+      description: |-
+        Creates a group, or replaces all its members.
+
+        Errors: RESOURCE_EXHAUSTED (TOO_MANY).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetGroupRequest"
+            example:
+              group: ops
+              members:
+                - user:u17
+                - group:oncall
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SetGroupResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.GroupService/UpdateGroupMembers:
+    post:
+      tags:
+        - GroupService
+      operationId: updateGroupMembers
+      summary: Adds and removes members
+      description: |-
+        Adds and removes members. Creates the group if necessary.
+
+        Errors: RESOURCE_EXHAUSTED (TOO_MANY).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpdateGroupMembersRequest"
+            example:
+              group: ops
+              add:
+                - user:u18
+              remove:
+                - user:u17
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UpdateGroupMembersResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.GroupService/ListGroups:
+    post:
+      tags:
+        - GroupService
+      operationId: listGroups
+      summary: Lists the groups, ordered by id
+      description: |-
+        Lists the groups, ordered by id.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListGroupsRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListGroupsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.GroupService/ListGroupMembers:
+    post:
+      tags:
+        - GroupService
+      operationId: listGroupMembers
+      summary: Lists the direct members of a group, in order
+      description: |-
+        Lists the direct members of a group, in order.
+
+        Errors: NOT_FOUND (GROUP_NOT_FOUND).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListGroupMembersRequest"
+            example:
+              group: ops
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListGroupMembersResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.GroupService/DeleteGroup:
+    post:
+      tags:
+        - GroupService
+      operationId: deleteGroup
+      summary: Deletes a group's member list
+      description: |-
+        Deletes a group's member list. Rules, role bindings and other groups that name the group stay,
+        because tokens can state it too. Succeeds if the group does not exist.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeleteGroupRequest"
+            example:
+              group: ops
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessRuleService/SetAccessRule:
+    post:
+      tags:
+        - AccessRuleService
+      operationId: setAccessRule
+      summary: Creates or replaces a named rule
+      description: |-
+        Creates or replaces a named rule. The change applies to all its documents when the call
+        returns, and reprocesses nothing.
+
+        Errors: RESOURCE_EXHAUSTED (TOO_MANY).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetAccessRuleRequest"
+            example:
+              knowledgeBase: handbook
+              rule:
+                id: ops
+                allow:
+                  - principals:
+                      - group:ops
+                deny:
+                  - user:u42
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SetAccessRuleResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessRuleService/GetAccessRule:
+    post:
+      tags:
+        - AccessRuleService
+      operationId: getAccessRule
+      summary: Returns a named or inline rule
+      description: |-
+        Returns a named or inline rule.
+
+        Errors: NOT_FOUND (ACCESS_RULE_NOT_FOUND).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetAccessRuleRequest"
+            example:
+              knowledgeBase: handbook
+              id: ops
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetAccessRuleResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessRuleService/ListAccessRules:
+    post:
+      tags:
+        - AccessRuleService
+      operationId: listAccessRules
+      summary: Lists the named rules, ordered by id
+      description: |-
+        Lists the named rules, ordered by id.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListAccessRulesRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListAccessRulesResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessRuleService/DeleteAccessRule:
+    post:
+      tags:
+        - AccessRuleService
+      operationId: deleteAccessRule
+      summary: Deletes a named rule that no document has
+      description: |-
+        Deletes a named rule that no document has. Succeeds if the rule does not exist. Errors:
+        FAILED_PRECONDITION (ACCESS_RULE_IN_USE).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeleteAccessRuleRequest"
+            example:
+              knowledgeBase: handbook
+              id: ops
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessRuleService/ExplainAccess:
+    post:
+      tags:
+        - AccessRuleService
+      operationId: explainAccess
+      summary: Explains why a document's rule shows it to a user or hides it
+      description: |-
+        Explains why a document's rule shows it to a user or hides it. The user also needs a role in
+        the knowledge base, which this method does not check.
+
+        Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ExplainAccessRequest"
+            example:
+              document: knowledgeBases/handbook/documents/pager
+              asUser:
+                user: u18
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ExplainAccessResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.ArchiveService/ExportKnowledgeBase:
     post:
       tags:
@@ -4739,6 +5066,39 @@ components:
           type: string
           pattern: ^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 63
+        allDocuments:
+          description: |-
+            Adds the permission to see all documents in this scope, whatever their access rules. The admin
+            role includes it. Its use is recorded in the audit log.
+          type: boolean
+    AccessRule:
+      description: |-
+        Decides who may see a document. A caller must match every allow list, and must not match the deny
+        list. A principal is user:{id}, group:{id}, key:{API key id} or everyone. A rule holds at most
+        5,000 principals and 256 KiB.
+      type: object
+      properties:
+        id:
+          description: |-
+            Id of the rule. To give a document a named rule, set only this field. To give it an inline
+            rule, set only the lists: the server derives an id that starts with "inline-".
+          type: string
+          pattern: ^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$
+          maxLength: 128
+        allow:
+          description: "The allow lists: 1 to 16."
+          type: array
+          items:
+            $ref: "#/components/schemas/AllowList"
+        deny:
+          description: Principals that never see the document.
+          type: array
+          items:
+            type: string
+        documentCount:
+          description: Number of documents that have the rule. Set by AccessRuleService only.
+          type: string
+          format: int64
     AcknowledgeRewindRequest:
       type: object
     AcknowledgeRewindResponse:
@@ -4863,6 +5223,14 @@ components:
         command:
           description: The SQL statement, setting or command that applies the recommendation, if there is one.
           type: string
+    AllowList:
+      description: A list that a caller matches by being one of its principals. Nobody matches an empty list.
+      type: object
+      properties:
+        principals:
+          type: array
+          items:
+            type: string
     AnswerEnd:
       type: object
       properties:
@@ -5041,6 +5409,9 @@ components:
             At least 0.
           type: string
           format: int64
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+          description: Answers from the documents that this user may see, as in SearchRequest.
     AskResponse:
       description: At most one of `found`, `statement` and `end` is set.
       type: object
@@ -5103,7 +5474,9 @@ components:
           description: "The result: ok, not_modified or an error code."
           type: string
         reason:
-          description: The error reason.
+          description: |-
+            The error reason. For a successful call in a knowledge base with access rules: ALL_DOCUMENTS if
+            the caller bypassed them, or AS_USER and the user if it searched as that user.
           type: string
         duration:
           description: Time spent in the server until the record was written.
@@ -6206,6 +6579,27 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    DeleteAccessRuleRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - id
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        id:
+          description: Id of the rule.
+          type: string
+          minLength: 1
+          maxLength: 128
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
     DeleteDocumentRequest:
       type: object
       required:
@@ -6242,6 +6636,22 @@ components:
           pattern: ^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 134
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    DeleteGroupRequest:
+      type: object
+      required:
+        - group
+      properties:
+        group:
+          description: |-
+            Id of the group, without the prefix group:.
+
+            At most 256 bytes in UTF-8.
+          type: string
+          minLength: 1
         requestId:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
@@ -6568,6 +6978,11 @@ components:
           description: |-
             The chunking settings requested when the document was added. Unset if it uses those of the
             knowledge base.
+        access:
+          $ref: "#/components/schemas/AccessRule"
+          description: |-
+            The document's access rule; responses carry only its id. Unset if everyone who may view the
+            knowledge base sees the document.
     DocumentAction:
       description: |-
         The action that BatchChangeDocuments applies.
@@ -6724,6 +7139,11 @@ components:
           type: string
           pattern: ^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$
           maxLength: 64
+        access:
+          $ref: "#/components/schemas/AccessRule"
+          description: |-
+            Restricts who sees the document. If unset, a new document has no rule, and an existing one
+            keeps its rule. A document created from a file of the tenant cannot have one.
     DocumentState:
       description: |-
         The processing state of a document version.
@@ -6961,6 +7381,25 @@ components:
           pattern: ^[A-Za-z0-9][A-Za-z0-9._:/-]*$
           minLength: 1
           maxLength: 128
+    EndUser:
+      description: An end user. The tenant's group directory adds the groups that it has for them.
+      type: object
+      properties:
+        user:
+          description: |-
+            The user's id, without the prefix user:.
+
+            At most 256 bytes in UTF-8.
+          type: string
+          pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+        groups:
+          description: The groups that the user's token would state, without the prefix group:.
+          type: array
+          items:
+            type: string
+            pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+            minLength: 1
+          maxItems: 1000
     ErasureCounts:
       description: The number of erased items by type.
       type: object
@@ -7085,6 +7524,9 @@ components:
                     description: A stable, machine-readable reason.
                     type: string
                     examples:
+                      - ACCESS_RULE_IN_USE
+                      - ACCESS_RULE_NOT_FOUND
+                      - ALL_DOCUMENTS_REQUIRED
                       - ANSWERS_BUSY
                       - ANSWERS_NOT_CONFIGURED
                       - ANSWERS_UNAVAILABLE
@@ -7118,6 +7560,7 @@ components:
                       - FILE_NOT_FOUND
                       - FILTER_INVALID
                       - GENERATION_STATE
+                      - GROUP_NOT_FOUND
                       - IDEMPOTENCY_KEY_REUSED
                       - INTERNAL
                       - KEYS_NOT_FOUND
@@ -7348,6 +7791,46 @@ components:
             (exhaustive scan of the chunks that pass the filter), approximate (approximate nearest neighbor
             search) or vector_store (external vector store). Later versions may add values.
           type: string
+    ExplainAccessRequest:
+      type: object
+      required:
+        - document
+        - asUser
+      properties:
+        document:
+          description: "Format: knowledgeBases/{kb}/documents/{doc}."
+          type: string
+          minLength: 1
+          maxLength: 256
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+    ExplainAccessResponse:
+      type: object
+      properties:
+        visible:
+          description: Whether the rule shows the document to the user.
+          type: boolean
+        explanation:
+          description: The decision as a sentence.
+          type: string
+        rule:
+          $ref: "#/components/schemas/AccessRule"
+          description: The document's rule. Unset if it has none.
+        allowedBy:
+          description: "For each allow list of the rule, in order: the entries that the user matches."
+          type: array
+          items:
+            $ref: "#/components/schemas/AllowList"
+        deniedBy:
+          description: The entries of the deny list that the user matches.
+          type: array
+          items:
+            type: string
+        principals:
+          description: All principals of the user, including nested groups from the directory.
+          type: array
+          items:
+            type: string
     ExplainSearchResponse:
       description: The query plan of a search. All fields except hitCount are the same as in SearchResponse.
       type: object
@@ -7772,6 +8255,28 @@ components:
         - GENERATION_STATE_PAUSED
         - GENERATION_STATE_READY
         - GENERATION_STATE_FORMER
+    GetAccessRuleRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - id
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        id:
+          description: Id of the rule.
+          type: string
+          minLength: 1
+          maxLength: 128
+    GetAccessRuleResponse:
+      type: object
+      properties:
+        rule:
+          $ref: "#/components/schemas/AccessRule"
     GetAdviceRequest:
       type: object
     GetAdviceResponse:
@@ -8255,6 +8760,17 @@ components:
         - GOSSIP_STATE_ALIVE
         - GOSSIP_STATE_SUSPECT
         - GOSSIP_STATE_GONE
+    Group:
+      description: A group of the directory.
+      type: object
+      properties:
+        id:
+          description: The id, without the prefix group:.
+          type: string
+        memberCount:
+          description: Number of direct members.
+          type: integer
+          format: int32
     HealthProblem:
       description: A problem with the cluster.
       type: object
@@ -8737,6 +9253,37 @@ components:
         history:
           $ref: "#/components/schemas/History"
           description: The retained version history. Output only.
+    ListAccessRulesRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        pageSize:
+          description: "Maximum number of results per page. Default: 50. A page of long rules holds fewer."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000
+        pageToken:
+          description: The nextPageToken of the previous page.
+          type: string
+          maxLength: 512
+    ListAccessRulesResponse:
+      type: object
+      properties:
+        rules:
+          type: array
+          items:
+            $ref: "#/components/schemas/AccessRule"
+        nextPageToken:
+          description: Token for the next page. Empty on the last page.
+          type: string
     ListActivationsRequest:
       type: object
       properties:
@@ -9153,6 +9700,61 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/File"
+        nextPageToken:
+          description: Token for the next page. Empty on the last page.
+          type: string
+    ListGroupMembersRequest:
+      type: object
+      required:
+        - group
+      properties:
+        group:
+          description: |-
+            Id of the group, without the prefix group:.
+
+            At most 256 bytes in UTF-8.
+          type: string
+          minLength: 1
+        pageSize:
+          description: "Maximum number of results per page. Default: 50."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000
+        pageToken:
+          description: The nextPageToken of the previous page.
+          type: string
+          maxLength: 512
+    ListGroupMembersResponse:
+      type: object
+      properties:
+        members:
+          type: array
+          items:
+            type: string
+        nextPageToken:
+          description: Token for the next page. Empty on the last page.
+          type: string
+    ListGroupsRequest:
+      type: object
+      properties:
+        pageSize:
+          description: "Maximum number of results per page. Default: 50."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000
+        pageToken:
+          description: The nextPageToken of the previous page.
+          type: string
+          maxLength: 512
+    ListGroupsResponse:
+      type: object
+      properties:
+        groups:
+          type: array
+          items:
+            $ref: "#/components/schemas/Group"
         nextPageToken:
           description: Token for the next page. Empty on the last page.
           type: string
@@ -9602,6 +10204,9 @@ components:
           type: string
           maxLength: 1024
         number:
+          description: |-
+            In JSON, a 64-bit integer keeps all its digits. In the binary encoding, use decimal for
+            integers beyond 2^53.
           type: number
           format: double
         boolean:
@@ -9611,6 +10216,12 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        decimal:
+          description: |-
+            The exact number in decimal notation, such as "1234567890123456789". In a request it can replace
+            number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
+            number for integers from 2^53 on, which a double cannot tell apart.
+          type: string
     Node:
       description: A cluster node.
       type: object
@@ -10566,7 +11177,7 @@ components:
         - grant
       properties:
         subject:
-          description: The subject, as in the "sub" claim of its tokens.
+          description: The subject, as in the "sub" claim of its tokens, or group:{id} for all members of a group.
           type: string
           minLength: 1
           maxLength: 256
@@ -10919,6 +11530,11 @@ components:
             Marks a test search, which is excluded from the knowledge base's analytics and unanswered
             questions.
           type: boolean
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+          description: |-
+            Searches only the documents that this user may see. Requires the permission to see all
+            documents, which admins have.
     SearchResponse:
       type: object
       properties:
@@ -10971,6 +11587,58 @@ components:
         correctedQuery:
           description: The query that was searched. Set only if there are corrections.
           type: string
+    SetAccessRuleRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - rule
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        rule:
+          $ref: "#/components/schemas/AccessRule"
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    SetAccessRuleResponse:
+      type: object
+      properties:
+        rule:
+          $ref: "#/components/schemas/AccessRule"
+    SetGroupRequest:
+      type: object
+      required:
+        - group
+      properties:
+        group:
+          description: |-
+            Id of the group, without the prefix group:.
+
+            At most 256 bytes in UTF-8.
+          type: string
+          minLength: 1
+        members:
+          description: |-
+            The members: user:{id}, key:{API key id}, or group:{id} for a nested group. Use
+            UpdateGroupMembers to add more than 5,000.
+          type: array
+          items:
+            type: string
+          maxItems: 5000
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    SetGroupResponse:
+      type: object
+      properties:
+        group:
+          $ref: "#/components/schemas/Group"
     SetRoleBindingRequest:
       type: object
       required:
@@ -11601,9 +12269,9 @@ components:
           description: The document to update, identified by name. Only the fields in updateMask are applied.
         updateMask:
           description: |-
-            The fields to update: displayName, metadata, typedMetadata, expireTime and origin. Either
-            metadata path replaces all metadata; if both are given, typedMetadata takes precedence for
-            shared keys. A listed field that is unset is cleared.
+            The fields to update: displayName, metadata, typedMetadata, expireTime, origin and access.
+            Either metadata path replaces all metadata; if both are given, typedMetadata takes
+            precedence for shared keys. A listed field that is unset is cleared.
           type: string
           examples:
             - displayName,config.retrieval.topN
@@ -11623,6 +12291,39 @@ components:
       properties:
         document:
           $ref: "#/components/schemas/Document"
+    UpdateGroupMembersRequest:
+      type: object
+      required:
+        - group
+      properties:
+        group:
+          description: |-
+            Id of the group, without the prefix group:.
+
+            At most 256 bytes in UTF-8.
+          type: string
+          minLength: 1
+        add:
+          description: Members to add, as in SetGroupRequest.
+          type: array
+          items:
+            type: string
+          maxItems: 5000
+        remove:
+          description: Members to remove. A member must not be in both lists.
+          type: array
+          items:
+            type: string
+          maxItems: 5000
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    UpdateGroupMembersResponse:
+      type: object
+      properties:
+        group:
+          $ref: "#/components/schemas/Group"
     UpdateKnowledgeBaseRequest:
       type: object
       required:
@@ -12156,6 +12857,16 @@ components:
         scope:
           $ref: "#/components/schemas/TokenScope"
           description: The restrictions of a scoped token. Unset for other credentials.
+        principals:
+          description: "What access rules match the caller by: the user or key, and all its groups."
+          type: array
+          items:
+            type: string
+        groupsIncomplete:
+          description: |-
+            The token says that its groups are incomplete, so every rule that denies a group hides its
+            documents from the caller.
+          type: boolean
     Workspace:
       description: A group of knowledge bases.
       type: object

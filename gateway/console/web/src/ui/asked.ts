@@ -23,3 +23,8 @@ export function useAsked(): Asked {
 export function typed(form: FormData, name: string): string {
   return String(form.get(name) ?? "").trim();
 }
+
+/** The lines of a text that are not blank. */
+export function lines(text: string): string[] {
+  return text.split("\n").flatMap((line) => line.trim() || []);
+}

@@ -7,6 +7,7 @@ import { Empty, Loaded } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
 import { TabLinks } from "../../ui/TabLinks";
 import { Audit } from "./Audit";
+import { Groups } from "./Groups";
 import { Keys } from "./Keys";
 import { Roles } from "./Roles";
 import { Usage } from "./Usage";
@@ -19,6 +20,7 @@ export default function Access({ tab }: { tab?: string }): ReactNode {
   const all = [
     { to: "/access/keys", label: "API keys", Content: Keys, offered: admin },
     { to: "/access/roles", label: "Roles", Content: Roles, offered: true },
+    { to: "/access/groups", label: "Groups", Content: Groups, offered: admin },
     { to: "/access/workspaces", label: "Workspaces", Content: Workspaces, offered: true },
     { to: "/access/usage", label: "Usage", Content: Usage, offered: true },
     { to: "/access/audit", label: "Audit log", Content: Audit, offered: admin },

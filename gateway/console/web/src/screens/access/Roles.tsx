@@ -52,7 +52,7 @@ function Given(): ReactNode {
     <TextInput
       name="subject"
       label="Subject"
-      description="The sub claim of the user's token"
+      description="The sub claim of the user's token, or group:ID"
       required
       maxLength={256}
       data-autofocus

@@ -1,4 +1,4 @@
-import { Badge, NativeSelect, TextInput } from "@mantine/core";
+import { Badge, Checkbox, NativeSelect, TextInput } from "@mantine/core";
 import { type AccessGrant, AccessService } from "@v1/access_pb";
 import { type ReactNode, useState } from "react";
 import { useCaller, useMay } from "../../api/caller";
@@ -40,12 +40,18 @@ export function Grants({ grants }: { grants: AccessGrant[] }): ReactNode {
   return [...distinct].map(([key, grant]) => (
     <div key={key}>
       <Badge color={grant.role === "admin" ? "violet" : "gray"}>{grant.role}</Badge> in {placeOf(grant)}
+      {grant.allDocuments && ", all documents"}
     </div>
   ));
 }
 
 export function RoleField(): ReactNode {
-  return <NativeSelect name="role" label="Role" data={roles} />;
+  return (
+    <>
+      <NativeSelect name="role" label="Role" data={roles} />
+      <Checkbox name="all" label="See all documents" description="Bypasses document permissions. Admins always do." />
+    </>
+  );
 }
 
 /** Where a role holds, among the places of which the caller is an admin. */
@@ -84,6 +90,6 @@ export function placeIn(form: FormData): Place {
   return { workspace: typed(form, "workspace"), knowledgeBase: typed(form, "kb") };
 }
 
-export function grantIn(form: FormData): Place & { role: string } {
-  return { role: typed(form, "role"), ...placeIn(form) };
+export function grantIn(form: FormData): Place & { role: string; allDocuments: boolean } {
+  return { role: typed(form, "role"), allDocuments: form.has("all"), ...placeIn(form) };
 }

@@ -78,6 +78,7 @@ function Question({ sides }: { sides: Side[] }): ReactNode {
     compare: 1,
     "b.mode": shown.get("mode") === "keyword" ? "vector" : "keyword",
     "b.filter": shown.get("filter") ?? "",
+    "b.user": shown.get("user") ?? "",
     "b.revision": shown.get("revision") ?? "",
   };
   return (

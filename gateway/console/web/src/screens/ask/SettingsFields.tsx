@@ -50,6 +50,7 @@ export function SettingsFields({ side, named, values, onType, onChoose }: Props)
           placeholder="Latest"
           {...field("revision")}
         />
+        <TextInput label="As user" placeholder="Yourself" maxLength={256} {...field("user")} />
         <TextInput
           label="Filter"
           placeholder='metadata.team = "search" AND page >= 3'

@@ -28,6 +28,7 @@ export function requestOf(kb: string, address: URLSearchParams, side: Side): Sea
     knowledgeBase: kb,
     query: address.get("q") ?? "",
     filter: text("filter"),
+    asUser: text("user") ? { user: text("user") } : undefined,
     asOfRevision: Number.isSafeInteger(revision) ? BigInt(revision) : undefined,
     retrieval: Object.values(retrieval).some((value) => value !== undefined) ? retrieval : undefined,
   });

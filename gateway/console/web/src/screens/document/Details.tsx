@@ -21,7 +21,7 @@ export function Facts({ of }: { of: Record<string, ReactNode> }): ReactNode {
   );
 }
 
-export function Details({ document }: { document: Document }): ReactNode {
+export function Details({ document, children }: { document: Document; children?: ReactNode }): ReactNode {
   const origin = document.sourceUrl || document.origin;
   const metadata = Object.keys(document.metadata)
     .sort()
@@ -58,6 +58,7 @@ export function Details({ document }: { document: Document }): ReactNode {
           </Section>
         </Paper>
       )}
+      {children}
     </Stack>
   );
 }

@@ -15,6 +15,7 @@ import { Details } from "./Details";
 import { useFollowed } from "./follow";
 import { Gone } from "./Gone";
 import { History } from "./History";
+import { Permissions } from "./Permissions";
 import { Standing } from "./Standing";
 import "./document.css";
 
@@ -96,7 +97,9 @@ function Views({ document }: { document: Stored }): ReactNode {
           <History document={document} />
         </Tabs.Panel>
         <Tabs.Panel value="details">
-          <Details document={document} />
+          <Details document={document}>
+            <Permissions document={document} />
+          </Details>
         </Tabs.Panel>
       </Tabs>
     </>

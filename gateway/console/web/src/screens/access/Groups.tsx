@@ -1,0 +1,84 @@
+import { Button, Text, Textarea, TextInput } from "@mantine/core";
+import { type Group, GroupService } from "@v1/group_pb";
+import type { ReactNode } from "react";
+import { useRead } from "../../api/calls";
+import { lines, typed, useAsked } from "../../ui/asked";
+import { CallDialog } from "../../ui/CallDialog";
+import { count } from "../../ui/format";
+import { Empty, Loaded } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
+
+const { listGroups, listGroupMembers, updateGroupMembers, deleteGroup } = GroupService.method;
+
+const columns: Columns<Group> = {
+  Group: ({ id }) => <b>{id}</b>,
+  Members: ({ memberCount }) => count(memberCount),
+};
+
+export function Groups(): ReactNode {
+  const list = useRead(listGroups, { pageToken: usePageToken() });
+  const { dialog, about, open } = useAsked();
+  const actions = ({ id }: Group): ReactNode => (
+    <>
+      <RowAction verb="Edit" of={id} onClick={() => open("members", id)} />
+      <RowAction verb="Delete" of={id} onClick={() => open("delete", id)} />
+    </>
+  );
+  return (
+    <Section
+      title="Groups"
+      about="Access rules and role bindings refer to a group as group:ID. These groups add to those in a user's token."
+      actions={<Button onClick={() => open("members")}>Create a group</Button>}
+    >
+      <Loaded of={list}>
+        {({ groups }) => (
+          <Records label="Groups" rows={groups} keyOf={({ id }) => id} columns={columns} actions={actions}>
+            <Empty title="No groups">Users have only the groups in their tokens.</Empty>
+          </Records>
+        )}
+      </Loaded>
+      <Pager next={list.data?.nextPageToken} />
+      {dialog === "members" && <Members group={about} />}
+      {dialog === "delete" && (
+        <CallDialog
+          title={`Delete the group ${about}?`}
+          says="Rules that allow or deny it no longer apply to its members."
+          action="Delete group"
+          danger
+          method={deleteGroup}
+          outdates={listGroups}
+          request={() => ({ group: about })}
+        />
+      )}
+    </Section>
+  );
+}
+
+/** Without a group, it creates one. */
+function Members({ group }: { group: string }): ReactNode {
+  const page = useRead(listGroupMembers, { group, pageSize: 100 }, { enabled: group !== "" }).data;
+  return (
+    <CallDialog
+      title={group ? `Edit the group ${group}` : "Create a group"}
+      action="Save"
+      method={updateGroupMembers}
+      outdates={listGroups}
+      request={(form) => ({
+        group: group || typed(form, "group"),
+        add: lines(typed(form, "add")),
+        remove: lines(typed(form, "remove")),
+      })}
+    >
+      {group ? (
+        <Text size="sm" className="written">
+          Members: {page?.members.join(", ")} {page?.nextPageToken && "and more"}
+        </Text>
+      ) : (
+        <TextInput name="group" label="ID" required maxLength={256} data-autofocus />
+      )}
+      <Textarea name="add" label="Add members" description="One user:ID, group:ID or key:ID per line" rows={3} />
+      {group && <Textarea name="remove" label="Remove members" rows={3} />}
+    </CallDialog>
+  );
+}

@@ -1,0 +1,103 @@
+import { Button, Group, Paper, Text, Textarea, TextInput } from "@mantine/core";
+import { type AccessRule, AccessRuleService } from "@v1/access_rule_pb";
+import { type Document, DocumentService } from "@v1/document_pb";
+import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import { type ReactNode, useState } from "react";
+import { useMay } from "../../api/caller";
+import { useRead } from "../../api/calls";
+import { lines, typed, useAsked } from "../../ui/asked";
+import { CallDialog } from "../../ui/CallDialog";
+import { Problem } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { Facts } from "./Details";
+
+const { getAccessRule, explainAccess } = AccessRuleService.method;
+
+/** Shows and changes who may see a document. Only admins can read the lists of its rule. */
+export function Permissions({ document }: { document: Document }): ReactNode {
+  const knowledgeBase = document.name.split("/documents/")[0];
+  const kb = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: knowledgeBase }).data?.knowledgeBase;
+  const [admin, editor] = [useMay("admin", kb), useMay("editor", kb)];
+  const id = document.access?.id ?? "";
+  const rule = useRead(getAccessRule, { knowledgeBase, id }, { enabled: admin && id !== "" }).data?.rule;
+  const { dialog, open } = useAsked();
+  const change = editor && (
+    <Button variant="default" size="xs" disabled={admin && id !== "" && !rule} onClick={() => open("access")}>
+      Change access
+    </Button>
+  );
+  const facts = {
+    Rule: id,
+    Allow: rule?.allow.map(({ principals }) => principals.join(", ") || "nobody").join("\nand one of: "),
+    Deny: rule?.deny.join(", "),
+  };
+  return (
+    <Paper p="md">
+      <Section title="Access" actions={change}>
+        {id ? <Facts of={facts} /> : <Text size="sm">Visible to everyone who can view the knowledge base.</Text>}
+        {admin && id && <Explanation key={id} name={document.name} />}
+      </Section>
+      {dialog === "access" && <ChangeAccess key={rule?.id} document={document} rule={rule} />}
+    </Paper>
+  );
+}
+
+function ChangeAccess({ document, rule }: { document: Document; rule?: AccessRule }): ReactNode {
+  const id = document.access?.id ?? "";
+  const inline = id.startsWith("inline-");
+  return (
+    <CallDialog
+      title="Change access"
+      says="This replaces the document's rule. Leave all fields empty to remove the rule."
+      action="Save"
+      method={DocumentService.method.updateDocument}
+      outdates={DocumentService.method.getDocument}
+      request={(form) => ({
+        document: { name: document.name, access: ruleIn(form) },
+        updateMask: { paths: ["access"] },
+      })}
+    >
+      <Textarea
+        name="allow"
+        label="Allow"
+        description="One user:ID or group:ID per line. A blank line starts another list that callers must also match."
+        rows={4}
+        defaultValue={inline ? rule?.allow.map(({ principals }) => principals.join("\n")).join("\n\n") : ""}
+        data-autofocus
+      />
+      <Textarea name="deny" label="Deny" rows={2} defaultValue={inline ? rule?.deny.join("\n") : ""} />
+      <TextInput name="rule" label="Named rule" description="Instead of the lists" defaultValue={inline ? "" : id} />
+    </CallDialog>
+  );
+}
+
+function ruleIn(form: FormData): { id: string; allow: { principals: string[] }[]; deny: string[] } | undefined {
+  const [id, deny] = [typed(form, "rule"), lines(typed(form, "deny"))];
+  const lists = typed(form, "allow") || (deny.length > 0 ? "everyone" : "");
+  const allow = lists ? lists.split(/\n\s*\n/).map((list) => ({ principals: lines(list) })) : [];
+  return id || lists ? { id, allow, deny } : undefined;
+}
+
+function Explanation({ name }: { name: string }): ReactNode {
+  const [user, setUser] = useState("");
+  const answer = useRead(explainAccess, { document: name, asUser: { user } }, { enabled: user !== "" });
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        setUser(typed(new FormData(event.currentTarget), "user"));
+      }}
+    >
+      <Group gap="xs" align="end">
+        <TextInput name="user" label="Check a user" placeholder="User ID" size="xs" required />
+        <Button type="submit" variant="default" size="xs">
+          Check
+        </Button>
+      </Group>
+      <Text size="sm" mt="xs" aria-live="polite">
+        {answer.data?.explanation}
+      </Text>
+      <Problem error={answer.error} />
+    </form>
+  );
+}
