@@ -76,7 +76,7 @@ func unaryMethods(t *testing.T) map[string]string {
 
 		"SetAccessRule": `{"knowledgeBase":"handbook","rule":{"id":"ops","allow":[{"principals":["group:ops"]}]}}`, "ListAccessRules": `{"knowledgeBase":"handbook"}`,
 		"GetAccessRule": `{"knowledgeBase":"handbook","id":"ops"}`, "DeleteAccessRule": `{"knowledgeBase":"handbook","id":"ops"}`,
-		"ExplainAccess": `{"document":"knowledgeBases/handbook/documents/d1","asUser":{"user":"u17"}}`,
+		"ExplainAccess": `{"document":"knowledgeBases/handbook/documents/d1","asUser":{}}`,
 		"SetGroup":      `{"group":"ops"}`, "UpdateGroupMembers": `{"group":"ops"}`, "ListGroups": `{}`, "ListGroupMembers": `{"group":"ops"}`, "DeleteGroup": `{"group":"ops"}`,
 
 		"CreateTenant": `{"tenantId":"acme"}`, "DescribeTenant": `{"name":"acme"}`, "DescribeTenantUsage": `{"name":"acme"}`, "RecountTenantUsage": `{"name":"acme"}`, "ListTenants": `{}`, "UpdateTenant": `{"name":"acme"}`,
@@ -160,6 +160,8 @@ func TestRoles_B1(t *testing.T) {
 		"RevokeApiKey": true, "SetRoleBinding": true, "RemoveRoleBinding": true, "ListRoleBindings": true, "CreateWorkspace": true,
 		"UpdateWorkspace": true, "DeleteWorkspace": true, "ListAuditEvents": true, "GetCheckpoint": true,
 		"CreateWebhook": true, "UpdateWebhook": true, "DeleteWebhook": true, "RotateWebhookSecret": true, "TestWebhook": true, "ResendWebhookDeliveries": true,
+		"SetAccessRule": true, "GetAccessRule": true, "ListAccessRules": true, "DeleteAccessRule": true, "ExplainAccess": true,
+		"SetGroup": true, "UpdateGroupMembers": true, "ListGroups": true, "ListGroupMembers": true, "DeleteGroup": true,
 	}
 	editor := map[string]bool{
 		"CheckKnowledgeBase": true, "CreateKnowledgeBase": true, "UpdateKnowledgeBase": true, "CreateDocument": true, "AppendUpload": true,

@@ -153,6 +153,7 @@ func BenchmarkP13_Restricted(b *testing.B) {
 			b.Run(fmt.Sprintf("visible=%g%%/%s", float64(passes)/10, mode.name), func(b *testing.B) {
 				c.compareCost(b, whole, cache, r, mode.mode)
 				b.ReportMetric(c.recall(b, whole.Restrict(cache, r), alone, mode.mode), "recall@10")
+				b.ReportMetric(c.recall(b, whole, whole, mode.mode), "open-recall@10")
 			})
 		}
 	}
@@ -198,7 +199,8 @@ func (c *restrictedCorpus) recall(b *testing.B, restricted, alone *search.View, 
 		got := rankingOf(b, restricted, q)
 		for _, hit := range rankingOf(b, alone, exact) {
 			wanted++
-			found += countIf(slices.Contains(got, hit))
+			id := strings.Fields(hit)[0] + " " // fused scores depend on the number of candidates
+			found += countIf(slices.ContainsFunc(got, func(h string) bool { return strings.HasPrefix(h, id) }))
 		}
 	}
 	return float64(found) / float64(max(wanted, 1))

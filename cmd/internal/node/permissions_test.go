@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/cmd/internal/nodetest"
@@ -177,4 +178,30 @@ func TestATenantArchiveKeepsRulesAndGroups_M1(t *testing.T) {
 	w.expect("a c", w.admin, func(r *granaryv1.SearchRequest) { r.AsUser = &granaryv1.EndUser{User: "ada"} })
 	w.setRule("shared", "user:ann")
 	w.expect("a b c", ann)
+}
+
+// tryAsOwner calls a method with the role that it needs. The rule that GetAccessRule reads exists only briefly,
+// because an editor may not use every method in a knowledge base with access rules.
+func (m *matrix) tryAsOwner(rpc protoreflect.MethodDescriptor) answer {
+	m.Helper()
+	if rpc.Name() == "GetAccessRule" || rpc.Name() == "SetAccessRule" {
+		rules := m.admin("acme").Rules
+		ok(rules.SetAccessRule(m.Context(), &granaryv1.SetAccessRuleRequest{KnowledgeBase: m.kb, Rule: namedRule("staff", "user:bob")}))(m.T)
+		defer func() {
+			ok(rules.DeleteAccessRule(m.Context(), &granaryv1.DeleteAccessRuleRequest{KnowledgeBase: m.kb, Id: "staff"}))(m.T)
+		}()
+	}
+	if rpc.Name() == "CreateScopedToken" { // a viewer must be an API key with a permission of its own
+		return m.try(rpc, overConnect, m.token("acme", "", "admin"))
+	}
+	return m.try(rpc, overConnect, m.owner(permissionOf(rpc)))
+}
+
+func (m *matrix) admin(tenant string) *nodetest.Clients {
+	return nodetest.Dial(m.T, m.w.base, strings.TrimPrefix(m.token(tenant, "", "admin"), "Bearer "))
+}
+
+func (m *matrix) setGroup(tenant string, members ...string) {
+	m.Helper()
+	ok(m.admin(tenant).Groups.SetGroup(m.Context(), &granaryv1.SetGroupRequest{Group: "staff", Members: members}))(m.T)
 }

@@ -1,1 +1,0 @@
-import{Bt as e,Jt as t,Xt as n}from"./index-Bunnfv5Q.js";import{t as r}from"./InputBase-BhdKc3Sk.js";var i=n(),a=e(e=>{let n=t([`Input`,`InputWrapper`,`TextInput`],null,e);return i.jsx(r,{component:`input`,...n,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};
