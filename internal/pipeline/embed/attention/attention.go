@@ -48,7 +48,7 @@ func (s *Space) Attend(kernel gemm.Kernel, qkv, attended []float32, shape Shape)
 	}
 	for head := range shape.Heads {
 		q := qkv[head*depth:]
-		packTransposed(s.keys, q[shape.Width:], shape.Tokens, depth, stride)
+		kernel.PackTransposed(s.keys, q[shape.Width:], shape.Tokens, depth, stride)
 		packRows(s.values, q[2*shape.Width:], shape.Tokens, depth, stride)
 		for first := 0; first < shape.Queries; first += queryRows {
 			n := min(queryRows, shape.Queries-first)
@@ -87,24 +87,13 @@ func (s *Space) attendRows(kernel gemm.Kernel, q []float32, first, n int, shape 
 	}
 }
 
-// packTransposed packs n rows of src as columns: the result is depth × n.
-func packTransposed(dst, src []float32, n, depth, stride int) {
-	cols := gemm.RoundUp(n, gemm.TileCols)
-	clear(dst[(cols-gemm.TileCols)*depth : cols*depth]) // the last panel may not be full
-	for r := range n {
-		to := dst[(r/gemm.TileCols)*depth*gemm.TileCols+r%gemm.TileCols:]
-		for i, v := range src[r*stride : r*stride+depth] {
-			to[i*gemm.TileCols] = v
-		}
-	}
-}
-
 // packRows packs n rows of src as rows: the result is n × depth, where depth is
 // a multiple of gemm.TileCols.
 func packRows(dst, src []float32, n, depth, stride int) {
 	for col := 0; col < depth; col += gemm.TileCols {
 		for r := range n {
-			copy(dst[col*n+r*gemm.TileCols:][:gemm.TileCols], src[r*stride+col:])
+			line := [gemm.TileCols]float32(src[r*stride+col:]) // unlike copy, this is inlined
+			*(*[gemm.TileCols]float32)(dst[col*n+r*gemm.TileCols:]) = line
 		}
 	}
 }

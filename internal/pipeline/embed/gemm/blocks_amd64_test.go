@@ -16,4 +16,7 @@ func TestTilesOfAVX512AreUsed(t *testing.T) {
 	if !assemblyBlocks(blockTileAVX512).agrees() {
 		t.Error("they differ from plain Go")
 	}
+	if cpu.X86.HasAVX512VNNI && !assemblyBlocks(blockTileVNNI).agrees() {
+		t.Error("those of VNNI differ from plain Go")
+	}
 }

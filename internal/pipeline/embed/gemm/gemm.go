@@ -70,6 +70,24 @@ func Pack(w []float32, rows, cols int, scale func(col int) float32) Panels {
 	return p
 }
 
+// PackTransposed packs n rows of src, stride numbers apart, as the columns of a depth × n matrix.
+// depth is a multiple of 4.
+func (k Kernel) PackTransposed(dst, src []float32, n, depth, stride int) {
+	for first := 0; first < n; first += TileCols {
+		panel := dst[first*depth:][:TileCols*depth]
+		if first+TileCols <= n && k.rows.transpose != nil {
+			k.rows.transpose(panel, src[first*stride:], stride)
+			continue
+		}
+		clear(panel)
+		for r := range min(TileCols, n-first) {
+			for i, v := range src[(first+r)*stride:][:depth] {
+				panel[i*TileCols+r] = v
+			}
+		}
+	}
+}
+
 // MultiplyAdd adds a·b to c. rows is a multiple of TileRows; a has b.Rows
 // columns and stride lda, c has b.Cols columns and stride ldc.
 func (k Kernel) MultiplyAdd(rows int, a []float32, lda int, b Panels, c []float32, ldc int) {

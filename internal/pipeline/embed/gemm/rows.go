@@ -13,6 +13,7 @@ type rowKernel struct {
 	softmax    func(row []float32)
 	multiply   func(row, other []float32)
 	rotate     func(row, angles []float32)
+	transpose  func(panel, src []float32, stride int) // of TileCols rows; nil for none
 }
 
 // Moments returns the mean of a row and one over its standard deviation.

@@ -20,6 +20,12 @@ func avx2Rows() rowKernel {
 			_ = row[len(angles)-1]
 			rotateAVX2(&row[0], len(row)/len(angles), &angles[0], len(angles)/TileCols)
 		},
+		transpose: func(panel, src []float32, stride int) {
+			depth := len(panel) / TileCols
+			_ = src[(TileCols-1)*stride+depth-1]
+			transposeAVX2(&panel[0], &src[0], stride, depth/4)
+			transposeAVX2(&panel[8], &src[8*stride], stride, depth/4)
+		},
 		softmax: func(row []float32) { softmaxAVX2(&row[0], len(row)/8, &expNumbers[0]) },
 	}
 }
@@ -50,3 +56,6 @@ func multiplyAVX2(row, other *float32, n int)
 
 //go:noescape
 func rotateAVX2(row *float32, heads int, angles *float32, n int)
+
+//go:noescape
+func transposeAVX2(panel, src *float32, stride, fours int)

@@ -162,3 +162,44 @@ pairs:
 	JNZ          head
 	VZEROUPPER
 	RET
+
+// Four numbers of a row, and of the row four below it.
+#define TWOROWS(upper, lower, half, whole) \
+	VMOVUPS     upper, half \
+	VINSERTF128 $1, lower, whole, whole
+
+// func transposeAVX2(panel, src *float32, stride, fours int)
+// Eight rows of src become eight columns of the panel.
+TEXT ·transposeAVX2(SB), NOSPLIT, $0-32
+	MOVQ panel+0(FP), DI
+	MOVQ src+8(FP), SI
+	MOVQ stride+16(FP), R8
+	MOVQ fours+24(FP), CX
+	SHLQ $2, R8
+	LEAQ (R8)(R8*2), R9
+	LEAQ (SI)(R8*4), DX
+
+transpose:
+	TWOROWS((SI), (DX), X0, Y0)
+	TWOROWS((SI)(R8*1), (DX)(R8*1), X1, Y1)
+	TWOROWS((SI)(R8*2), (DX)(R8*2), X2, Y2)
+	TWOROWS((SI)(R9*1), (DX)(R9*1), X3, Y3)
+	VUNPCKLPS Y1, Y0, Y4
+	VUNPCKHPS Y1, Y0, Y5
+	VUNPCKLPS Y3, Y2, Y6
+	VUNPCKHPS Y3, Y2, Y7
+	VUNPCKLPD Y6, Y4, Y0
+	VUNPCKHPD Y6, Y4, Y1
+	VUNPCKLPD Y7, Y5, Y2
+	VUNPCKHPD Y7, Y5, Y3
+	VMOVUPS   Y0, (DI)
+	VMOVUPS   Y1, 64(DI)
+	VMOVUPS   Y2, 128(DI)
+	VMOVUPS   Y3, 192(DI)
+	ADDQ      $16, SI
+	ADDQ      $16, DX
+	ADDQ      $256, DI
+	DECQ      CX
+	JNZ       transpose
+	VZEROUPPER
+	RET

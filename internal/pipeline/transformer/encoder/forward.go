@@ -84,10 +84,10 @@ func (n *Network) Forward(ctx context.Context, ws *Workspace, in Input) ([]float
 	return toUnitLength(pooled), nil
 }
 
-// eachBlock divides rows into blocks of about the same size.
+// eachBlock divides rows into blocks of about the same size, and of whole tiles where possible.
 func eachBlock(total int, do func(first, rows int)) {
 	for first, blocks := 0, (total+blockRows-1)/blockRows; blocks > 0; blocks-- {
-		rows := (total - first) / blocks
+		rows := min(total-first, gemm.RoundUp((total-first+blocks-1)/blocks, gemm.TileRows))
 		do(first, rows)
 		first += rows
 	}
@@ -114,11 +114,11 @@ func (p pass) lookUp(in Input) {
 func (p pass) attend(l *Layer, outputs int) {
 	eachBlock(p.length, func(first, rows int) {
 		qkv := p.qkv[first*3*p.Width:]
-		p.apply(&l.QKV, rows, p.sublayerInput(first, rows, l.AttentionNorm), qkv)
-		depth := p.Width / p.Heads
-		for r := 0; r < rows && l.Rotary != nil; r++ {
-			p.Kernel.Rotate(qkv[r*3*p.Width:][:2*p.Width], l.Rotary[(first+r)*depth:][:depth])
-		}
+		p.apply(&l.QKV, rows, p.sublayerInput(first, rows, l.AttentionNorm), qkv, func(r int, row []float32) {
+			if depth := p.Width / p.Heads; l.Rotary != nil {
+				p.Kernel.Rotate(row[:2*p.Width], l.Rotary[(first+r)*depth:][:depth])
+			}
+		})
 	})
 	shape := attention.Shape{Tokens: p.length, Queries: outputs, Width: p.Width, Heads: p.Heads, Window: l.Window}
 	p.attention.Attend(p.Kernel, p.qkv, p.attended, shape)
@@ -126,20 +126,15 @@ func (p pass) attend(l *Layer, outputs int) {
 
 // feedForward does the rest of a layer for a block of rows.
 func (p pass) feedForward(l *Layer, first, rows int) {
-	p.apply(&l.Out, rows, p.attended[first*p.Width:], p.narrow)
-	p.addSublayer(first, rows, l.AttentionNorm)
-
-	p.apply(&l.Expand, rows, p.sublayerInput(first, rows, l.FeedNorm), p.wide)
+	p.addSublayer(&l.Out, first, rows, p.attended[first*p.Width:], l.AttentionNorm)
 	inner := l.Contract.Rows
-	for r := range rows {
-		row := p.wide[r*l.Expand.Cols:][:l.Expand.Cols]
+	p.apply(&l.Expand, rows, p.sublayerInput(first, rows, l.FeedNorm), p.wide, func(_ int, row []float32) {
 		p.activate(p.Activation, row[:inner])
 		if len(row) > inner {
 			p.Kernel.Multiply(row[:inner], row[inner:])
 		}
-	}
-	p.apply(&l.Contract, rows, p.wide, p.narrow)
-	p.addSublayer(first, rows, l.FeedNorm)
+	})
+	p.addSublayer(&l.Contract, first, rows, p.wide, l.FeedNorm)
 }
 
 // sublayerInput returns rows of the hidden state, normalized if norms come before sublayers.
@@ -152,16 +147,20 @@ func (p pass) sublayerInput(first, rows int, norm Norm) []float32 {
 	return p.narrow
 }
 
-// addSublayer adds p.narrow to rows of the hidden state, and normalizes if norms come after sublayers.
-func (p pass) addSublayer(first, rows int, norm Norm) {
-	hidden := p.hidden[first*p.Width:][:rows*p.Width]
-	p.Kernel.Add(hidden, p.narrow)
-	if !p.PreNorm {
-		p.normalize(hidden, rows, norm)
-	}
+// addSublayer adds the output of d to rows of the hidden state, and normalizes them if norms come
+// after sublayers.
+func (p pass) addSublayer(d *Dense, first, rows int, from []float32, norm Norm) {
+	p.apply(d, rows, from, p.narrow, func(r int, row []float32) {
+		hidden := p.hidden[(first+r)*p.Width:][:p.Width]
+		p.Kernel.Add(hidden, row)
+		if !p.PreNorm {
+			p.normalize(hidden, 1, norm)
+		}
+	})
 }
 
-func (p pass) apply(d *Dense, rows int, from, to []float32) {
+// apply computes a dense layer, and calls finish for each row while it is in the first-level cache.
+func (p pass) apply(d *Dense, rows int, from, to []float32, finish func(r int, row []float32)) {
 	if p.length > yieldAbove {
 		runtime.Gosched()
 	}
@@ -169,7 +168,9 @@ func (p pass) apply(d *Dense, rows int, from, to []float32) {
 	clear(to[:padded*d.Cols])
 	p.Kernel.Apply(padded, from, &d.Matrix, to, d.Cols, &p.scratch)
 	for r := range rows {
-		p.Kernel.ScaleAdd(to[r*d.Cols:][:d.Cols], d.Scale, d.Bias)
+		row := to[r*d.Cols:][:d.Cols]
+		p.Kernel.ScaleAdd(row, d.Scale, d.Bias)
+		finish(r, row)
 	}
 }
 
