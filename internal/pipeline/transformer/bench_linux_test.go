@@ -30,14 +30,14 @@ const (
 	goalP12 = 1.3
 )
 
-// cpuTime returns the CPU time of f, which other work on the machine disturbs less than the clock.
+// cpuTime returns the process's CPU time for f on one core. Other work on the machine disturbs it
+// less than the clock. It does not lock the thread, which would turn each yield into a context switch.
 func cpuTime(f func()) time.Duration {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	var before, after unix.Timespec
-	unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &before)
+	unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &before)
 	f()
-	unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &after)
+	unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &after)
 	return time.Duration(after.Nano() - before.Nano())
 }
 
