@@ -16,7 +16,7 @@ func TestPatternsThatCanNeverMatchAreRejected_M3(t *testing.T) {
 	}
 	for bad, hint := range map[string]string{
 		"*": "https://*.example.com", "": "must be an origin", "app.example.com": "must be an origin", "*.example.com": "must be an origin",
-		"localhost:3000": "must be an origin", " https://a.example": "must be an origin", "https://a.example:*": "must be an origin",
+		"localhost:3000": "must be an origin", "https://a .example": "must be an origin", "https://a.example:*": "must be an origin",
 		"https://a.example/": `as "https://a.example"`, "https://a.example/app": `as "https://a.example"`, "https://a.example?x": `as "https://a.example"`,
 		"https://a.example:443": `as "https://a.example"`, "HTTPS://A.example": `as "https://a.example"`, "https://u@a.example": `as "https://a.example"`,
 		"https://a.example:": `as "https://a.example"`, "http://[0::1]": `as "http://[::1]"`, "https://*.example.com/": `as "https://*.example.com"`,
