@@ -19,9 +19,14 @@ interface Props {
 
 /** A screen of one knowledge base, below its name and tabs. */
 export function KbPage({ kb, actions, children }: Props): ReactNode {
-  const read = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }, {
-    refetchInterval: ({ state }) => (state.data?.knowledgeBase?.generations[0]?.interimCount ? progressEveryMs : false),
-  });
+  const read = useRead(
+    KnowledgeBaseService.method.getKnowledgeBase,
+    { name: kb },
+    {
+      refetchInterval: ({ state }) =>
+        state.data?.knowledgeBase?.generations[0]?.interimCount ? progressEveryMs : false,
+    },
+  );
   const base = read.data?.knowledgeBase;
   return (
     <Page title={base?.displayName || kb} about={base?.description} actions={actions}>
