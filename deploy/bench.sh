@@ -2,7 +2,7 @@
 # Runs the benchmarks, each compared with its peer or its goal in the same run. Go benchmarks
 # print the format that benchstat reads; cmd/internal/bench prints rows of a Markdown table.
 # BENCH_LARGE=1 runs the sizes of the goals, which takes more than an hour.
-# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p12 p13 backup store.
+# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 backup store.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,7 +25,7 @@ failed=0
 part() {
 	local name=$1
 	shift
-	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p12 p13 backup store} " in *" $name "*) ;; *) return 0 ;; esac
+	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 backup store} " in *" $name "*) ;; *) return 0 ;; esac
 	echo "== $name" >&2
 	"$@" || { echo "bench: $name failed" >&2; failed=1; }
 }
@@ -34,6 +34,20 @@ part() {
 gobench() {
 	echo "# $1"
 	go test -C "$2" -run '^$' -bench "$3" -benchtime "$4" -timeout 2h
+}
+
+# lancedb needs Python with pip, and a folder of Markdown documentation in GRANARY_BENCH_DOCS.
+lancedb() {
+	if [ -z "${GRANARY_BENCH_DOCS:-}" ]; then
+		echo "bench: LanceDB is left out; set GRANARY_BENCH_DOCS to a folder of Markdown files" >&2
+		return 0
+	fi
+	local python="$work/lancedb/bin/python"
+	if ! { python3 -m venv "$work/lancedb" && "$python" -m pip install -q --no-compile -r tools/peers/requirements.txt; } >&2; then
+		echo "bench: LanceDB cannot be installed, and is left out" >&2
+		python=
+	fi
+	"$bench" lancedb -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -python "$python"
 }
 
 # onnx needs Python with pip, and the model hub, unless GRANARY_BENCH_PYTHON has what it takes.
@@ -70,6 +84,7 @@ if [ -n "${BENCH_LARGE:-}" ]; then
 	part p9 "$bench" engine -idle 15s -granary "$granary" -chunks 1000000 -per-document 1000 -memory 2000
 fi
 export GRANARY_TEST_MODELS="${GRANARY_TEST_MODELS:-$PWD/build/models}"
+part p11 lancedb
 part p12 gobench "downloaded models, one thread" ./internal/pipeline/transformer '^BenchmarkSizing$' 30x
 part p12 onnx
 part p13 gobench "100,000 documents of one chunk, 384 dimensions, a caller with 1,000 groups; ratio = restricted / open CPU time" ./internal/search '^BenchmarkP13_' 10x
