@@ -237,7 +237,7 @@ func (r *searchRun) splitCompound(t *wordTerm) (parts []queryTerm) {
 	complete := first != "" && last != "" && len(word)-len(first)-len(last) <= maxLinkLetters
 	for _, part := range []string{first, last} {
 		if complete || len(part) >= minLonePartLetters && !r.isKnown(t) {
-			parts = append(parts, r.plainTerm(queryTerm{word: part, part: true}))
+			parts = append(parts, r.plainTerm(queryTerm{word: part, part: true, derived: derivedPart}))
 		}
 	}
 	return parts

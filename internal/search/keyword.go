@@ -123,7 +123,11 @@ func idf(df, n int) float64 {
 func maxBM25(terms []wordTerm) float64 {
 	sum := 0.0
 	for i := range terms {
-		sum += terms[i].idf * (bm25K1 + 1)
+		weight := terms[i].idf
+		if terms[i].derived == derivedPart { // its compound counts already
+			weight *= partShare
+		}
+		sum += weight * (bm25K1 + 1)
 	}
 	return sum
 }

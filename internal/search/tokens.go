@@ -29,6 +29,7 @@ const (
 	derivedPiece  derivation = iota + 1 // the number or the word of 16GB or Windows11
 	derivedPrefix                       // the letters of QX7130, which a query omits because other codes share them
 	derivedJoined                       // 16 GB as 16gb
+	derivedPart                         // a part of a closed compound in a query, see decompound.go
 )
 
 const (
