@@ -191,3 +191,15 @@ func (s scorer) add(list []byte) {
 func termScore(weight, frequency, fixed, perTerm float32, length uint16) float32 {
 	return weight * frequency / (frequency + fixed + float32(perTerm*float32(length)))
 }
+
+// prepareTerms analyses, expands and weights the query words.
+func (r *searchRun) prepareTerms() {
+	if r.query.Mode == ModeVector {
+		return
+	}
+	r.terms, r.bound = weighTerms(r.expand(r.analyze()))
+	r.result.Weights = make(map[string]float64, len(r.terms))
+	for i := range r.terms {
+		r.result.Weights[r.terms[i].word] = r.terms[i].idf
+	}
+}

@@ -100,25 +100,6 @@ func (d *decoder) run(v *View) error {
 	return d.err
 }
 
-// uniqueLive reports whether each id is live in one segment only.
-func uniqueLive(segs []segView) bool {
-	if len(segs) < 2 {
-		return true // ids are unique within a segment
-	}
-	seen := make(map[string]bool)
-	for i := range segs {
-		for j := range segs[i].seg.docs {
-			if id := segs[i].seg.docs[j].id; !segs[i].deadDocs.has(uint32(j)) {
-				if seen[id] {
-					return false
-				}
-				seen[id] = true
-			}
-		}
-	}
-	return true
-}
-
 func (d *decoder) fail(why string) {
 	if d.err == nil {
 		d.err = fmt.Errorf("%w: %s", ErrCorrupt, why)

@@ -115,18 +115,6 @@ func (r *searchRun) execute(ctx context.Context) error {
 	return nil
 }
 
-// prepareTerms analyses, expands and weights the query words.
-func (r *searchRun) prepareTerms() {
-	if r.query.Mode == ModeVector {
-		return
-	}
-	r.terms, r.bound = weighTerms(r.expand(r.analyze()))
-	r.result.Weights = make(map[string]float64, len(r.terms))
-	for i := range r.terms {
-		r.result.Weights[r.terms[i].word] = r.terms[i].idf
-	}
-}
-
 // searchKeywords returns the keyword candidates.
 func (r *searchRun) searchKeywords(ctx context.Context) ([]scoredChunk, error) {
 	if r.query.Mode == ModeVector {

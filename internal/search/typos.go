@@ -181,7 +181,7 @@ func (r *searchRun) spellingsNear(word string, edits int, anyInitial bool) (foun
 }
 
 // inflectionsNear returns the words of visible documents whose stem is one edit from that of word:
-// "libary" for "libraries".
+// "librarey" for "libraries".
 func (r *searchRun) inflectionsNear(word string) (found []string) {
 	for j := range r.stemmers() {
 		s := &r.cachedStemmers[j]

@@ -36,8 +36,8 @@ func TestTyposAreCorrected_K3(t *testing.T) {
 		"confgiuratoin":                     "configuration",
 		"Where is Vanderslot?":              "Where is Vandersloot?",
 		"pasword":                           "passwords",
-		"libary":                            "libraries",
-		"contrakt":                          "contract", // more frequent than contrast
+		"libary":                            "libraries", //nolint:misspell // the typo under test
+		"contrakt":                          "contract",  // more frequent than contrast
 		"self-hotsed clsuter, (clsuter).":   "self-hosted cluster, (cluster).",
 		"Kundigugn":                         "Kündigung",
 		"сотрудинка":                        "сотрудника",
@@ -70,7 +70,7 @@ func TestCodesNumbersPhrasesAndKnownWordsAreNeverCorrected_K3(t *testing.T) {
 }
 
 // Neither a suggestion nor the lack of one may depend on a document that the search cannot return.
-func TestCorrectionsIgnoreFilteredAndDeletedDocuments_K3(t *testing.T) {
+func TestCorrectionsIgnoreFilteredHiddenAndDeletedDocuments_K3(t *testing.T) {
 	public := in("de", "public", "Projekt Falkon, eine Warnung und der Bericht.")
 	secret := in("de", "secret", "Projekt Falken, Zeppelin, Maschinenwartung, Gericht, Gericht, SLAs.")
 	secret.Name = "berichx.txt"
@@ -79,17 +79,20 @@ func TestCorrectionsIgnoreFilteredAndDeletedDocuments_K3(t *testing.T) {
 	t.Cleanup(x.Close)
 	apply(t, x, search.Batch{Add: []*search.Segment{segment(t, public, secret)}})
 	apply(t, x, search.Batch{Remove: []string{"secret"}})
+	masked := filtered.Restrict(new(search.AccessCache), search.Reader{
+		RuleOf: func(id string) (*kb.AccessRule, bool) { return map[string]*kb.AccessRule{"secret": {}}[id], true },
+		Allows: func(rule *kb.AccessRule) bool { return rule == nil }})
 	filter, err := search.ParseFilter(`document = "public"`)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for typed, want := range map[string]string{"Zepelin": "", "Falken": "Falkon", "Falkin": "Falkon", "Wartung": "Warnung", "Xericht": "Bericht", "berichx": "bericht"} {
 		q := words(typed)
-		got := []string{correct(t, alone, q).Text, correct(t, x.View(), q).Text}
+		got := []string{correct(t, alone, q).Text, correct(t, x.View(), q).Text, correct(t, masked, q).Text}
 		q.Filter = filter
 		c := correct(t, filtered, q)
-		if got = append(got, c.Text); !slices.Equal(got, []string{want, want, want}) {
-			t.Errorf("%s: corrected to %q without the document, after its deletion and with a filter, want %q", typed, got, want)
+		if got = append(got, c.Text); !slices.Equal(got, []string{want, want, want, want}) {
+			t.Errorf("%s: corrected to %q without the document, after its deletion, with a mask and with a filter, want %q", typed, got, want)
 		}
 		q.Text, q.Selection = "Projekt", c.Selection
 		if r := find(t, filtered, q); len(r.Hits) != 1 || r.Plan.Allowed != 1 || r.Plan.Chunks != 2 {

@@ -231,3 +231,22 @@ func (v *View) segmentAt(chunk uint32) int {
 	// them is the one that holds the chunk.
 	return lo
 }
+
+// uniqueLive reports whether each id is live in one segment only.
+func uniqueLive(segs []segView) bool {
+	if len(segs) < 2 {
+		return true // ids are unique within a segment
+	}
+	seen := make(map[string]bool)
+	for i := range segs {
+		for j := range segs[i].seg.docs {
+			if id := segs[i].seg.docs[j].id; !segs[i].deadDocs.has(uint32(j)) {
+				if seen[id] {
+					return false
+				}
+				seen[id] = true
+			}
+		}
+	}
+	return true
+}
