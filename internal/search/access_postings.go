@@ -66,7 +66,8 @@ func (m *mask) filter(seg *Segment, term int) (out visibleList) {
 		}
 	}
 	if narrow {
-		out.list = append(beginPostings(nil, out.count).out, body.out...)
+		out.list = beginPostings(nil, out.count).out
+		out.list = append(out.list, body.out...)
 	}
 	return out
 }
