@@ -8,7 +8,7 @@ import { expect } from "@playwright/test";
 export const root = resolve(import.meta.dirname, "../../../../..");
 export const binary = process.env.CONSOLE_TEST_BINARY ?? join(root, "bin/granary");
 /** Without what would configure the program. */
-export const env = {
+export const env: NodeJS.ProcessEnv = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("GRANARY_"))),
   GRANARY_MODELS_DIR: join(root, "build/no-models"),
 };
