@@ -28,7 +28,7 @@ func TestB1_L1_EveryRouteOfOtherProtocolsAsksForACredential(t *testing.T) {
 		if strings.HasPrefix(path, "/.well-known/") { // tells where to get a credential
 			continue
 		}
-		path = pathValue.ReplaceAllString(path, "anything")
+		path = pathValue.ReplaceAllString(strings.TrimSuffix(path, "{$}"), "anything")
 		for _, credential := range []string{"", "Bearer nonsense", "Basic YWRhOnB3", "Bearer " + w.operatorToken()} {
 			for _, body := range []string{"", "{}", `{"query":"x","name":"x","file_id":"x"}`} {
 				if method == http.MethodGet && body != "" {
