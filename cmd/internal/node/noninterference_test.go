@@ -56,6 +56,8 @@ func TestHiddenDocumentsChangeNoAnswerOfAnyRoute_M1_INV17(t *testing.T) {
 			return w
 		}
 		ws := &worlds{T: t, with: newWorld("acme", true), without: newWorld("emca", false)}
+		ws.with.awaitGroups()
+		ws.without.awaitGroups()
 		ws.checkAdminSeesHidden()
 		ws.run()
 		t.Logf("seed %d: %d requests were compared, and %d of them succeeded", seed, len(ws.tried), ws.succeeded)
@@ -141,6 +143,16 @@ func (w *world) credential(role string) string {
 	}
 	return "Bearer " + ok(w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{
 		Scope: &granaryv1.TokenScope{KnowledgeBases: []string{w.kb}, User: "ada", CallsPerMinute: 1000000}}))(w.T).GetToken()
+}
+
+// awaitGroups waits until the gateway knows the user's groups, which can take a second.
+func (w *world) awaitGroups() {
+	for _, role := range []string{scopedRole, "viewer"} {
+		c := nodetest.Dial(w.T, w.w.base, strings.TrimPrefix(w.credential(role), "Bearer "))
+		await(func() bool {
+			return slices.Contains(ok(c.Access.WhoAmI(w.Context(), &granaryv1.WhoAmIRequest{}))(w.T).GetPrincipals(), "group:staff")
+		})
+	}
 }
 
 // user returns clients of the restricted user.
