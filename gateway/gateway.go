@@ -319,6 +319,8 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 				granaryv1connect.ArchiveServiceImportTenantProcedure, granaryv1connect.FileServiceUploadFileProcedure,
 				granaryv1connect.FileServiceUploadPartProcedure, granaryv1connect.BackupServiceRestoreBackupProcedure:
 				return []connecthttp.Option{connecthttp.WithReadMaxBytes(streamMaxBytes)}
+			case granaryv1connect.BackupServiceStreamBackupProcedure: // ciphertext does not compress
+				return []connecthttp.Option{connecthttp.WithCompressMinBytes(2 * exportPiece)}
 			}
 			return nil
 		}),
