@@ -107,6 +107,13 @@ tags:
       credential. Works on any node and on a standalone server.
 
       For operators.
+  - name: BackupService
+    description: |-
+      Backs up a running server or cluster, and restores single tenants and knowledge bases into one.
+      Requires an operator credential. The file format is documented in docs/reference/backup-format.md.
+      A full restore needs no server: see granary backup restore.
+
+      For operators.
   - name: ClusterService
     description: |-
       Inspects and manages the cluster. Requires an operator credential, which the tenant APIs do not
@@ -4462,6 +4469,73 @@ paths:
                 $ref: "#/components/schemas/ReencryptTenantResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.BackupService/StreamBackup:
+    post:
+      tags:
+        - BackupService
+      operationId: streamBackup
+      summary: Streams a backup of all tenants
+      description: |-
+        Streams a backup of all tenants. It is a consistent snapshot that includes every write
+        acknowledged before the call; writes are not blocked. Tenant content stays encrypted. An
+        interrupted backup cannot be resumed: start it again.
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/StreamBackupRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/StreamBackupResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.BackupService/RestoreBackup:
+    post:
+      tags:
+        - BackupService
+      operationId: restoreBackup
+      summary: Restores one tenant or one knowledge base from a backup, without parsing or embedding again
+      description: |-
+        Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
+        The first message carries the spec and all others carry the backup. Nothing changes until the
+        whole backup is received and verified. Existing data is never overwritten. Errors:
+        INVALID_ARGUMENT (BACKUP_INVALID), FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED),
+        NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
+        KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/x-ndjson:
+            schema:
+              $ref: "#/components/schemas/RestoreBackupRequest"
+            example: |
+              {"spec": {"sourceTenant": "dev", "sourceKnowledgeBase": "handbook", "knowledgeBase": "restored"}}
+              {"data": "KLUv/SAAAQAA"}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RestoreBackupResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.ClusterService/ListNodes:
     post:
       tags:
@@ -7376,7 +7450,7 @@ components:
         model:
           description: |-
             Id of the embedding model. The server's configuration defines the available models. Default:
-            the built-in starter model.
+            the server's model for new knowledge bases.
           type: string
           pattern: ^[A-Za-z0-9][A-Za-z0-9._:/-]*$
           minLength: 1
@@ -7536,6 +7610,7 @@ components:
                       - ARCHIVE_INVALID
                       - AUDIT_BROKEN
                       - AUDIT_UNAVAILABLE
+                      - BACKUP_INVALID
                       - BUSY
                       - CHECKPOINT_NOT_FOUND
                       - CLUSTER_MOVING
@@ -8200,6 +8275,12 @@ components:
         vectors:
           description: "The vector store: embedded or qdrant."
           type: string
+        interimCount:
+          description: |-
+            Number of documents that wait for a local model, which embeds in the background. Until then,
+            semantic search finds them with the built-in model. They are not part of builtCount.
+          type: string
+          format: int64
     GenerationBuild:
       description: "A reindex in progress: a generation (index version) that is incomplete or not yet serving."
       type: object
@@ -8238,6 +8319,10 @@ components:
         waitReason:
           description: "Why the reindex is waiting: a document reason such as EMBEDDER_UNREACHABLE."
           type: string
+        interimCount:
+          description: Number of documents that wait for a local model, as in Generation.
+          type: string
+          format: int64
     GenerationState:
       description: |-
         The state of a generation (index version).
@@ -9067,6 +9152,12 @@ components:
           description: |-
             Number of deleted or replaced chunks. They are never returned, but use memory until segments
             are merged.
+          type: string
+          format: int64
+        interimChunks:
+          description: |-
+            Number of embeddedChunks that wait for a local model. Until then, semantic search finds them
+            with the built-in model.
           type: string
           format: int64
     InvalidateCacheRequest:
@@ -10675,7 +10766,7 @@ components:
         model:
           description: |-
             The new embedding model, which is saved in the knowledge base's settings. Default: the current
-            model.
+            model, or the server's local model if the request sets neither vectors nor rechunk.
           type: string
           maxLength: 128
         rechunk:
@@ -10902,6 +10993,69 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    RestoreBackupRequest:
+      description: Exactly one of `spec` and `data` is set.
+      type: object
+      properties:
+        spec:
+          $ref: "#/components/schemas/RestoreBackupSpec"
+          description: Sent in the first message.
+        data:
+          description: |-
+            The backup, sent in all other messages.
+
+            At most 1 MiB.
+          type: string
+          contentEncoding: base64
+    RestoreBackupResponse:
+      type: object
+      properties:
+        tenant:
+          description: "The target tenant. Format: tenants/{tenant}."
+          type: string
+        knowledgeBases:
+          type: array
+          items:
+            $ref: "#/components/schemas/RestoredKnowledgeBase"
+        warnings:
+          description: What is left to do, such as resuming webhooks or recreating API keys.
+          type: array
+          items:
+            type: string
+    RestoreBackupSpec:
+      description: What to restore, and under which name.
+      type: object
+      required:
+        - sourceTenant
+      properties:
+        sourceTenant:
+          description: Id of the tenant in the backup.
+          type: string
+          pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 63
+        sourceKnowledgeBase:
+          description: Id of the knowledge base in the backup. Leave empty to restore the whole tenant.
+          type: string
+          pattern: ^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
+          maxLength: 63
+        tenant:
+          description: "Id of the target tenant. Default: sourceTenant."
+          type: string
+          pattern: ^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
+          maxLength: 63
+        knowledgeBase:
+          description: "Id of the target knowledge base. Default: sourceKnowledgeBase."
+          type: string
+          pattern: ^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
+          maxLength: 63
+        masterKey:
+          description: |-
+            The master key that wraps the backup's keys, in the format of a master key file. It is not
+            stored. Default: the server's master keys. It is required if tenant differs from sourceTenant.
+            The CLI sends a one-time key, never your own.
+          type: string
+          maxLength: 4096
     RestoreKnowledgeBaseRequest:
       type: object
       required:
@@ -10989,6 +11143,21 @@ components:
           format: int64
         version:
           description: The version that now holds the restored content.
+          type: string
+          format: int64
+    RestoredKnowledgeBase:
+      description: A knowledge base that was restored from a backup.
+      type: object
+      properties:
+        name:
+          description: "Format: knowledgeBases/{id}."
+          type: string
+        documents:
+          description: Number of documents.
+          type: string
+          format: int64
+        chunks:
+          description: Number of searchable chunks.
           type: string
           format: int64
     ResumeClusterRequest:
@@ -11850,6 +12019,15 @@ components:
         sourceBytes:
           type: string
           format: int64
+    StreamBackupRequest:
+      type: object
+    StreamBackupResponse:
+      type: object
+      properties:
+        data:
+          description: The next part of the backup.
+          type: string
+          contentEncoding: base64
     SuggestTestQuestionsRequest:
       type: object
       required:

@@ -107,7 +107,7 @@ export const ChunkingConfigSchema: GenMessage<ChunkingConfig> = /*@__PURE__*/
 export type EmbeddingConfig = Message<"granary.v1.EmbeddingConfig"> & {
   /**
    * Id of the embedding model. The server's configuration defines the available models. Default:
-   * the built-in starter model.
+   * the server's model for new knowledge bases.
    *
    * @generated from field: optional string model = 1;
    */
