@@ -216,8 +216,16 @@ linters:
           allow: [granary.dev/granary/client, granary.dev/granary/proto/gen/granary/v1]
           deny:
             - {pkg: granary.dev/granary, desc: "programs that import it get nothing of the server"}
+        cli-backup:
+          # Verifying a backup and restoring it into an empty store need no server.
+          files: ["**/cmd/internal/cli/backup*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/proto/gen, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/journal$,
+            granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres]
+          deny:
+            - {pkg: granary.dev/granary, desc: "the backup commands use the public API and the stores only"}
         cli:
-          files: ["**/cmd/internal/cli/*.go", "!$test"]
+          files: ["**/cmd/internal/cli/*.go", "!**/cmd/internal/cli/backup*.go", "!$test"]
           # The stable reasons of errors are part of the API; an export of the audit is
           # verified without a server; the tools of assistants are clients, too; answers are judged
           # by the same pure functions as in a server's test runs.

@@ -3,7 +3,7 @@ package tools
 import (
 	"context"
 	"fmt"
-"slices"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
