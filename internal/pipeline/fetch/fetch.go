@@ -252,12 +252,17 @@ type fetchKey struct{}
 // dial resolves the host and connects to the first reachable address. It stops when the fetch
 // ends. The transport would keep dialling for a later request, which never comes, so unresponsive
 // hosts would leak goroutines and sockets.
-func (f *Fetcher) dial(ctx context.Context, network, hostPort string) (net.Conn, error) {
+func (f *Fetcher) dial(ctx context.Context, network, hostPort string) (_ net.Conn, err error) {
 	if fetch, ok := ctx.Value(fetchKey{}).(context.Context); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(fetch, cancel)()
+		defer func() {
+			if err != nil && fetch.Err() != nil { // report the timeout, not the cancellation that it caused
+				err = fetch.Err()
+			}
+		}()
 	}
 	if f.isProxy(hostPort) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, hostPort)
