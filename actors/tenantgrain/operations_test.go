@@ -61,7 +61,7 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 	if !slices.Equal(unleased, want) {
 		t.Errorf("without lease or idempotency key: %v, want %v", unleased, want)
 	}
-	want = []protoreflect.Name{"create_tenant", "delete_tenant", "describe_tenant", "onboard_tenant", "resume_tenant", "suspend_tenant", "undelete_tenant", "update_tenant"}
+	want = []protoreflect.Name{"create_tenant", "delete_tenant", "describe_tenant", "onboard_tenant", "restore_tenant", "resume_tenant", "suspend_tenant", "undelete_tenant", "update_tenant"}
 	if !slices.Equal(operatorOnly, want) {
 		t.Errorf("for operators only: %v, want %v", operatorOnly, want)
 	}
