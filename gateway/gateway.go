@@ -79,6 +79,8 @@ type Config struct {
 	// Upgraded reports whether format 3 is in force, so that no node ignores the restrictions of a
 	// scoped token, an API key or an access rule, or rounds a large integer; nil: it is.
 	Upgraded func() bool
+	// AccessTimeout bounds the wait for a tenant's answer about a caller's permissions. Default 2 s.
+	AccessTimeout time.Duration
 	// RefuseUnknownTenants refuses tenants that no operator created, as bad
 	// credentials; else one comes to be by its first use.
 	RefuseUnknownTenants bool

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -180,7 +181,7 @@ func (g *Gateway) askStanding(id callerID, e *standing) {
 	e.asking = done
 	sent := g.now()
 	g.background.Go(func() {
-		ctx, cancel := context.WithTimeout(g.base, standingAsk)
+		ctx, cancel := context.WithTimeout(g.base, cmp.Or(g.cfg.AccessTimeout, standingAsk))
 		defer cancel()
 		a, err := g.readStanding(ctx, id)
 		e.mu.Lock()

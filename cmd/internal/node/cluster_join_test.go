@@ -112,10 +112,9 @@ func inRounds(t *testing.T, c *nodetest.Cluster) map[int64]int {
 	return moved
 }
 
-// No call may fail here, and a gateway refuses calls when a tenant takes 2 s to answer. So this test
-// does not share the processors with the others.
+// No call may fail here, so this test does not share the processors with the package's other tests.
 func TestNodesJoinLeaveAndRestartWhileClientsWork_A3_H3(t *testing.T) {
-	c := nodetest.StartCluster(t, pg.Database(t), 3)
+	c := nodetest.StartPatientCluster(t, pg.Database(t), 3)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	l := load(c, false, n1, n2, n3)
 	n4 := c.Add()

@@ -234,11 +234,12 @@ type Completed struct {
 
 // Doubles replace parts of a node in tests. No setting reaches them; zero values mean the real part.
 type Doubles struct {
-	Embedder    *embed.Builtin       // instead of the built-in model
-	Clock       func() time.Duration // that leases are measured by
-	RenewEvery  time.Duration        // instead of a sixth of the lease
-	PeerTimeout time.Duration        // after which a silent node is unreachable
-	Table       protocol.TableConfig // instead of the default partition table
+	Embedder      *embed.Builtin       // instead of the built-in model
+	Clock         func() time.Duration // that leases are measured by
+	RenewEvery    time.Duration        // instead of a sixth of the lease
+	PeerTimeout   time.Duration        // after which a silent node is unreachable
+	AccessTimeout time.Duration        // instead of the gateway's wait for a caller's permissions
+	Table         protocol.TableConfig // instead of the default partition table
 }
 
 // ReadFile reads a configuration file. Unknown names are errors.
