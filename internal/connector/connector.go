@@ -1,0 +1,95 @@
+// Package connector defines how Granary reads an external source of documents. Each type of source is a
+// package below this one, and package registry lists them.
+//
+// Authority: none. A connector only reads. Its caller owns schedules, cursors, patterns and deletions.
+//
+// Invariants, which package connectortest checks:
+//
+//   - A listing that returns nil is complete. A failed page or an unreadable folder fails the listing,
+//     and is never taken for an empty one.
+//   - An item whose permissions cannot be read is visible to nobody.
+//   - The network is reached only through [Config.Client]. The server's environment, files and cloud
+//     identity are never used.
+//   - Credentials go only to the configured origins, whatever a redirect or next-page link names, and
+//     appear in no error, link or cursor.
+package connector
+
+import (
+	"context"
+	"io"
+	"time"
+)
+
+// Connector reads one source. A value serves one run, may cache what it has read, and needs no closing.
+// Fetch may be called from several goroutines, also while a listing is in progress.
+//
+// Methods return an [*Error], the error of yield, the context's error, or an error of [Config.Client] that
+// errors.As finds.
+type Connector interface {
+	// Check verifies the address, the credentials and their scopes with a few requests.
+	Check(ctx context.Context) error
+	// List calls yield, from one goroutine, for each item of the source. An id may come again, also as
+	// Deleted, if the item changes meanwhile; the last one counts. The cursor is for [ChangeLister], covers
+	// changes made during the listing, and is empty for other connectors.
+	List(ctx context.Context, yield func(Item) error) (cursor string, err error)
+	// Fetch opens the content of an item that this value has listed. The caller limits its size. It fails
+	// with [Gone] if the item no longer exists.
+	Fetch(ctx context.Context, item Item) (io.ReadCloser, error)
+}
+
+// ChangeLister is a connector that can list only what changed.
+type ChangeLister interface {
+	// Changes calls yield for the items that were created, changed or deleted since a cursor, and
+	// possibly for others, including deletions of ids that were never listed. Store next only with all of
+	// these changes. After [CursorExpired], which may follow some items, call List.
+	Changes(ctx context.Context, cursor string, yield func(Item) error) (next string, err error)
+}
+
+// GroupReader is a connector whose items' permissions name groups.
+type GroupReader interface {
+	// Members returns the direct members of a group as principals, which may be groups again. id is a
+	// principal without [GroupPrefix]. A group that does not exist has no members. After an error, treat
+	// the group as empty.
+	Members(ctx context.Context, id string) ([]string, error)
+}
+
+// Item is one document of a source.
+type Item struct {
+	// ID is unique in the source, valid UTF-8, and survives renames if the source has ids.
+	ID string
+	// Deleted marks an item that is gone or has left the synced folder. Only ID is set.
+	Deleted bool
+
+	// Path is the name for people and patterns: relative, with slashes, in Unicode form NFC. It need not be
+	// unique. Path, Link and Access can change while Fingerprint stays.
+	Path string
+	// Fingerprint changes whenever the content does. If it is empty, only a fetch can tell.
+	Fingerprint string
+	Modified    time.Time // zero if unknown
+	Size        int64     // bytes; 0 if unknown
+	MediaType   string    // of the fetched content; empty if it is to be detected
+	Link        string    // where a person opens the item; may be empty
+	// Access is nil if the connector does not sync permissions.
+	Access *Access
+	// Warning says why Access admits nobody, or fewer people than the source does.
+	Warning string
+	// Ref is private to the connector, which needs it for Fetch. It is not stored.
+	Ref string
+}
+
+// Access says who may see an item: a reader must match every list. It has at least one list, and an
+// empty list matches nobody. Lists are sorted.
+type Access struct {
+	Allow [][]string
+}
+
+// Nobody returns the access of an item whose permissions cannot be read.
+func Nobody() *Access { return &Access{Allow: [][]string{{}}} }
+
+// Principals are written as in access rules. A user's id is a lower-case email address unless a setting
+// chooses otherwise. A group's id is unique only within its source.
+const (
+	UserPrefix  = "user:"
+	GroupPrefix = "group:"
+	Everyone    = "everyone"
+)

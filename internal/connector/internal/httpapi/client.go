@@ -1,0 +1,153 @@
+// Package httpapi sends the requests of connectors. It confines credentials to their origin, retries
+// throttled requests, and classifies failures.
+package httpapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/connector"
+)
+
+const (
+	attempts     = 4
+	maxWait      = time.Minute
+	maxJSONBytes = 32 << 20
+)
+
+// Client calls one service.
+type Client struct {
+	// Base is the service's address, without a final slash.
+	Base *url.URL
+	// Authorize returns the Authorization header for requests to Base's origin. It may be nil.
+	Authorize func(context.Context) (string, error)
+	// Classify may correct the kind and message of an error from the start of its response's body.
+	Classify func(e *connector.Error, resp *http.Response, body []byte)
+
+	cfg connector.Config
+}
+
+// New returns a client for the service at base.
+func New(cfg connector.Config, base string) (*Client, error) {
+	u, err := url.Parse(strings.TrimRight(base, "/"))
+	if err != nil {
+		return nil, connector.Errorf(connector.InvalidSetting, "the address is malformed")
+	}
+	return &Client{Base: u, cfg: cfg}, nil
+}
+
+// Request describes a request that may be repeated.
+type Request struct {
+	Method string // default GET
+	// URL is an escaped path below Base, or an absolute address of the same origin, such as a next-page link.
+	URL    string
+	Query  url.Values
+	Header http.Header
+	Body   []byte
+}
+
+// Do returns a response with a status of 2xx, whose body the caller closes.
+func (c *Client) Do(ctx context.Context, r Request) (resp *http.Response, err error) {
+	err = Retry(ctx, c.cfg, func() error {
+		resp, err = c.send(ctx, r) //nolint:bodyclose // the caller closes it
+		return err
+	})
+	return resp, err
+}
+
+// Open returns the body of a response.
+func (c *Client) Open(ctx context.Context, r Request) (io.ReadCloser, error) {
+	resp, err := c.Do(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}
+
+// JSON decodes the body of a response into out.
+func (c *Client) JSON(ctx context.Context, r Request, out any) error {
+	body, err := c.Open(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	data, err := io.ReadAll(io.LimitReader(body, maxJSONBytes))
+	if err != nil {
+		return TransportError(ctx, err)
+	}
+	if err := json.Unmarshal(data, out); err != nil {
+		return Malformed(err)
+	}
+	return nil
+}
+
+func (c *Client) send(ctx context.Context, r Request) (*http.Response, error) {
+	address := r.URL
+	if address == "" || address[0] == '/' {
+		address = c.Base.String() + address
+	}
+	if len(r.Query) > 0 {
+		address += "?" + strings.ReplaceAll(r.Query.Encode(), "+", "%20")
+	}
+	req, err := http.NewRequestWithContext(ctx, cmp.Or(r.Method, http.MethodGet), address, bytes.NewReader(r.Body))
+	if err != nil || !SameOrigin(req.URL, c.Base) {
+		return nil, connector.Errorf(connector.WrongAddress, "the server sent a link to another host, which is not followed; use the server's own address")
+	}
+	maps.Copy(req.Header, r.Header)
+	if c.Authorize != nil {
+		value, err := c.Authorize(ctx)
+		if err != nil {
+			return nil, permanent{err} // it has had its own retries
+		}
+		req.Header.Set("Authorization", value)
+	}
+	client := *c.cfg.Client
+	client.CheckRedirect = c.checkRedirect
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, TransportError(ctx, err)
+	}
+	if resp.StatusCode/100 == 2 {
+		return resp, nil
+	}
+	defer func() { _ = resp.Body.Close() }()
+	e := StatusError(resp)
+	if c.Classify != nil {
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 16<<10)) // a part only makes the message less precise
+		c.Classify(e, resp, body)
+	}
+	return nil, e
+}
+
+// checkRedirect is stricter than net/http, which sends credentials to subdomains and other ports, repeats
+// a body anywhere, and turns other methods into GET.
+func (c *Client) checkRedirect(req *http.Request, via []*http.Request) error {
+	foreign := !SameOrigin(req.URL, c.Base)
+	if first := via[0].Method; len(via) > 5 || first != http.MethodGet && (foreign || req.Method != first) {
+		return http.ErrUseLastResponse
+	}
+	if foreign {
+		req.Header.Del("Authorization")
+	}
+	req.Header.Del("Referer")
+	if check := c.cfg.Client.CheckRedirect; check != nil {
+		return check(req, via)
+	}
+	return nil
+}
+
+// SameOrigin reports whether two addresses have the same scheme, host and port.
+func SameOrigin(a, b *url.URL) bool {
+	port := func(u *url.URL) string {
+		return cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	}
+	return a.Scheme == b.Scheme && strings.EqualFold(a.Hostname(), b.Hostname()) && port(a) == port(b)
+}

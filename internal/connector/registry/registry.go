@@ -1,0 +1,24 @@
+// Package registry lists the types of connectors.
+package registry
+
+import (
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/webdav"
+)
+
+// Types returns all types, in the order in which they are offered.
+func Types() []connector.Type {
+	return []connector.Type{
+		webdav.Type(),
+	}
+}
+
+// Lookup returns the type with a name.
+func Lookup(name string) (connector.Type, bool) {
+	for _, t := range Types() {
+		if t.Name == name {
+			return t, true
+		}
+	}
+	return connector.Type{}, false
+}

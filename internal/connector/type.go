@@ -1,0 +1,119 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Type declares a kind of source. Command-line flags and the console's form are derived from it.
+type Type struct {
+	Name        string // in the API, such as "webdav"
+	Title       string // for people, such as "WebDAV"
+	Description string // one sentence
+	Settings    []Setting
+	// Verified is false until the connector has been run against the real service.
+	Verified bool
+	// Permissions means that items have an [Access], unless the setting "permissions" is "ignore".
+	Permissions bool
+	// PartialChanges means that [ChangeLister] misses deletions or permission changes, so that only List
+	// makes a run complete.
+	PartialChanges bool
+	// New makes a connector without using the network. Call [Type.Open] instead, which validates first.
+	New func(Config) (Connector, error)
+}
+
+// Setting declares one value that a tenant provides. Types that share a name agree on Secret.
+type Setting struct {
+	Name     string // snake_case; a flag has hyphens instead
+	Title    string
+	Help     string
+	Required bool
+	Default  string
+	Choices  []string // if set, the only valid values
+	// Secret values are sealed, and never returned, logged or exported.
+	Secret bool
+	// Multiline values, such as a key file, need a text area.
+	Multiline bool
+	// URL values are http or https addresses that receive the secrets. Whoever changes one must provide
+	// the secrets again.
+	URL bool
+}
+
+// Config is what a connector is made from.
+type Config struct {
+	// Values has settings and secrets by name.
+	Values Values
+	// Client is the only way to the network. It follows redirects, and its Transport is not nil.
+	Client *http.Client
+	// Sleep waits before a connector retries a throttled or failed request, which it does a few times and
+	// for at most a minute each. It may return an error to give up. Nil uses a timer.
+	Sleep func(ctx context.Context, d time.Duration) error
+}
+
+// Values are settings and secrets by name. They print as a placeholder.
+type Values map[string]string
+
+// String implements fmt.Stringer.
+func (Values) String() string { return "[redacted]" }
+
+// Open validates cfg.Values, applies defaults and makes a connector. It does not use the network.
+func (t Type) Open(cfg Config) (Connector, error) {
+	for _, name := range slices.Sorted(maps.Keys(cfg.Values)) {
+		if _, ok := t.Setting(name); !ok {
+			return nil, SettingErrorf(InvalidSetting, name, "a %s connector has no setting %.64q", t.Name, name)
+		}
+	}
+	values := Values{}
+	for _, s := range t.Settings {
+		values[s.Name] = cmp.Or(cfg.Values[s.Name], s.Default)
+		if err := s.validate(values[s.Name]); err != nil {
+			return nil, err
+		}
+	}
+	cfg.Values = values
+	return t.New(cfg)
+}
+
+// Setting returns the declaration of a setting.
+func (t Type) Setting(name string) (Setting, bool) {
+	if i := slices.IndexFunc(t.Settings, func(s Setting) bool { return s.Name == name }); i >= 0 {
+		return t.Settings[i], true
+	}
+	return Setting{}, false
+}
+
+const maxValueBytes = 16 << 10
+
+func (s Setting) validate(value string) error {
+	invalid := func(problem string) error { return SettingErrorf(InvalidSetting, s.Name, "%s %s", s.Name, problem) }
+	switch {
+	case value == "" && s.Required:
+		return invalid("is required. " + s.Help)
+	case value == "":
+		return nil
+	case len(value) > maxValueBytes:
+		return invalid("is longer than 16 KiB")
+	case !s.Multiline && strings.ContainsAny(value, "\r\n\x00"):
+		return invalid("must be one line")
+	case len(s.Choices) > 0 && !slices.Contains(s.Choices, value):
+		return invalid("must be one of: " + strings.Join(s.Choices, ", "))
+	case !s.URL:
+		return nil
+	}
+	u, err := url.Parse(value)
+	switch {
+	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
+		return invalid("must be an address that starts with https:// or http://")
+	case u.User != nil:
+		return invalid("must not contain credentials; they have settings of their own")
+	case u.RawQuery != "" || u.Fragment != "":
+		return invalid("must not contain ? or #")
+	}
+	return nil
+}

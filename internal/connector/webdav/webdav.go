@@ -1,0 +1,124 @@
+// Package webdav reads a folder of a WebDAV server (RFC 4918). It walks with Depth 1, because many servers
+// refuse a deeper listing. A file's id is its path.
+package webdav
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/internal/filepaths"
+	"granary.dev/granary/internal/connector/internal/httpapi"
+)
+
+// maxDepth ends the walk of a server that follows a symbolic link in a circle.
+const maxDepth = 64
+
+// Type declares the connector.
+func Type() connector.Type {
+	return connector.Type{
+		Name: "webdav", Title: "WebDAV", Verified: true, New: open,
+		Description: "A folder on Nextcloud, ownCloud, a NAS or any other WebDAV server.",
+		Settings: []connector.Setting{
+			{Name: "url", Title: "Folder URL", Required: true, URL: true,
+				Help: "The folder's WebDAV address, such as https://cloud.example.com/remote.php/dav/files/USER/Handbook."},
+			{Name: "username", Title: "User name", Help: "The account that reads the folder."},
+			{Name: "password", Title: "Password", Secret: true, Help: "The account's password or app password."},
+			{Name: "token", Title: "Bearer token", Secret: true, Help: "A token to send instead of a user name and password."},
+		},
+	}
+}
+
+type source struct{ api *httpapi.Client }
+
+func open(cfg connector.Config) (connector.Connector, error) {
+	api, err := httpapi.New(cfg, cfg.Values["url"])
+	if err != nil {
+		return nil, err
+	}
+	switch user, password, token := cfg.Values["username"], cfg.Values["password"], cfg.Values["token"]; {
+	case token != "" && password != "":
+		return nil, connector.SettingErrorf(connector.InvalidSetting, "token", "set either token, or username and password")
+	case token != "":
+		api.Authorize = httpapi.Bearer(token)
+	case user != "" || password != "":
+		api.Authorize = httpapi.Basic(user, password)
+	}
+	api.Classify = classify
+	return &source{api}, nil
+}
+
+func classify(e *connector.Error, resp *http.Response, _ []byte) {
+	offered := strings.ToLower(strings.Join(resp.Header.Values("WWW-Authenticate"), " "))
+	switch code := resp.StatusCode; {
+	case code == http.StatusUnauthorized && offered != "" && !strings.Contains(offered, "basic") && !strings.Contains(offered, "bearer"):
+		e.Setting, e.Message = "password", "the server offers neither Basic nor Bearer authentication; enable one of them"
+	case code == http.StatusUnauthorized:
+		e.Setting, e.Message = "password", "the server rejected the credentials; check username and password, or token. With two-factor login, use an app password"
+	case code == http.StatusMethodNotAllowed, code == http.StatusNotImplemented:
+		e.Setting, e.Message = "url", notWebDAV
+	}
+}
+
+const notWebDAV = "url is not a WebDAV address; on Nextcloud and ownCloud it ends in /remote.php/dav/files/USER/FOLDER"
+
+// Check implements connector.Connector.
+func (s *source) Check(ctx context.Context) error {
+	_, err := s.readFolder(ctx, "", "0")
+	if httpapi.IsNotFound(err) {
+		return httpapi.Explain(err, connector.WrongAddress, "url", "the server has no folder at url; check its path")
+	}
+	return httpapi.Explain(err, connector.MissingScope, "username", "the account may not list the folder; give it read access")
+}
+
+// List implements connector.Connector.
+func (s *source) List(ctx context.Context, yield func(connector.Item) error) (string, error) {
+	return "", s.walk(ctx, "", yield)
+}
+
+func (s *source) walk(ctx context.Context, folder string, yield func(connector.Item) error) error {
+	if strings.Count(folder, "/") >= maxDepth {
+		return connector.Errorf(connector.TooLarge, "folders are nested more than %d deep; look for a link to a parent folder in %.200q", maxDepth, filepaths.Display(folder))
+	}
+	entries, err := s.readFolder(ctx, folder, "1")
+	if e, ok := errors.AsType[*connector.Error](err); ok && folder != "" {
+		e.Message = "folder " + filepaths.Display(folder) + ": " + e.Message
+	}
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		name := path.Join(folder, e.name)
+		switch {
+		case e.isFolder && !filepaths.SkipsFolder(e.name):
+			err = s.walk(ctx, name, yield)
+		case !e.isFolder && !filepaths.Skips(e.name):
+			err = yield(connector.Item{ID: filepaths.ID(name), Path: filepaths.Display(name), Ref: name,
+				Fingerprint: e.fingerprint, Modified: e.modified, Size: e.size, Link: s.api.Base.String() + escape(name)})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Fetch implements connector.Connector.
+func (s *source) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser, error) {
+	body, err := s.api.Open(ctx, httpapi.Request{URL: escape(item.Ref)})
+	return body, httpapi.GoneIfNotFound(err)
+}
+
+// escape converts a relative path to an escaped one with a leading slash.
+func escape(name string) string {
+	var b strings.Builder
+	for segment := range strings.SplitSeq(name, "/") {
+		b.WriteString("/" + url.PathEscape(segment))
+	}
+	return b.String()
+}
