@@ -39,6 +39,37 @@ linters:
             - {pkg: granary.dev/granary/storage, desc: "ports are declared beside their consumer"}
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
             - {pkg: github.com/asynkron/protoactor-go, desc: "only in actors and cluster"}
+        # The readers of file formats, from the bottom up.
+        parse-core:
+          files: ["**/pipeline/parse/core/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/pipeline/parse/charsetguess]
+          deny: [{pkg: granary.dev/granary/internal/pipeline/parse, desc: "see the readers in ARCHITECTURE.md"}]
+        parse-pdf:
+          files: ["**/pipeline/parse/pdf/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/pipeline/parse/core]
+          deny: [{pkg: granary.dev/granary/internal/pipeline/parse, desc: "see the readers in ARCHITECTURE.md"}]
+        parse-htmldoc:
+          files: ["**/pipeline/parse/htmldoc/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/pipeline/parse/core]
+          deny: [{pkg: granary.dev/granary/internal/pipeline/parse, desc: "see the readers in ARCHITECTURE.md"}]
+        parse-textdoc:
+          files: ["**/pipeline/parse/textdoc/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/pipeline/parse/core]
+          deny: [{pkg: granary.dev/granary/internal/pipeline/parse, desc: "see the readers in ARCHITECTURE.md"}]
+        parse-office:
+          files: ["**/pipeline/parse/office/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/pipeline/parse/core, granary.dev/granary/internal/pipeline/parse/htmldoc, granary.dev/granary/internal/pipeline/parse/textdoc]
+          deny: [{pkg: granary.dev/granary/internal/pipeline/parse, desc: "see the readers in ARCHITECTURE.md"}]
+        parse-mail:
+          files: ["**/pipeline/parse/mail/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/pipeline/parse/core, granary.dev/granary/internal/pipeline/parse/htmldoc, granary.dev/granary/internal/pipeline/parse/textdoc]
+          deny: [{pkg: granary.dev/granary/internal/pipeline/parse, desc: "see the readers in ARCHITECTURE.md"}]
         actors:
           files: ["**/actors/*.go", "**/actors/**/*.go", "!$test"]
           deny:

@@ -99,7 +99,7 @@ rm -rf "$scratch"
 # detector would make them five to eight times slower for nothing.
 calm=(
 	./internal/search/codes ./internal/search/english ./internal/search/simd
-	./internal/domain/journal ./internal/domain/kb ./internal/pipeline/chunk ./internal/pipeline/embed/uselite ./internal/pipeline/parse
+	./internal/domain/journal ./internal/domain/kb ./internal/pipeline/chunk ./internal/pipeline/embed/uselite ./internal/pipeline/parse/...
 	./cluster/protocol ./cluster/protocol/sim ./cluster/scaling ./cluster/scaling/backtest ./gateway/archive
 )
 

@@ -55,7 +55,7 @@ func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
 	page := readAPIPage(t)
 	for heading, files := range map[string][]string{
 		"Reasons": {"../internal/domain/kb/errors.go"},
-		"Document errors": {"../actors/ingest/errors.go", "../actors/ingest/embed.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/*.go",
+		"Document errors": {"../actors/ingest/errors.go", "../actors/ingest/embed.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/core/*.go", "../internal/pipeline/parse/pdf/*.go",
 			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/pipeline/embed/local.go", "../internal/domain/journal/vectors.go"},
 	} {
 		known, told := reasonsOf(t, files), reasonsTold(page, heading)

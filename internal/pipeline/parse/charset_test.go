@@ -3,16 +3,10 @@ package parse
 import (
 	"strings"
 	"testing"
-)
 
-func inCharset(t testing.TB, charset, text string) []byte {
-	t.Helper()
-	raw, err := encodingOf(charset).NewEncoder().Bytes([]byte(text))
-	if err != nil {
-		t.Fatalf("%s: %v", charset, err)
-	}
-	return raw
-}
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
+)
 
 func TestCharsetsOfShortTextsAreToldApart_K4(t *testing.T) {
 	for _, c := range [][2]string{
@@ -43,26 +37,26 @@ func TestCharsetsOfShortTextsAreToldApart_K4(t *testing.T) {
 		{"utf-16le", "Мельник везёт муку в город."},
 		{"utf-32be", "The miller"},
 	} {
-		if p := mustParse(t, "a.txt", "", inCharset(t, c[0], c[1])); p.Text != c[1] {
+		if p := parsetest.MustParse(t, "a.txt", "", parsetest.InCharset(t, c[0], c[1])); p.Text != c[1] {
 			t.Errorf("%s was read as %s: %q", c[0], p.Charset, p.Text)
 		}
 	}
 }
 
 func TestUnsureCharsetSaysHowToNameAnother_K4(t *testing.T) {
-	raw := inCharset(t, "windows-1257", "name,town\nBo,Cēsis\n")
-	p := mustParse(t, "a.csv", "", raw)
+	raw := parsetest.InCharset(t, "windows-1257", "name,town\nBo,Cēsis\n")
+	p := parsetest.MustParse(t, "a.csv", "", raw)
 	if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "detected as "+p.Charset) || !strings.Contains(p.Warnings[0], `--type "text/plain; charset=`) {
 		t.Errorf("warnings %q", p.Warnings)
 	}
-	p = mustParse(t, "a.csv", "text/plain; charset=windows-1257", raw)
-	if !strings.Contains(p.Text, "Cēsis") || p.MediaType != typeCSV || len(p.Warnings) > 0 {
+	p = parsetest.MustParse(t, "a.csv", "text/plain; charset=windows-1257", raw)
+	if !strings.Contains(p.Text, "Cēsis") || p.MediaType != core.TypeCSV || len(p.Warnings) > 0 {
 		t.Errorf("%+v", p)
 	}
-	if p := mustParse(t, "a.txt", "", inCharset(t, "windows-1251", "Мельник везёт муку в город.")); len(p.Warnings) > 0 {
+	if p := parsetest.MustParse(t, "a.txt", "", parsetest.InCharset(t, "windows-1251", "Мельник везёт муку в город.")); len(p.Warnings) > 0 {
 		t.Errorf("a sure guess warns: %q", p.Warnings)
 	}
-	if p := mustParse(t, "a.txt", "text/plain; charset=cp9999", raw); !strings.Contains(strings.Join(p.Warnings, ""), `"cp9999" is unknown`) {
+	if p := parsetest.MustParse(t, "a.txt", "text/plain; charset=cp9999", raw); !strings.Contains(strings.Join(p.Warnings, ""), `"cp9999" is unknown`) {
 		t.Errorf("warnings %q", p.Warnings)
 	}
 }
@@ -72,7 +66,7 @@ func TestCharsetsGoByTheirCommonNames_K4(t *testing.T) {
 		"CP850": "ibm850", "437": "ibm437", "cp932": "shift_jis", "Latin-1": "windows-1252", "MacRoman": "macintosh", "win1250": "windows-1250",
 		"cp874": "windows-874", "euc_kr": "euc-kr", "ms950": "big5", "klingon": "", "cp": "",
 	} {
-		if got := canonicalCharset(label); got != want {
+		if got := core.CanonicalCharset(label); got != want {
 			t.Errorf("%s: got %q, want %q", label, got, want)
 		}
 	}
@@ -81,34 +75,34 @@ func TestCharsetsGoByTheirCommonNames_K4(t *testing.T) {
 func TestCharsetIsToldByLettersFarIntoTheFile_K4(t *testing.T) {
 	for _, before := range []string{strings.Repeat("only ASCII here\n", 70_000), strings.Repeat("Kraków Łódka\n", 20_000)} {
 		want := before + "Mąka jest świeża, a młyn śpi."
-		if d := decodeText(inCharset(t, "iso-8859-2", want), ""); d.text != want {
-			t.Errorf("read as %s", d.charset)
+		if d := core.DecodeText(parsetest.InCharset(t, "iso-8859-2", want), ""); d.Text != want {
+			t.Errorf("read as %s", d.Charset)
 		}
 	}
 }
 
 func TestOldMacLineEndsEndLinesAndKeepOffsets_K4(t *testing.T) {
 	src := "# Mill\r\rOne\rtwo\r\r- rye\r"
-	p := mustParse(t, "a.md", "", []byte(src))
-	wantOutline(t, p, "h1 # Mill\np One⏎two\nli - rye")
+	p := parsetest.MustParse(t, "a.md", "", []byte(src))
+	parsetest.WantOutline(t, p, "h1 # Mill\np One⏎two\nli - rye")
 	if len(p.Text) != len(src) || strings.Index(p.Text, "rye") != strings.Index(src, "rye") {
 		t.Errorf("offsets moved: %q", p.Text)
 	}
-	wantOutline(t, mustParse(t, "a.txt", "", []byte("a\r\rb\r\r\nc\x1A")), "p a\np b\r\r⏎c")
-	wantOutline(t, mustParse(t, "a.csv", "", []byte("name,tons\rrye,9\roats,3\r")), "table name: rye; tons: 9⏎name: oats; tons: 3")
-	wantOutline(t, mustParse(t, "a.srt", "", []byte("1\r00:00:01,000 --> 00:00:02,000\rHello\r")), "p Hello")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.txt", "", []byte("a\r\rb\r\r\nc\x1A")), "p a\np b\r\r⏎c")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.csv", "", []byte("name,tons\rrye,9\roats,3\r")), "table name: rye; tons: 9⏎name: oats; tons: 3")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.srt", "", []byte("1\r00:00:01,000 --> 00:00:02,000\rHello\r")), "p Hello")
 }
 
 func TestColourCodesDoNotStickToWords_K4(t *testing.T) {
-	wantOutline(t, mustParse(t, "a.log", "", []byte("\x1B[1;32mready\x1B[0m \x1B[x")), "p ready [x")
-	wantOutline(t, mustParse(t, "a.json", "", []byte(`{"a":"\u001b[31mfailed\u001b[m"}`)), "p a: failed")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.log", "", []byte("\x1B[1;32mready\x1B[0m \x1B[x")), "p ready [x")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.json", "", []byte(`{"a":"\u001b[31mfailed\u001b[m"}`)), "p a: failed")
 }
 
 func FuzzCharset(f *testing.F) {
 	f.Add([]byte("M\xB3yn \x90\x85\x8E\xD4 \x81\x30"), "")
 	f.Add([]byte("\x1B$B?e\x1B(B\r"), "hz-gb-2312")
 	f.Fuzz(func(t *testing.T, raw []byte, label string) {
-		if d := decodeText(raw, label); d.text != stripControl(strings.ToValidUTF8(d.text, "")) || d.charset == "" {
+		if d := core.DecodeText(raw, label); d.Text != core.StripControl(strings.ToValidUTF8(d.Text, "")) || d.Charset == "" {
 			t.Errorf("%+v", d)
 		}
 	})
@@ -116,7 +110,7 @@ func FuzzCharset(f *testing.F) {
 
 func TestTextThatWasSavedAgainInAWrongCharsetIsTurnedBackOrTold_K4(t *testing.T) {
 	twice := func(charset, text string) []byte {
-		out, err := encodingOf(charsetWindows1252).NewDecoder().Bytes(inCharset(t, charset, text))
+		out, err := core.EncodingOf(core.CharsetWindows1252).NewDecoder().Bytes(parsetest.InCharset(t, charset, text))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -127,8 +121,8 @@ func TestTextThatWasSavedAgainInAWrongCharsetIsTurnedBackOrTold_K4(t *testing.T)
 		raw                     []byte
 		declared, want, warning string
 	}{
-		"UTF-8":          {twice(charsetUTF8, "Der Müller"), "", "Der Müller", "repaired and read as utf-8"},
-		"its signs":      {twice(charsetUTF8, "The miller’s flour"), "", "The miller’s flour", "repaired"},
+		"UTF-8":          {twice(core.CharsetUTF8, "Der Müller"), "", "Der Müller", "repaired and read as utf-8"},
+		"its signs":      {twice(core.CharsetUTF8, "The miller’s flour"), "", "The miller’s flour", "repaired"},
 		"declared":       {twice("big5", chinese), "big5", chinese, "repaired and read as big5"},
 		"not declared":   {twice("windows-1251", russian), "", string(twice("windows-1251", russian)), "looks like windows-1251"},
 		"Portuguese":     {[]byte("A estação, a ação, a nação, a lição e a moção."), "windows-1251", "", ""},
@@ -136,13 +130,13 @@ func TestTextThatWasSavedAgainInAWrongCharsetIsTurnedBackOrTold_K4(t *testing.T)
 		"an alphabet":    {[]byte("àÀâÂäÄçÇéÉèÈêÊëËîÎïÏôÔùÙûÛüÜ"), "", "", ""},
 		"about mistakes": {[]byte("Müller becomes MÃ¼ller."), "", "", ""},
 	} {
-		d := decodeText(c.raw, c.declared)
-		if got := strings.Join(d.warnings, "; "); d.text != firstOf(c.want, string(c.raw)) || !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
-			t.Errorf("%s: %q, %q", name, d.text, got)
+		d := core.DecodeText(c.raw, c.declared)
+		if got := strings.Join(d.Warnings, "; "); d.Text != core.FirstOf(c.want, string(c.raw)) || !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
+			t.Errorf("%s: %q, %q", name, d.Text, got)
 		}
 	}
 	mail := "From: mill@example.com\nSubject: " + string(twice("big5", chinese)) + "\nContent-Type: text/plain; charset=big5\n\nSee above.\n"
-	if p := mustParse(t, "a.eml", "", []byte(mail)); p.Title != chinese || len(p.Warnings) != 1 {
+	if p := parsetest.MustParse(t, "a.eml", "", []byte(mail)); p.Title != chinese || len(p.Warnings) != 1 {
 		t.Errorf("a subject: %q, %q", p.Title, p.Warnings)
 	}
 }

@@ -3,6 +3,9 @@ package parse
 import (
 	"strings"
 	"testing"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
 // fuzzKind fuzzes the parser of one type from its sample and further seeds.
@@ -16,7 +19,7 @@ func fuzzKind(f *testing.F, name string, seeds ...string) {
 		if len(data) > 1<<20 {
 			t.Skip("larger inputs find nothing that smaller ones do not")
 		}
-		checkAnyAnswer(t, name, data)
+		parsetest.CheckAnyAnswer(t, name, data)
 	})
 }
 
@@ -33,7 +36,7 @@ func FuzzHTML(f *testing.F) {
 }
 
 func FuzzPDF(f *testing.F) {
-	fuzzKind(f, "a.pdf", string(encryptedPDF()), "%PDF-1.4 trailer<</Root 1 0 R>>")
+	fuzzKind(f, "a.pdf", string(parsetest.EncryptedPDF()), "%PDF-1.4 trailer<</Root 1 0 R>>")
 }
 func FuzzDOCX(f *testing.F) { fuzzKind(f, "a.docx") }
 func FuzzPPTX(f *testing.F) { fuzzKind(f, "a.pptx") }
@@ -43,9 +46,9 @@ func FuzzEPUB(f *testing.F) { fuzzKind(f, "a.epub") }
 // FuzzDOCXBody fuzzes the XML inside, which flipped bits of a
 // compressed file seldom reach.
 func FuzzDOCXBody(f *testing.F) {
-	f.Add(docxBody)
+	f.Add(parsetest.DOCXBody)
 	f.Add("<w:tc><w:tr></w:tbl><w:p><w:p><w:tbl></w:p>")
-	f.Fuzz(func(t *testing.T, body string) { checkAnyAnswer(t, "a.docx", makeDOCX(t, body)) })
+	f.Fuzz(func(t *testing.T, body string) { parsetest.CheckAnyAnswer(t, "a.docx", parsetest.MakeDOCX(t, body)) })
 }
 
 func FuzzCSV(f *testing.F) {
@@ -69,11 +72,11 @@ func FuzzDetect(f *testing.F) {
 	f.Add("a.md", "text/html; charset=utf-16", []byte("x"))
 	f.Add("a.docx", "application/pdf", []byte("PK\x03\x04"))
 	f.Fuzz(func(t *testing.T, name, mediaType string, data []byte) {
-		out, err := testParser.Parse(t.Context(), FromBytes(name, mediaType, data))
+		out, err := parsetest.Parser.Parse(t.Context(), core.FromBytes(name, mediaType, data))
 		if err == nil {
-			err = Check(out)
+			err = core.Check(out)
 		}
-		if err != nil && !isPipelineError(err) {
+		if err != nil && !parsetest.IsPipelineError(err) {
 			t.Errorf("%v", err)
 		}
 	})

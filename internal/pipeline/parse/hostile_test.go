@@ -12,20 +12,9 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
-
-// wantReason parses data and wants it refused for reason.
-func wantReason(t *testing.T, in Input, reason string) {
-	t.Helper()
-	out, err := testParser.Parse(t.Context(), in)
-	if err == nil {
-		t.Fatalf("%s was parsed to %d bytes of text, want %s", in.Name, len(out.Text), reason)
-	}
-	e, ok := errors.AsType[*pipeline.Error](err)
-	if !ok || e.Stage != "parse" || e.Reason != reason || e.Message == "" {
-		t.Fatalf("%s: got %v, want %s", in.Name, err, reason)
-	}
-}
 
 func TestHostileFilesAreRefusedByName(t *testing.T) {
 	deepHTML := strings.Repeat("<div>", 400) + "x"
@@ -35,38 +24,38 @@ func TestHostileFilesAreRefusedByName(t *testing.T) {
 		data   []byte
 		reason string
 	}{
-		{"a.png", []byte("\x89PNG\r\n\x1a\n0000"), ReasonUnsupported},
-		{"a.txt", randomBytes(1, 5000), ReasonUnsupported},
-		{"a.zip", makeZip(t, entry{"x.txt", "x"}), ReasonUnsupported},
-		{"a.doc", ole, ReasonMalformed},
-		{"a.docx", append(ole, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00a\x00g\x00e\x00")...), ReasonEncrypted},
-		{"a.docx", encryptedZip(t), ReasonEncrypted},
-		{"a.epub", makeEPUB(t, entry{"META-INF/encryption.xml", `<encryption><EncryptedData><CipherData><CipherReference URI="OEBPS/a.xhtml"/></CipherData></EncryptedData></encryption>`}), ReasonEncrypted},
-		{"a.pdf", encryptedPDF(), ReasonEncryptedPDF},
-		{"a.pdf", []byte("%PDF-1.7\nnothing else"), ReasonMalformed},
-		{"a.docx", []byte("PK\x03\x04 but not really"), ReasonMalformed},
-		{"a.docx", makeDOCX(t, "<w:p><w:r>"), ReasonMalformed},
-		{"a.docx", makeDOCX(t, strings.Repeat("<w:tbl><w:tr><w:tc>", 100)), ReasonTooDeep},
-		{"a.pptx", makeZip(t, entry{"ppt/presentation.xml", "<"}), ReasonMalformed},
-		{"a.xlsx", makeZip(t, entry{"xl/workbook.xml", "<"}), ReasonMalformed},
-		{"a.epub", makeZip(t, entry{"META-INF/container.xml", "<container/>"}), ReasonMalformed},
-		{"a.json", []byte(`{"a":[1,2`), ReasonMalformed},
-		{"a.json", []byte(strings.Repeat("[", 100_000)), ReasonTooDeep},
-		{"a.json", []byte(strings.Repeat(`{"a":`, 100_000)), ReasonTooDeep},
-		{"a.xml", []byte("<a><b></a>"), ReasonMalformed},
-		{"a.xml", []byte(strings.Repeat("<a>", 100_000)), ReasonTooDeep},
-		{"a.html", []byte(deepHTML), ReasonTooDeep},
-		{"a.html", []byte(strings.Repeat("<div>", 100_000)), ReasonTooDeep},
-		{"a.md", []byte(strings.Repeat(">", 10_000) + "x"), ReasonTooDeep},
-		{"a.md", []byte(strings.Repeat("- ", 10_000) + "x"), ReasonTooDeep},
+		{"a.png", []byte("\x89PNG\r\n\x1a\n0000"), core.ReasonUnsupported},
+		{"a.txt", randomBytes(1, 5000), core.ReasonUnsupported},
+		{"a.zip", parsetest.MakeZip(t, parsetest.Entry{"x.txt", "x"}), core.ReasonUnsupported},
+		{"a.doc", ole, core.ReasonMalformed},
+		{"a.docx", append(ole, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00a\x00g\x00e\x00")...), core.ReasonEncrypted},
+		{"a.docx", encryptedZip(t), core.ReasonEncrypted},
+		{"a.epub", parsetest.MakeEPUB(t, parsetest.Entry{"META-INF/encryption.xml", `<encryption><EncryptedData><CipherData><CipherReference URI="OEBPS/a.xhtml"/></CipherData></EncryptedData></encryption>`}), core.ReasonEncrypted},
+		{"a.pdf", parsetest.EncryptedPDF(), core.ReasonEncryptedPDF},
+		{"a.pdf", []byte("%PDF-1.7\nnothing else"), core.ReasonMalformed},
+		{"a.docx", []byte("PK\x03\x04 but not really"), core.ReasonMalformed},
+		{"a.docx", parsetest.MakeDOCX(t, "<w:p><w:r>"), core.ReasonMalformed},
+		{"a.docx", parsetest.MakeDOCX(t, strings.Repeat("<w:tbl><w:tr><w:tc>", 100)), core.ReasonTooDeep},
+		{"a.pptx", parsetest.MakeZip(t, parsetest.Entry{"ppt/presentation.xml", "<"}), core.ReasonMalformed},
+		{"a.xlsx", parsetest.MakeZip(t, parsetest.Entry{"xl/workbook.xml", "<"}), core.ReasonMalformed},
+		{"a.epub", parsetest.MakeZip(t, parsetest.Entry{"META-INF/container.xml", "<container/>"}), core.ReasonMalformed},
+		{"a.json", []byte(`{"a":[1,2`), core.ReasonMalformed},
+		{"a.json", []byte(strings.Repeat("[", 100_000)), core.ReasonTooDeep},
+		{"a.json", []byte(strings.Repeat(`{"a":`, 100_000)), core.ReasonTooDeep},
+		{"a.xml", []byte("<a><b></a>"), core.ReasonMalformed},
+		{"a.xml", []byte(strings.Repeat("<a>", 100_000)), core.ReasonTooDeep},
+		{"a.html", []byte(deepHTML), core.ReasonTooDeep},
+		{"a.html", []byte(strings.Repeat("<div>", 100_000)), core.ReasonTooDeep},
+		{"a.md", []byte(strings.Repeat(">", 10_000) + "x"), core.ReasonTooDeep},
+		{"a.md", []byte(strings.Repeat("- ", 10_000) + "x"), core.ReasonTooDeep},
 	} {
-		t.Run(c.name+" "+c.reason, func(t *testing.T) { wantReason(t, FromBytes(c.name, "", c.data), c.reason) })
+		t.Run(c.name+" "+c.reason, func(t *testing.T) { parsetest.WantReason(t, core.FromBytes(c.name, "", c.data), c.reason) })
 	}
 }
 
 func TestWideRulesAndTablesAreNotNesting(t *testing.T) {
 	for _, line := range []string{strings.Repeat("-", 5000), "+" + strings.Repeat("-", 500) + "+" + strings.Repeat("-", 500) + "+", strings.Repeat(" ", 5000), strings.Repeat(" ", 900) + "x"} {
-		mustParse(t, "a.md", "", []byte("text\n\n"+line+"\n"))
+		parsetest.MustParse(t, "a.md", "", []byte("text\n\n"+line+"\n"))
 	}
 }
 
@@ -78,34 +67,34 @@ func TestEveryLimitHasItsReason(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		data   []byte
-		limits Limits
+		limits core.Limits
 		reason string
 	}{
-		{"a.txt", []byte("12345"), Limits{SourceBytes: 4}, ReasonTooLarge},
-		{"a.txt", []byte("12345"), Limits{TextBytes: 4}, ReasonTextTooLarge},
-		{"a.txt", []byte("12345678"), Limits{TextBytes: 1, WholeBytes: 4}, ReasonTextTooLarge}, // known before it is read
-		{"a.html", []byte(sampleHTML), Limits{WholeBytes: 40}, ReasonTooLarge},
-		{"a.txt", []byte("a\n\nb\n\nc\n\nd"), Limits{Blocks: 2}, ReasonTextTooLarge},
-		{"a.go", []byte("a\n\nb\n\nc\n\nd"), Limits{Blocks: 2}, ReasonTextTooLarge},
-		{"a.md", []byte("a\n\nb\n\nc"), Limits{Blocks: 2}, ReasonTextTooLarge},
-		{"a.html", []byte(sampleHTML), Limits{TextBytes: 40}, ReasonTextTooLarge},
-		{"a.csv", []byte(csv.String()), Limits{TextBytes: len(csv.String())}, ReasonTextTooLarge},
-		{"a.docx", makeDOCX(t, docxBody), Limits{Blocks: 3}, ReasonTextTooLarge},
-		{"a.pdf", samplePDF(), Limits{TextBytes: 20}, ReasonTextTooLarge},
-		{"a.pdf", samplePDF(), Limits{Pages: 1}, ReasonTooManyPages},
-		{"a.pptx", makePPTX(t), Limits{Pages: 1}, ReasonTooManyPages},
-		{"a.xlsx", makeXLSX(t), Limits{Pages: 1}, ReasonTooManyPages},
-		{"a.epub", makeEPUB(t), Limits{Pages: 1}, ReasonTooManyPages},
-		{"a.docx", makeDOCX(t, docxBody), Limits{ArchiveEntries: 2}, ReasonArchiveTooLarge},
-		{"a.docx", makeDOCX(t, docxBody), Limits{ArchiveEntryBytes: 100}, ReasonArchiveTooLarge},
-		{"a.docx", makeDOCX(t, docxBody), Limits{ArchiveTotalBytes: 500}, ReasonArchiveTooLarge},
-		{"a.xlsx", makeXLSX(t), Limits{ArchiveTotalBytes: 2000}, ReasonArchiveTooLarge},
-		{"a.xml", []byte("<a><b><c>x</c></b></a>"), Limits{Depth: 2}, ReasonTooDeep},
+		{"a.txt", []byte("12345"), core.Limits{SourceBytes: 4}, core.ReasonTooLarge},
+		{"a.txt", []byte("12345"), core.Limits{TextBytes: 4}, core.ReasonTextTooLarge},
+		{"a.txt", []byte("12345678"), core.Limits{TextBytes: 1, WholeBytes: 4}, core.ReasonTextTooLarge}, // known before it is read
+		{"a.html", []byte(parsetest.SampleHTML), core.Limits{WholeBytes: 40}, core.ReasonTooLarge},
+		{"a.txt", []byte("a\n\nb\n\nc\n\nd"), core.Limits{Blocks: 2}, core.ReasonTextTooLarge},
+		{"a.go", []byte("a\n\nb\n\nc\n\nd"), core.Limits{Blocks: 2}, core.ReasonTextTooLarge},
+		{"a.md", []byte("a\n\nb\n\nc"), core.Limits{Blocks: 2}, core.ReasonTextTooLarge},
+		{"a.html", []byte(parsetest.SampleHTML), core.Limits{TextBytes: 40}, core.ReasonTextTooLarge},
+		{"a.csv", []byte(csv.String()), core.Limits{TextBytes: len(csv.String())}, core.ReasonTextTooLarge},
+		{"a.docx", parsetest.MakeDOCX(t, parsetest.DOCXBody), core.Limits{Blocks: 3}, core.ReasonTextTooLarge},
+		{"a.pdf", parsetest.SamplePDF(), core.Limits{TextBytes: 20}, core.ReasonTextTooLarge},
+		{"a.pdf", parsetest.SamplePDF(), core.Limits{Pages: 1}, core.ReasonTooManyPages},
+		{"a.pptx", parsetest.MakePPTX(t), core.Limits{Pages: 1}, core.ReasonTooManyPages},
+		{"a.xlsx", parsetest.MakeXLSX(t), core.Limits{Pages: 1}, core.ReasonTooManyPages},
+		{"a.epub", parsetest.MakeEPUB(t), core.Limits{Pages: 1}, core.ReasonTooManyPages},
+		{"a.docx", parsetest.MakeDOCX(t, parsetest.DOCXBody), core.Limits{ArchiveEntries: 2}, core.ReasonArchiveTooLarge},
+		{"a.docx", parsetest.MakeDOCX(t, parsetest.DOCXBody), core.Limits{ArchiveEntryBytes: 100}, core.ReasonArchiveTooLarge},
+		{"a.docx", parsetest.MakeDOCX(t, parsetest.DOCXBody), core.Limits{ArchiveTotalBytes: 500}, core.ReasonArchiveTooLarge},
+		{"a.xlsx", parsetest.MakeXLSX(t), core.Limits{ArchiveTotalBytes: 2000}, core.ReasonArchiveTooLarge},
+		{"a.xml", []byte("<a><b><c>x</c></b></a>"), core.Limits{Depth: 2}, core.ReasonTooDeep},
 	} {
 		t.Run(c.name+" "+c.reason, func(t *testing.T) {
-			in := FromBytes(c.name, "", c.data)
+			in := core.FromBytes(c.name, "", c.data)
 			in.Limits = c.limits
-			wantReason(t, in, c.reason)
+			parsetest.WantReason(t, in, c.reason)
 		})
 	}
 }
@@ -116,17 +105,17 @@ func TestZipBombsAreRefused(t *testing.T) {
 		name string
 		data []byte
 	}{
-		{"ratio.docx", makeDOCX(t, spaces)},
-		{"ratio.xlsx", makeZip(t, entry{"xl/workbook.xml", "<workbook/>"}, entry{"xl/worksheets/sheet1.xml", spaces})},
-		{"ratio.epub", makeEPUB(t, entry{"OEBPS/gone.xhtml", spaces})},
-		{"lying.xlsx", shrinkClaims(makeZip(t, entry{"xl/workbook.xml", "<workbook/>"}, entry{"xl/sharedStrings.xml", spaces}))},
+		{"ratio.docx", parsetest.MakeDOCX(t, spaces)},
+		{"ratio.xlsx", parsetest.MakeZip(t, parsetest.Entry{"xl/workbook.xml", "<workbook/>"}, parsetest.Entry{"xl/worksheets/sheet1.xml", spaces})},
+		{"ratio.epub", parsetest.MakeEPUB(t, parsetest.Entry{"OEBPS/gone.xhtml", spaces})},
+		{"lying.xlsx", shrinkClaims(parsetest.MakeZip(t, parsetest.Entry{"xl/workbook.xml", "<workbook/>"}, parsetest.Entry{"xl/sharedStrings.xml", spaces}))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			out, err := Parse(t.Context(), FromBytes(c.name, "", c.data))
+			out, err := Parse(t.Context(), core.FromBytes(c.name, "", c.data))
 			if err == nil {
 				t.Fatalf("parsed to %d bytes", len(out.Text))
 			}
-			if r := pipeline.ReasonOf(err); r != ReasonArchiveTooLarge && r != ReasonMalformed {
+			if r := pipeline.ReasonOf(err); r != core.ReasonArchiveTooLarge && r != core.ReasonMalformed {
 				t.Fatalf("got %v", err)
 			}
 		})
@@ -150,7 +139,7 @@ func shrinkClaims(data []byte) []byte {
 
 // encryptedZip flags its entries as encrypted.
 func encryptedZip(t *testing.T) []byte {
-	data := bytes.Clone(makeDOCX(t, para("", "x")))
+	data := bytes.Clone(parsetest.MakeDOCX(t, parsetest.Para("", "x")))
 	for _, m := range []struct {
 		sign string
 		at   int
@@ -179,8 +168,8 @@ func randomBytes(seed uint64, n int) []byte {
 // samples is one good file of every type.
 func samples(t testing.TB) map[string][]byte {
 	return map[string][]byte{
-		"a.txt": []byte("One.\n\nTwo."), "a.md": []byte(sampleMarkdown), "a.html": []byte(sampleHTML), "a.pdf": samplePDF(),
-		"a.docx": makeDOCX(t, docxBody), "a.pptx": makePPTX(t), "a.xlsx": makeXLSX(t), "a.epub": makeEPUB(t),
+		"a.txt": []byte("One.\n\nTwo."), "a.md": []byte(parsetest.SampleMarkdown), "a.html": []byte(parsetest.SampleHTML), "a.pdf": parsetest.SamplePDF(),
+		"a.docx": parsetest.MakeDOCX(t, parsetest.DOCXBody), "a.pptx": parsetest.MakePPTX(t), "a.xlsx": parsetest.MakeXLSX(t), "a.epub": parsetest.MakeEPUB(t),
 		"a.csv": []byte("a,b\n1,2\n"), "a.json": []byte(`{"a":[1,{"b":"c"}]}`), "a.xml": []byte("<a><b>x</b></a>"), "a.go": []byte("package a\n\nvar x = 1\n"),
 	}
 }
@@ -201,28 +190,9 @@ func TestDamagedFilesFailClearly(t *testing.T) {
 				cases = append(cases, bad)
 			}
 			for _, data := range cases {
-				checkAnyAnswer(t, name, data)
+				parsetest.CheckAnyAnswer(t, name, data)
 			}
 		})
-	}
-}
-
-// checkAnyAnswer wants a good result or a clear error.
-func checkAnyAnswer(t *testing.T, name string, data []byte) {
-	t.Helper()
-	out, err := testParser.Parse(t.Context(), FromBytes(name, "", data))
-	if err != nil {
-		e, ok := errors.AsType[*pipeline.Error](err)
-		if !ok || e.Reason == "" || e.Message == "" {
-			t.Errorf("%s: unclear error %v for %q", name, err, data)
-		}
-		if ok && e.Reason == ReasonCrashed {
-			t.Errorf("%s: %v for %q", name, err, data)
-		}
-		return
-	}
-	if err := Check(out); err != nil {
-		t.Errorf("%s: %v for %q", name, err, data)
 	}
 }
 
@@ -240,7 +210,7 @@ func TestHostileTextCostsLinearTime(t *testing.T) {
 	} {
 		data := []byte(strings.Repeat(piece, n/len(piece)))
 		start := time.Now()
-		_, err := Parse(ctx, FromBytes(name, "", data))
+		_, err := Parse(ctx, core.FromBytes(name, "", data))
 		if ctx.Err() != nil {
 			t.Fatalf("%s did not end: %v", name, err)
 		}
@@ -251,12 +221,12 @@ func TestHostileTextCostsLinearTime(t *testing.T) {
 func TestExpiredDeadlineIsTIMEOUTAndCancelIsNoPipelineError(t *testing.T) {
 	ctx, cancel := context.WithDeadline(t.Context(), time.Unix(0, 0))
 	defer cancel()
-	if _, err := Parse(ctx, FromBytes("a.txt", "", []byte("x"))); pipeline.ReasonOf(err) != ReasonTimeout {
+	if _, err := Parse(ctx, core.FromBytes("a.txt", "", []byte("x"))); pipeline.ReasonOf(err) != core.ReasonTimeout {
 		t.Errorf("got %v", err)
 	}
 	ctx, cancel = context.WithCancel(t.Context())
 	cancel()
-	if _, err := Parse(ctx, FromBytes("a.txt", "", []byte("x"))); !errors.Is(err, context.Canceled) {
+	if _, err := Parse(ctx, core.FromBytes("a.txt", "", []byte("x"))); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -267,10 +237,5 @@ type readerThatPanics struct{}
 func (readerThatPanics) ReadAt([]byte, int64) (int, error) { panic("bug") }
 
 func TestPanicOfAParserIsCRASHED(t *testing.T) {
-	wantReason(t, Input{Name: "a.txt", Data: readerThatPanics{}, Size: 10}, ReasonCrashed)
-}
-
-func isPipelineError(err error) bool {
-	_, ok := errors.AsType[*pipeline.Error](err)
-	return ok
+	parsetest.WantReason(t, core.Input{Name: "a.txt", Data: readerThatPanics{}, Size: 10}, core.ReasonCrashed)
 }

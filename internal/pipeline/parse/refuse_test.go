@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
 func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
@@ -19,11 +21,11 @@ func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
 		{"stub.png", "\x89PNG\r\n\x1A\n\x00\x00", "truncated"},
 		{"letter.doc", "\xDB\xA5" + noise, "Word 2"},
 		{"letter.docx", noise, "does not match the file's extension"},
-		{"plan.pages", string(makeZip(t, entry{"Index/Document.iwa", "x"})), "Pages"},
-		{"all.zip", string(makeZip(t, entry{"a.txt", "x"})), "zip archive"},
+		{"plan.pages", string(parsetest.MakeZip(t, parsetest.Entry{"Index/Document.iwa", "x"})), "Pages"},
+		{"all.zip", string(parsetest.MakeZip(t, parsetest.Entry{"a.txt", "x"})), "zip archive"},
 	} {
-		_, err := testParser.Parse(t.Context(), FromBytes(c.name, "", []byte(c.data)))
-		if pipeline.ReasonOf(err) != ReasonUnsupported || !strings.Contains(err.Error(), c.want) {
+		_, err := parsetest.Parser.Parse(t.Context(), core.FromBytes(c.name, "", []byte(c.data)))
+		if pipeline.ReasonOf(err) != core.ReasonUnsupported || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
@@ -37,7 +39,7 @@ func TestATextIsNotTakenForWhatItSpeaksOf_K4(t *testing.T) {
 		"talk.mp3":   "BZh is how bzip2 begins.",
 		"gif.txt":    "GIF89a is the newer of two versions.",
 	} {
-		out, err := testParser.Parse(t.Context(), FromBytes(name, "", []byte(text)))
+		out, err := parsetest.Parser.Parse(t.Context(), core.FromBytes(name, "", []byte(text)))
 		if err != nil || out.Text != text {
 			t.Errorf("%s: %+v, %v", name, out, err)
 		}
@@ -46,8 +48,8 @@ func TestATextIsNotTakenForWhatItSpeaksOf_K4(t *testing.T) {
 
 func TestAPDFMayBeginWithSomethingElse_K4(t *testing.T) {
 	data := append([]byte("Content-Type: application/pdf\r\n\r\n"), samples(t)["a.pdf"]...)
-	out, err := testParser.Parse(t.Context(), FromBytes("a.pdf", "", data))
-	if err != nil || out.MediaType != typePDF || out.Text == "" {
+	out, err := parsetest.Parser.Parse(t.Context(), core.FromBytes("a.pdf", "", data))
+	if err != nil || out.MediaType != core.TypePDF || out.Text == "" {
 		t.Errorf("%+v, %v", out, err)
 	}
 }

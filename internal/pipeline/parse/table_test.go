@@ -9,6 +9,7 @@ import (
 	"github.com/xuri/excelize/v2"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
 func TestC4_TheHeaderOfATableIsFoundWhereItIs(t *testing.T) {
@@ -24,17 +25,17 @@ func TestC4_TheHeaderOfATableIsFoundWhereItIs(t *testing.T) {
 		"after few lines": {"Name,City\nAnna,Rome\n", "Name: Anna; City: Rome"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantOutline(t, mustParse(t, "a.csv", "", []byte(c.csv)), "table "+c.want)
+			parsetest.WantOutline(t, parsetest.MustParse(t, "a.csv", "", []byte(c.csv)), "table "+c.want)
 		})
 	}
 }
 
 func TestC4_MergedCellsOfHTMLStandInTheirColumnsAndRows(t *testing.T) {
-	p := mustParse(t, "a.html", "", []byte(`<body><table><caption>Sales</caption>
+	p := parsetest.MustParse(t, "a.html", "", []byte(`<body><table><caption>Sales</caption>
 <thead><tr><th rowspan=2>Region</th><th colspan=2>2024</th><th rowspan="2">Note</th></tr><tr><th>Q1</th><th>Q2</th></tr></thead>
 <tr><td rowspan=2>North</td><td>1</td><td>2</td><td>a</td></tr><tr><td colspan=2>closed</td><td>b</td></tr></table>
 <table><tr><th colspan=2>Prices</th></tr><tr><td>Grain</td><td>Euro</td></tr><tr><td>Rye</td><td>9</td></tr></table></body>`))
-	wantOutline(t, p, `
+	parsetest.WantOutline(t, p, `
 p Sales
 table Region: North; 2024 Q1: 1; 2024 Q2: 2; Note: a⏎Region: North; 2024 Q1: closed; 2024 Q2: closed; Note: b
 table Prices⏎Grain: Rye; Euro: 9`)
@@ -42,18 +43,18 @@ table Prices⏎Grain: Rye; Euro: 9`)
 
 func TestC4_MergedCellsAndMarkedHeadersOfDOCX(t *testing.T) {
 	cell := func(props, text string) string {
-		return `<w:tc><w:tcPr>` + props + `</w:tcPr>` + para("", text) + `</w:tc>`
+		return `<w:tc><w:tcPr>` + props + `</w:tcPr>` + parsetest.Para("", text) + `</w:tc>`
 	}
 	row := func(props string, cells ...string) string {
 		return `<w:tr><w:trPr>` + props + `</w:trPr>` + strings.Join(cells, "") + `</w:tr>`
 	}
 	const head, down, on, across = `<w:tblHeader/>`, `<w:vMerge w:val="restart"/>`, `<w:vMerge/>`, `<w:gridSpan w:val="2"/>`
-	p := mustParse(t, "a.docx", "", makeDOCX(t, `<w:tbl>`+
+	p := parsetest.MustParse(t, "a.docx", "", parsetest.MakeDOCX(t, `<w:tbl>`+
 		row(head, cell(down, "Region"), cell(across, "2024"))+
 		row(head, cell(on, ""), cell("", "Q1"), cell("", "Q2"))+
 		row("", cell(down, "North"), cell("", "mild"), cell("", "dry"))+
 		row("", cell(on, ""), cell(across, "closed"))+`</w:tbl>`))
-	wantOutline(t, p, "table Region: North; 2024 Q1: mild; 2024 Q2: dry⏎Region: North; 2024 Q1: closed; 2024 Q2: closed\np See the appendix.")
+	parsetest.WantOutline(t, p, "table Region: North; 2024 Q1: mild; 2024 Q2: dry⏎Region: North; 2024 Q1: closed; 2024 Q2: closed\np See the appendix.")
 }
 
 func TestC4_AHeaderOfTwoRowsInXLSX(t *testing.T) {
@@ -70,7 +71,7 @@ func TestC4_AHeaderOfTwoRowsInXLSX(t *testing.T) {
 	if err := f.Write(&buf); err != nil {
 		t.Fatal(err)
 	}
-	wantOutline(t, mustParse(t, "a.xlsx", "", buf.Bytes()),
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.xlsx", "", buf.Bytes()),
 		"h1@1 Sheet1\ntable@1 Sales report⏎Region: North; Plan Q1: 1; Plan Q2: 2⏎Region: South; Plan Q1: 3; Plan Q2: 4")
 }
 
@@ -82,7 +83,7 @@ func TestC4_MarkdownTablesTellTheirHeader(t *testing.T) {
 		"| | |\n|---|---|\n| Name | Tons |\n| rye | 2 |\n":                "| | |\n|---|---|\n| Name | Tons |",
 		"| | 2024 |\n|---|---|\n| **Region** | **Q1** |\n| North | 2 |\n": "| | 2024 |\n|---|---|\n| **Region** | **Q1** |",
 	} {
-		p := mustParse(t, "a.md", "", []byte(src))
+		p := parsetest.MustParse(t, "a.md", "", []byte(src))
 		b := p.Blocks[len(p.Blocks)-1]
 		if b.Kind != pipeline.BlockTable || b.Header == 0 || p.Text[b.Start:b.Header] != want {
 			t.Errorf("%q: %+v", src, b)
@@ -90,31 +91,9 @@ func TestC4_MarkdownTablesTellTheirHeader(t *testing.T) {
 	}
 }
 
-// A few bytes of a page must not ask for gigabytes of cells.
-func TestC4_HostileSpansMakeFewCells(t *testing.T) {
-	table := `<table><tr>` + strings.Repeat(`<td colspan=1000 rowspan=60000>a</td>`, 50) + `</tr>` + strings.Repeat(`<tr><td colspan=200>b</td></tr>`, 50_000) + `</table>`
-	var g grid
-	doc, err := (&job{ctx: t.Context(), lim: DefaultLimits(), uneven: new(bool)}).parseDOM(table)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for n := range doc.Descendants() {
-		if n.Data == "tr" {
-			tableRow(&g, n)
-		}
-	}
-	cells := 0
-	for _, row := range g.rows {
-		cells += len(row)
-	}
-	if cells > 2*maxBlanks {
-		t.Errorf("%d cells", cells)
-	}
-}
-
 func TestC4_CodeKeepsItsLinesInPagesAndWordFiles(t *testing.T) {
-	p := mustParse(t, "a.html", "", []byte("<body><p>x</p><pre><div>if a:</div><div>    b()</div></pre></body>"))
-	wantOutline(t, p, "p x\ncode if a:⏎    b()")
-	p = mustParse(t, "a.docx", "", makeDOCX(t, para("Code", "if a:")+para("Code", "    b()")+para("", "End.")))
-	wantOutline(t, p, "code if a:⏎    b()\np End.\np See the appendix.")
+	p := parsetest.MustParse(t, "a.html", "", []byte("<body><p>x</p><pre><div>if a:</div><div>    b()</div></pre></body>"))
+	parsetest.WantOutline(t, p, "p x\ncode if a:⏎    b()")
+	p = parsetest.MustParse(t, "a.docx", "", parsetest.MakeDOCX(t, parsetest.Para("Code", "if a:")+parsetest.Para("Code", "    b()")+parsetest.Para("", "End.")))
+	parsetest.WantOutline(t, p, "code if a:⏎    b()\np End.\np See the appendix.")
 }

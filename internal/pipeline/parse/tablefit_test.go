@@ -4,6 +4,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
 func TestAFormThatIsReadAsAListSaysSo_K4(t *testing.T) {
@@ -15,8 +18,8 @@ func TestAFormThatIsReadAsAListSaysSo_K4(t *testing.T) {
 	} {
 		head, body, _ := strings.Cut(rows, "/")
 		page := "<table><tr><th>" + strings.ReplaceAll(head, ",", "<th>") + "<tr><td>" + strings.NewReplacer(",", "<td>", "/", "<tr><td>").Replace(body)
-		out, err := testParser.Parse(t.Context(), FromBytes("a.html", "", []byte(page)))
-		if err != nil || slices.Contains(out.Warnings, unevenTable) != warns {
+		out, err := parsetest.Parser.Parse(t.Context(), core.FromBytes("a.html", "", []byte(page)))
+		if err != nil || slices.Contains(out.Warnings, core.UnevenTable) != warns {
 			t.Errorf("%s: %+v, %v", rows, out, err)
 		}
 	}

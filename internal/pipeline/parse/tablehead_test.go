@@ -3,6 +3,9 @@ package parse
 import (
 	"strings"
 	"testing"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
 // tableFrom writes a table as a document has it, from rows between slashes and cells
@@ -11,16 +14,16 @@ func tableFrom(t *testing.T, rows string, heads int) string {
 	t.Helper()
 	var cells [][]string
 	for row := range strings.SplitSeq(rows, "/") {
-		cells = append(cells, strings.Split(strings.ReplaceAll(row, "<", spanned), ","))
+		cells = append(cells, strings.Split(strings.ReplaceAll(row, "<", core.Spanned), ","))
 	}
-	b := (&job{ctx: t.Context(), lim: DefaultLimits(), uneven: new(bool)}).newBuilder()
-	if err := b.table(cells, heads); err != nil {
+	b := (&core.Job{Ctx: t.Context(), Limits: core.DefaultLimits(), Uneven: new(bool)}).NewBuilder()
+	if err := b.Table(cells, heads); err != nil {
 		t.Fatal(err)
 	}
-	if err := Check(b.done(typePlain)); err != nil {
+	if err := core.Check(b.Done(core.TypePlain)); err != nil {
 		t.Fatal(err)
 	}
-	return strings.ReplaceAll(b.text.String(), "\n", "/")
+	return strings.ReplaceAll(b.Text.String(), "\n", "/")
 }
 
 func TestValuesOfTablesStandUnderTheirOwnNamesOrNone_K4(t *testing.T) {
@@ -32,7 +35,7 @@ func TestValuesOfTablesStandUnderTheirOwnNamesOrNone_K4(t *testing.T) {
 		"keys by their words":    {"Name,Ida Berg/Room,Lake/Team,Buying", 0, "Name: Ida Berg/Room: Lake/Team: Buying"},
 		"keys by their colons":   {"Millstone:,granite/Drive:,water", 0, "Millstone: granite/Drive: water"},
 		"keys by their values":   {"Millstone,granite/Turns,120/Drive,water", 0, "Millstone: granite/Turns: 120/Drive: water"},
-		"keys by their marks":    {"Rye,dark,sour/Oats,,mild", rowHeads, "Rye: dark | sour/Oats: | mild"},
+		"keys by their marks":    {"Rye,dark,sour/Oats,,mild", core.RowHeads, "Rye: dark | sour/Oats: | mild"},
 		"keys under a header":    {"Field,Value/Name,Ida/Age,31", 0, "Field: Name; Value: Ida/Field: Age; Value: 31"},
 		"words alone":            {"rye,dark,sour/oats,pale,mild", 0, "rye | dark | sour/oats | pale | mild"},
 		"an empty cell":          {"1,rye,dark/2,,pale/,oats,mild", 0, "1 | rye | dark/2 | | pale/| oats | mild"},
@@ -77,12 +80,12 @@ func TestCSVIsReadAsPeopleSaveIt_K4(t *testing.T) {
 		"tabs":               "Item\tPrice\nPens\t1,5\nInk, red\t2,5\n",
 		"spaces":             "Item, Price\nPens, \"1,5\"\n\"Ink,\nred\" , =\"2,5\"\n",
 	} {
-		p := mustParse(t, "a.csv", "", []byte(src))
-		if got := strings.TrimSpace(outline(p)); got != want || len(p.Warnings) > 0 {
+		p := parsetest.MustParse(t, "a.csv", "", []byte(src))
+		if got := strings.TrimSpace(parsetest.Outline(p)); got != want || len(p.Warnings) > 0 {
 			t.Errorf("%s: %s %v", name, got, p.Warnings)
 		}
 	}
-	wantOutline(t, mustParse(t, "a.csv", "", []byte("Stock, as of May\n\nItem;Count\nPens;12\n")), "table Stock, as of May⏎Item: Pens; Count: 12")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.csv", "", []byte("Stock, as of May\n\nItem;Count\nPens;12\n")), "table Stock, as of May⏎Item: Pens; Count: 12")
 }
 
 func TestCSVTellsWhatItHadToGuess_K4(t *testing.T) {
@@ -91,14 +94,14 @@ func TestCSVTellsWhatItHadToGuess_K4(t *testing.T) {
 		"Item,Count\nPens,12\nInk,3,5\n": {"Item: Pens; Count: 12\nItem: Ink; Count: 3; 5", "more fields"},
 		"Grain,Taste\nRye,sour\n":        {"Grain: Rye; Taste: sour", "used as the header"},
 	} {
-		if p := mustParse(t, "a.csv", "", []byte(src)); p.Text != c.text || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], c.warning) {
+		if p := parsetest.MustParse(t, "a.csv", "", []byte(src)); p.Text != c.text || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], c.warning) {
 			t.Errorf("%q: %q %v", src, p.Text, p.Warnings)
 		}
 	}
 }
 
 func TestAMarkdownTableWithAnEmptyHeaderHasNone_K4(t *testing.T) {
-	p := mustParse(t, "a.md", "", []byte("| | |\n|---|---|\n| Name | Ida Berg |\n| Room | Lake |\n"))
+	p := parsetest.MustParse(t, "a.md", "", []byte("| | |\n|---|---|\n| Name | Ida Berg |\n| Room | Lake |\n"))
 	if p.Blocks[0].Header != 0 {
 		t.Errorf("%+v", p.Blocks)
 	}

@@ -5,51 +5,54 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/htmldoc"
+	"granary.dev/granary/internal/pipeline/parse/office"
+	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
 // parseXML hands a document to the reader of its vocabulary, which its outermost element tells.
-func (j *job) parseXML(t decoded) (*pipeline.Parsed, error) {
-	if looksLikeHTML(foldHead([]byte(t.text[:min(len(t.text), sniffBytes)]))) {
-		return j.parseHTML(t)
+func parseXML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
+	if core.LooksLikeHTML(core.FoldHead([]byte(t.Text[:min(len(t.Text), core.SniffBytes)]))) {
+		return htmldoc.Parse(j, t)
 	}
-	t.text = withoutXMLDeclaration(t.text)
-	out, err := j.xmlReader(t.text)(t)
+	t.Text = withoutXMLDeclaration(t.Text)
+	out, err := xmlReader(t.Text)(j, t)
 	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
-		return nil, fail(ReasonMalformed, fmt.Sprintf("the XML is not well-formed at line %d: %.100s", syntax.Line, syntax.Msg), syntax)
+		return nil, core.Fail(core.ReasonMalformed, fmt.Sprintf("the XML is not well-formed at line %d: %.100s", syntax.Line, syntax.Msg), syntax)
 	}
 	return out, err
 }
 
-func (j *job) xmlReader(text string) func(decoded) (*pipeline.Parsed, error) {
+func xmlReader(text string) func(*core.Job, core.Decoded) (*pipeline.Parsed, error) {
 	switch root := xmlRoot(text); {
 	case root.Local == "rss", root.Local == "feed" && (root.Space == "" || strings.Contains(strings.ToLower(root.Space), "atom")),
-		root.Local == "RDF" && isRDFFeed(text):
-		return j.parseFeed
+		root.Local == "RDF" && textdoc.IsRDFFeed(text):
+		return textdoc.ParseFeed
 	case root.Local == "opml":
-		return j.parseOPML
+		return textdoc.ParseOPML
 	case root.Local == "html":
-		return j.parseHTML
+		return htmldoc.Parse
 	case root.Local == "document" && strings.Contains(root.Space, ":opendocument:"):
-		return j.parseFlatODF
+		return office.ParseFlatODF
 	case root.Local == "Workbook" && strings.HasSuffix(root.Space, ":office:spreadsheet"):
-		return j.parseSpreadsheetML
+		return office.ParseSpreadsheetML
 	case root.Local == "wordDocument":
-		return j.parseWordML
+		return office.ParseWordML
 	case root.Local == "package" && strings.HasSuffix(root.Space, "/xmlPackage"):
-		return j.parseFlatOPC
+		return office.ParseFlatOPC
 	}
-	return j.parseAnyXML
+	return textdoc.ParseAnyXML
 }
 
 // withoutXMLDeclaration drops the declaration, and keeps its lines. The text is decoded, and a decoder
 // that saw the charset's name would decode it again.
 func withoutXMLDeclaration(text string) string {
-	at := strings.Index(text[:min(len(text), sniffBytes)], "<?xml")
-	if at < 0 || len(text) <= at+5 || !isSpaceByte(text[at+5]) || strings.Contains(text[:at], "<![CDATA[") {
+	at := strings.Index(text[:min(len(text), core.SniffBytes)], "<?xml")
+	if at < 0 || len(text) <= at+5 || !core.IsSpaceByte(text[at+5]) || strings.Contains(text[:at], "<![CDATA[") {
 		return text
 	}
 	declaration, rest, ok := strings.Cut(text[at:], "?>")
@@ -72,57 +75,4 @@ func xmlRoot(text string) xml.Name {
 			return e.Name
 		}
 	}
-}
-
-// walkXMLText walks a decoded document, and knows the entities that it declares as plain text. One
-// that is made of others or lies in another file stays as it is written.
-func (j *job) walkXMLText(text string) (*xmlWalk, error) {
-	w := j.newXMLWalk(strings.NewReader(text))
-	w.dec.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil }
-	head := text[:min(len(text), sniffBytes)]
-	if !strings.Contains(head, "<!ENTITY") {
-		return w, nil
-	}
-	entities := map[string]string{}
-	for _, m := range regexp.MustCompile(`<!ENTITY\s+([^\s%]+)\s+(?:"([^"]*)"|'([^']*)'|SYSTEM|PUBLIC)`).FindAllStringSubmatch(head, -1) {
-		entities[m[1]] = firstOf(xmlEntityText(m[2]+m[3]), "&"+m[1]+";")
-	}
-	size := 0
-	for piece := range strings.SplitSeq(text, "&") {
-		name, _, _ := strings.Cut(piece, ";")
-		if size += len(entities[name]); size > j.lim.TextBytes {
-			return nil, textTooLarge(j.lim)
-		}
-	}
-	for name, value := range xml.HTMLEntity {
-		entities[name] = firstOf(entities[name], value)
-	}
-	w.dec.Entity = entities
-	return w, nil
-}
-
-// xmlEntityText is the text of an entity's value, without its tags.
-func xmlEntityText(value string) string {
-	dec := xml.NewDecoder(strings.NewReader(value))
-	dec.Strict, dec.Entity = false, xml.HTMLEntity
-	var text strings.Builder
-	for tok, err := dec.Token(); err == nil; tok, err = dec.Token() {
-		if data, ok := tok.(xml.CharData); ok {
-			text.Write(data)
-		}
-	}
-	return text.String()
-}
-
-// escapedText writes character data again, for XML or HTML.
-func escapedText(data xml.CharData) string {
-	return strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(string(data), "&", "&amp;"), "<", "&lt;"), "]]>", "]]&gt;")
-}
-
-// doneText makes the result of a text format whose text was built.
-func (b *builder) doneText(mediaType string, t decoded, title string) *pipeline.Parsed {
-	out := b.done(mediaType)
-	out.Charset, out.Warnings = t.charset, t.warnings
-	out.Title = collapse(stripControl(strings.ToValidUTF8(title, "\uFFFD")))
-	return out
 }

@@ -1,0 +1,60 @@
+package core
+
+import (
+	"bytes"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// MaxInside is how deep files may lie in one another: a sheet in a letter in a forwarded mail.
+const MaxInside = 8
+
+// TooDeepInside is the error for exceeding [MaxInside].
+func TooDeepInside() error {
+	return Failf(ReasonTooDeep, "embedded files are nested more than %d levels deep", MaxInside)
+}
+
+// ParseInside parses a file that lies in the source, such as an attachment or a body in HTML.
+// All of them together count against the limit of what a source unpacks to.
+func (j *Job) ParseInside(name, mediaType string, data []byte) (*pipeline.Parsed, error) {
+	if j.Depth >= MaxInside {
+		return nil, TooDeepInside()
+	}
+	if err := j.CountInside(int64(len(data))); err != nil {
+		return nil, err
+	}
+	inner := *j
+	inner.In.Name, inner.In.MediaType, inner.In.Data, inner.In.Size = name, mediaType, bytes.NewReader(data), int64(len(data))
+	inner.Zip, inner.OLE, inner.Depth = nil, nil, j.Depth+1
+	k, err := j.Detector(&inner)
+	if err != nil {
+		return nil, err
+	}
+	return inner.Run(k)
+}
+
+// Include adds the blocks of a file that lies in the source, its headings so many levels lower.
+func (b *Builder) Include(p *pipeline.Parsed, lower int) error {
+	for _, block := range p.Blocks {
+		level := block.Level
+		if level > 0 {
+			level = min(level+lower, 6)
+		}
+		n := len(b.Blocks)
+		if err := b.Add(block.Kind, level, p.Text[block.Start:block.End]); err != nil {
+			return err
+		}
+		if block.Header > 0 && len(b.Blocks) > n && b.Blocks[n].End-b.Blocks[n].Start == block.End-block.Start {
+			b.Blocks[n].Header = b.Blocks[n].Start + block.Header - block.Start
+		}
+	}
+	return nil
+}
+
+// CountInside counts the bytes of an embedded file against Limits.ArchiveTotalBytes.
+func (j *Job) CountInside(size int64) error {
+	if *j.Inside += size; *j.Inside > j.Limits.ArchiveTotalBytes {
+		return Failf(ReasonArchiveTooLarge, "the embedded files total more than %d bytes", j.Limits.ArchiveTotalBytes)
+	}
+	return nil
+}

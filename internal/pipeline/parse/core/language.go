@@ -1,0 +1,89 @@
+package core
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/abadojack/whatlanggo"
+)
+
+// Detection needs some text: below these many letters it is a guess. Scripts
+// that belong to few languages need less. From sureLanguageLetters on, about 30
+// words, the best guess is taken even when the detector calls it unsure: of 82
+// pieces of an English design document it was right in 80.
+const (
+	minLanguageLetters  = 24
+	minLanguageIdeo     = 8
+	sureLanguageLetters = 150
+	languageSample      = 1 << 10
+)
+
+// LanguageOf tells the ISO 639-1 code of the language of text, "" when it is
+// too short or the detector is not sure.
+func LanguageOf(text string) string {
+	sample := languageSampleOf(text)
+	if plainlyEnglish(sample) {
+		return "en"
+	}
+	return detectLanguage(sample)
+}
+
+// plainlyEnglish tells prose of which a quarter is the commonest English words, some of which no
+// other language has. The detector would take thirty times as long as to parse a short document.
+func plainlyEnglish(sample string) bool {
+	const leastWords = 40
+	words, common, own := 0, 0, 0
+	for word := range strings.FieldsSeq(sample) {
+		words += max(1, (len(word)+8)/12) // scripts without spaces have many words in one
+		switch strings.ToLower(word) {
+		case "the", "and", "that", "with", "this", "from", "which", "have", "you", "your", "they", "their", "were", "when":
+			own++
+			common++
+		case "a", "an", "of", "to", "in", "is", "it", "its", "for", "on", "as", "at", "by", "be", "or", "if", "are", "was", "not", "has",
+			"can", "will", "we", "but":
+			common++
+		}
+	}
+	return words >= leastWords && 4*common >= words && 12*own >= words
+}
+
+func detectLanguage(sample string) string {
+	letters, ideo := 0, 0
+	for _, r := range sample {
+		switch {
+		case unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul):
+			ideo++
+		case unicode.IsLetter(r):
+			letters++
+		}
+	}
+	if letters < minLanguageLetters && ideo < minLanguageIdeo {
+		return ""
+	}
+	info := whatlanggo.Detect(sample)
+	if !info.IsReliable() && letters < sureLanguageLetters {
+		return ""
+	}
+	return info.Lang.Iso6391()
+}
+
+// languageSampleOf takes the start and the middle of a long text, since fronts
+// of documents are often titles and names.
+func languageSampleOf(text string) string {
+	if len(text) <= 2*languageSample {
+		return text
+	}
+	mid := len(text) / 2
+	return strings.ToValidUTF8(text[:languageSample], "") + " " + strings.ToValidUTF8(text[mid:mid+languageSample], "")
+}
+
+// LanguageTag shortens a declared tag such as "de-AT" to its ISO 639-1 code.
+func LanguageTag(tag string) string {
+	tag, _, _ = strings.Cut(strings.ToLower(strings.TrimSpace(tag)), "-")
+	tag, _, _ = strings.Cut(tag, "_")
+	if len(tag) != 2 || !utf8.ValidString(tag) || tag[0] < 'a' || tag[0] > 'z' || tag[1] < 'a' || tag[1] > 'z' {
+		return ""
+	}
+	return tag
+}

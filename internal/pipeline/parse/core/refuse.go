@@ -1,0 +1,60 @@
+package core
+
+import "strings"
+
+// What the owner of a file that is not read can do.
+const (
+	AdviceUnpack     = "extract it and add its files"
+	AdviceExport     = "export it as PDF"
+	AdviceTable      = "export its tables as CSV"
+	AdviceTranscribe = "add a transcript or subtitles (vtt, srt) instead"
+	AdvicePicture    = "convert it to PNG or JPEG for OCR"
+	AdviceNone       = "it contains no searchable text"
+)
+
+// Refuse is the error for an unsupported file type.
+func Refuse(name, advice string) error {
+	return Failf(ReasonUnsupported, "this is %s, which is not supported; %s", name, advice)
+}
+
+// refuse names a zip file that holds none of the formats that are read.
+func (a *Archive) refuse() error {
+	has := func(prefix string) bool {
+		for name := range a.byName {
+			if strings.HasPrefix(name, prefix) {
+				return true
+			}
+		}
+		return false
+	}
+	switch {
+	case has("Index/Document.iwa"), a.Has("Index.zip"), a.Has("index.apxl"), has("QuickLook/"):
+		return Refuse("a Pages, Numbers or Keynote document", "export it as docx, xlsx, pptx or PDF")
+	case has("visio/"):
+		return Refuse("a Visio drawing", AdviceExport)
+	case a.Has("FixedDocSeq.fdseq"), a.Has("FixedDocumentSequence.fdseq"):
+		return Refuse("an XPS document", "convert it to PDF")
+	case a.Has("META-INF/MANIFEST.MF"):
+		return Refuse("an executable", AdviceNone)
+	}
+	return Refuse("a zip archive", AdviceUnpack)
+}
+
+// refuse names a compound file that holds none of the formats that are read.
+func (c *Compound) refuse() error {
+	switch {
+	case c.Has("visiodocument"):
+		return Refuse("a Visio drawing", AdviceExport)
+	case len(c.Names("quill/")) > 0:
+		return Refuse("a Publisher document", AdviceExport)
+	case c.Has("hwpsummaryinformation"):
+		return Refuse("a Hangul document (hwp)", AdviceExport)
+	case c.Has("matost"), c.Has("wksssworkbook"), c.Job.Extension() == ".wps":
+		return Refuse("a Works document", AdviceExport)
+	case c.Job.Extension() == ".mpp":
+		return Refuse("a Microsoft Project file", AdviceExport)
+	case c.Has("drmcontent"):
+		return Failf(ReasonEncrypted, "the document is protected by rights management (IRM); save an unprotected copy")
+	}
+	return Refuse("a pre-2007 Office file other than Word, Excel, PowerPoint or Outlook", AdviceExport)
+}

@@ -1,0 +1,89 @@
+package core
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// SniffBytes is how much of the source is looked at to tell what it is.
+const SniffBytes = 64 << 10
+
+// FoldHead is the start of the source in lower case, without byte order mark
+// and leading white space, so that signs can be compared.
+func FoldHead(head []byte) string {
+	head = bytes.TrimPrefix(head, []byte("\xEF\xBB\xBF"))
+	head = bytes.TrimLeft(head, " \t\r\n\f")
+	return strings.ToLower(string(head[:min(len(head), 1024)]))
+}
+
+// LooksLikeHTML reports whether the result of [FoldHead] begins like a web page.
+func LooksLikeHTML(text string) bool {
+	for strings.HasPrefix(text, "<!--") || strings.HasPrefix(text, "<?xml") {
+		_, rest, ok := strings.Cut(text, ">")
+		if !ok {
+			return false
+		}
+		text = strings.TrimLeft(rest, " \t\r\n\f")
+	}
+	for _, sign := range []string{"<!doctype html", "<html", "<head>", "<body"} {
+		if strings.HasPrefix(text, sign) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsBinary tells whether head is none of the encodings of text: it is not
+// UTF-16 or UTF-32 and holds more than 1 % control characters (5 % if it is
+// UTF-8 otherwise; random bytes hold 10 %).
+func IsBinary(head []byte) bool {
+	if len(head) == 0 || WideCharset(head) != "" {
+		return false
+	}
+	control := 0
+	for _, c := range head {
+		if c < 0x20 && !IsSpaceByte(c) && c != 0x08 && c != 0x1B {
+			control++
+		}
+	}
+	const stray = 3 // so few do not condemn a short text
+	if utf8.Valid(head) {
+		return control > stray && control*20 > len(head)
+	}
+	return control > stray && control*100 > len(head)
+}
+
+// IsSpace reports whether r is Unicode white space.
+func IsSpace(r rune) bool { return unicode.IsSpace(r) }
+
+// IsSpaceByte reports whether c is ASCII white space.
+func IsSpaceByte(c byte) bool { return c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == ' ' }
+
+// TypeTIFF is the only image type with several pages.
+const TypeTIFF = "image/tiff"
+
+// PictureType is the media type of a picture by its first bytes, "" for anything else.
+func PictureType(head []byte) string {
+	const least = 12 // bytes by which programs tell the type
+	has := func(at int, sign string) bool {
+		return len(head) >= least && bytes.HasPrefix(head[min(at, len(head)):], []byte(sign))
+	}
+	switch {
+	case has(0, "\x89PNG\r\n\x1A\n"):
+		return "image/png"
+	case has(0, "\xFF\xD8\xFF"):
+		return "image/jpeg"
+	case has(0, "II*\x00"), has(0, "MM\x00*"):
+		return TypeTIFF
+	case (has(0, "GIF87a") || has(0, "GIF89a")) && bytes.IndexByte(head[:min(len(head), 1024)], 0) >= 0:
+		return "image/gif"
+	case has(0, "RIFF") && has(8, "WEBPVP8"):
+		return "image/webp"
+	case has(0, "BM") && has(15, "\x00\x00\x00") && slices.Contains([]byte{12, 40, 52, 56, 64, 108, 124}, head[14]): // sizes of its header
+		return "image/bmp"
+	}
+	return ""
+}

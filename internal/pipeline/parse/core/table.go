@@ -1,0 +1,335 @@
+package core
+
+import (
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// RowHeads, as the number of rows of a header, says that the file marks the first
+// cell of each row as its name, and no row as a header.
+const RowHeads = -1
+
+// RepeatBytes is the longest text of a merged cell that is repeated for each of its columns.
+const RepeatBytes = 80
+
+// TableText writes the rows of a table, a line each. With a header every cell is
+// named by its column ("Price: 3; Colour: red"), so that a line makes sense alone
+// when a chunk holds only some of the rows. Keys and values read "Room: 12".
+// Other rows have bars between their cells, empty ones too.
+//
+// After an empty row another table may begin, with a header of its own.
+type TableText struct {
+	strings.Builder
+	List      bool // of a format whose first row names the columns unless it looks like values
+	Delimited bool // its reader warns of overlong rows, which says more than that they are uneven
+	Guessed   bool // a header was taken for no better reason than that
+	Overlong  int  // rows with values to the right of the header
+	uneven    bool // rows did not fit their header
+	fit       tableFit
+	Used      []bool // the columns that have text, if all rows are known beforehand
+
+	held    [][]string // first rows, until they tell where the header is
+	decided bool
+	width   int // most cells with text in a row that was held
+	keyed   bool
+	header  []string
+	named   []bool // the columns whose name was written
+	numeric []bool // the columns whose first value is a number
+	mayName bool   // the first line may be a header, though it was not taken as one
+}
+
+// Add writes a row, or holds it back while the header is looked for. It keeps cells.
+func (t *TableText) Add(lim Limits, cells []string) error {
+	if Filled(cells) == 0 {
+		if len(t.held) > 1 && Filled(t.held[len(t.held)-2]) > 1 {
+			if err := t.decide(lim); err != nil {
+				return err
+			}
+		}
+		t.decided = false
+		return nil
+	}
+	if t.decided {
+		return t.row(lim, cells)
+	}
+	if t.held = append(t.held, cells); len(t.held) < HeadRows {
+		return nil
+	}
+	return t.decide(lim)
+}
+
+// decide finds the header in the rows held back and writes them.
+func (t *TableText) decide(lim Limits) error {
+	rows := t.held
+	h := FindHeader(rows)
+	if t.header != nil && !t.goesOn(rows) {
+		t.endHeader()
+	}
+	switch {
+	case t.header != nil && !h.anew:
+		h.To = h.From // the table goes on
+	case h.keyed:
+		t.keyed = true
+	case h.Doubtful && t.List && (t.Len() == 0 || h.width > t.width):
+		t.Guessed = true
+	case h.Doubtful:
+		h.To = h.From
+		t.mayName = t.mayName || t.Len() == 0 && h.From == 0
+	default:
+		t.keyed = false
+	}
+	t.width = max(t.width, h.width)
+	if h.stacked && h.To > h.From {
+		rows = slices.Replace(rows, h.From, h.To, stackedHeader(rows[h.From], rows[h.From+1]))
+		h.To--
+	}
+	return t.WithHeader(lim, rows, h.From, h.To)
+}
+
+// goesOn tells whether rows below a gap fit the header above it: the first with several
+// cells has most of them in named columns, and not words where there were numbers.
+func (t *TableText) goesOn(rows [][]string) bool {
+	at := slices.IndexFunc(rows, func(row []string) bool { return Filled(row) > 1 })
+	if at < 0 {
+		return true
+	}
+	unnamed, numbers, words := 0, 0, 0
+	for i, cell := range rows[at] {
+		switch {
+		case !HasText(cell):
+		case i >= len(t.header) || t.header[i] == "" && i > firstFilled(t.header):
+			unnamed++
+		case i < len(t.numeric) && t.numeric[i] && i > 0:
+			if numbers++; !isNumeric(cell) && len(cell) > 3 {
+				words++
+			}
+		}
+	}
+	return unnamed*4 <= Filled(rows[at]) && words*2 <= numbers
+}
+
+// WithHeader writes rows, of which [from, to) are the header and those before it titles.
+func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error {
+	t.decided, t.held = true, nil
+	for _, row := range rows[:from] {
+		if err := t.title(lim, row, to > from); err != nil {
+			return err
+		}
+	}
+	if to > from {
+		t.endHeader()
+		t.header, t.keyed = joinHeader(rows[from:to]), false
+		t.named, t.numeric = make([]bool, len(t.header)), nil
+		for _, row := range rows[to:min(to+1, len(rows))] {
+			for _, cell := range row {
+				t.numeric = append(t.numeric, isNumeric(cell))
+			}
+		}
+	}
+	for _, row := range rows[to:] {
+		if err := t.row(lim, row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// title writes a row that stands above the table proper. Within a table that goes
+// on, only text in the first column can be one.
+func (t *TableText) title(lim Limits, cells []string, newHeader bool) error {
+	if t.header != nil && !newHeader && (Filled(cells) > 1 || firstFilled(cells) > firstFilled(t.header)) {
+		return t.row(lim, cells)
+	}
+	t.line(joinFilled(cells))
+	return t.within(lim)
+}
+
+// endHeader writes the names of the columns that had no value.
+func (t *TableText) endHeader() {
+	var rest []string
+	for i, name := range t.header {
+		if !t.named[i] && (i == 0 || name != t.header[i-1]) {
+			rest = append(rest, name)
+		}
+	}
+	t.line(joinFilled(rest))
+	t.uneven = t.uneven || t.fit.uneven(t.header)
+	t.header, t.fit = nil, tableFit{}
+}
+
+func (t *TableText) line(text string) {
+	if text != "" && t.Len() > 0 {
+		t.WriteByte('\n')
+	}
+	t.WriteString(text)
+}
+
+func (t *TableText) within(lim Limits) error {
+	if t.Len() > lim.TextBytes {
+		return TextTooLarge(lim)
+	}
+	return nil
+}
+
+// row writes one line; a row of empty cells writes none.
+func (t *TableText) row(lim Limits, cells []string) error {
+	first, n := firstFilled(cells), Filled(cells)
+	switch {
+	case n == 0:
+		return nil
+	case n == 1 && columnsOfCell(cells, first) > 1 && first <= firstFilled(t.header) && first+columnsOfCell(cells, first) >= len(t.header):
+		t.line(cellAt(cells, first)) // a heading or a note over all columns
+	case t.header != nil && slices.Equal(cells, t.header):
+		// repeated for another page
+	case t.header != nil:
+		return t.namedRow(lim, cells)
+	case t.keyed && n > 1:
+		key := strings.TrimRight(cellAt(cells, first), ":： ")
+		t.line(key + ": ")
+		return t.bars(lim, cells, first+columnsOfCell(cells, first))
+	case t.keyed:
+		t.line(cellAt(cells, first))
+	default:
+		if t.Len() > 0 {
+			t.WriteByte('\n')
+		}
+		return t.bars(lim, cells, 0)
+	}
+	return t.within(lim)
+}
+
+// bars writes the cells from a column on, each in its place.
+func (t *TableText) bars(lim Limits, cells []string, from int) error {
+	owed, wrote := 0, false
+	for i := from; i < len(cells); i++ {
+		cell := Collapse(cells[i])
+		if cell == "" {
+			if t.Used == nil || i < len(t.Used) && t.Used[i] {
+				owed++
+			}
+			continue
+		}
+		if wrote {
+			t.WriteString(" | ")
+		}
+		t.WriteString(strings.Repeat("| ", owed))
+		t.WriteString(cell)
+		if err := t.within(lim); err != nil {
+			return err
+		}
+		owed, wrote = 0, true
+	}
+	return nil
+}
+
+// namedRow writes each value behind the name of its column, that of a merged cell
+// behind each of their names.
+func (t *TableText) namedRow(lim Limits, cells []string) error {
+	if len(cells) > len(t.header) && Filled(cells[len(t.header):]) > 0 {
+		t.Overlong++
+	}
+	t.fit.see(t.header, cells)
+	before := "\n"
+	if t.Len() == 0 {
+		before = ""
+	}
+	for i := range cells {
+		cell := Collapse(cells[i])
+		if cell == "" {
+			continue
+		}
+		names := t.names(i, columnsOfCell(cells, i))
+		if len(names) == 0 || len(cell) > RepeatBytes {
+			names = []string{strings.Join(names, ", ")}
+		}
+		for _, name := range names {
+			t.WriteString(before)
+			if before = "; "; name != "" {
+				t.WriteString(strings.TrimSuffix(name, ":"))
+				t.WriteString(": ")
+			}
+			t.WriteString(cell)
+		}
+		if err := t.within(lim); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// names are the different names of so many columns, which count as written.
+func (t *TableText) names(from, columns int) []string {
+	to := min(from+columns, len(t.header))
+	if from >= to {
+		return nil
+	}
+	for i := from; i < to; i++ {
+		t.named[i] = true
+	}
+	if columns == 1 {
+		return t.header[from:to]
+	}
+	return slices.Compact(slices.DeleteFunc(slices.Clone(t.header[from:to]), func(s string) bool { return s == "" }))
+}
+
+// TableOf adds what t has as one block.
+func (b *Builder) TableOf(t *TableText) error {
+	if !t.decided {
+		if t.Used == nil && t.Len() == 0 {
+			t.Used = UsedColumns(t.held)
+		}
+		if err := t.decide(b.Job.Limits); err != nil {
+			return err
+		}
+	}
+	t.endHeader()
+	if t.uneven && (!t.Delimited || t.Overlong == 0) {
+		*b.Job.Uneven = true
+	}
+	n := len(b.Blocks)
+	if err := b.Add(pipeline.BlockTable, 0, t.String()); err != nil || len(b.Blocks) == n {
+		return err
+	}
+	if block := &b.Blocks[n]; t.mayName {
+		// Passages that hold later rows are shown the first, in case that it names the columns.
+		if end := strings.IndexByte(b.Text.String()[block.Start:], '\n'); end > 0 {
+			block.Header = block.Start + end
+		}
+	}
+	return nil
+}
+
+// Table adds rows, of which the first heads are known to name the columns; with
+// 0 they are looked at for a header. See also [rowHeads].
+func (b *Builder) Table(rows [][]string, heads int) error {
+	t := TableText{Used: UsedColumns(rows)}
+	if heads = min(heads, len(rows)); heads > TitleRows {
+		heads = 0 // all rows are marked, for their looks
+	}
+	from := 0
+	for from < heads && isTitle(rows[from], t.Used) {
+		from++
+	}
+	if heads == RowHeads || from < heads {
+		if t.keyed = heads == RowHeads; t.keyed || heads == len(rows) {
+			from, heads = 0, 0
+		}
+		if err := t.WithHeader(b.Job.Limits, rows, from, heads); err != nil {
+			return err
+		}
+		return b.TableOf(&t)
+	}
+	for _, row := range rows {
+		if err := t.Add(b.Job.Limits, row); err != nil {
+			return err
+		}
+	}
+	return b.TableOf(&t)
+}
+
+// isTitle tells whether a row of a header has no more than a text in the first column.
+func isTitle(row []string, used []bool) bool {
+	return Filled(row) == 0 || Filled(row) == 1 && firstFilled(row) == slices.Index(used, true)
+}

@@ -1,0 +1,144 @@
+package core
+
+import (
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// cellShape is what the text of a cell looks like. The later, the less it looks like a name.
+type cellShape uint8
+
+const (
+	shapeWords    cellShape = iota
+	shapeSentence           // many words
+	shapeCode               // letters and digits: "A4", "2 euros"
+	shapeAddress            // of a mailbox or a page
+	shapeNumber             // digits and no letters: also dates, times and amounts, and the errors of formulas
+)
+
+func shapeOf(cell string) cellShape {
+	switch digits := strings.ContainsFunc(cell, unicode.IsDigit); {
+	case digits && !strings.ContainsFunc(cell, unicode.IsLetter), cell == "#N/A", strings.HasPrefix(cell, "#") && strings.HasSuffix(cell, "!"):
+		return shapeNumber
+	case strings.Count(cell, " ") > 6:
+		return shapeSentence
+	case !strings.Contains(cell, " ") && (strings.Contains(cell, "://") || strings.Index(cell, "@") > 0):
+		return shapeAddress
+	case digits:
+		return shapeCode
+	}
+	return shapeWords
+}
+
+// patternOf makes "0" of each number and "a" of each run of words.
+func patternOf(cell string) string {
+	last := ' '
+	return strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsDigit(r):
+			r = '0'
+		case unicode.IsLetter(r):
+			r = 'a'
+		default:
+			return -1
+		}
+		if r == last {
+			return -1
+		}
+		last = r
+		return r
+	}, cell)
+}
+
+// sortOf is the same for values that one column would hold: counts, amounts in one currency, days.
+func sortOf(cell string) string {
+	if shape := shapeOf(cell); shape != shapeNumber {
+		return strconv.FormatBool(shape == shapeAddress)
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsDigit(r) || strings.ContainsRune(".,' ()", r) {
+			return -1
+		}
+		return r
+	}, strings.TrimLeft(cell, "+-−"))
+}
+
+// isNumeric tells a number, with or without its unit.
+func isNumeric(cell string) bool {
+	return shapeOf(cell) == shapeNumber || StartsLikeNumber(cell) && len(cell) < 16 && patternOf(cell) == "0a"
+}
+
+// StartsLikeNumber reports whether a digit follows any sign or currency symbol.
+func StartsLikeNumber(s string) bool {
+	s = strings.TrimLeft(s, "+-$€£.,( ")
+	return s != "" && s[0] >= '0' && s[0] <= '9'
+}
+
+func isYear(cell string) bool {
+	return len(cell) == 4 && (cell[:2] == "19" || cell[:2] == "20") && strings.Trim(cell[2:], "0123456789") == ""
+}
+
+// isPeriod tells a year, a month or a day in digits: "2024", "2023/24", "2024-03", "31.12.2024".
+func isPeriod(cell string) bool {
+	if len(cell) < 7 || len(cell) > 10 || shapeOf(cell) != shapeNumber {
+		return isYear(cell)
+	}
+	return isYear(cell[:4]) && strings.ContainsAny(cell[4:5], "-/") ||
+		isYear(cell[len(cell)-4:]) && (strings.Contains(cell, "/") || strings.Count(cell, ".") == 2)
+}
+
+// wholeNumber is 0 for what is none.
+func wholeNumber(s string) int {
+	n, err := strconv.Atoi(strings.TrimSpace(s))
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+func countOf(cells []string, f func(string) bool) int {
+	n := 0
+	for _, cell := range cells {
+		if f(cell) {
+			n++
+		}
+	}
+	return n
+}
+
+// isLabel tells whether a cell is, or ends in, a word with which people name columns and fields.
+func isLabel(cell string) bool {
+	if len(cell) > 60 {
+		return false
+	}
+	cell, _, _ = strings.Cut(strings.ToLower(cell), "(")
+	words := strings.FieldsFunc(cell, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsMark(r) })
+	if len(words) == 0 || len(words) > 3 || strings.ContainsFunc(cell, unicode.IsDigit) {
+		return cell == "#"
+	}
+	last := words[len(words)-1]
+	return strings.Contains(labelWords, " "+last+" ") || len(last) > 3 && strings.Contains(labelWords, " "+strings.TrimSuffix(last, "s")+" ")
+}
+
+// labelWords lacks words that are as often values, such as "no", "sales" or "open".
+//
+//nolint:misspell // the words are of many languages
+const labelWords = " account action address age amount answer article attribute author birthday brand category city class client code colour color" +
+	" comment company contact cost count country currency customer date day deadline default definition department description detail due duration" +
+	" email employee example explanation fax feature field firstname format function gender group height host id item key kind label language" +
+	" lastname length level link location mail meaning message method model month name note nr number option owner parameter phone place position" +
+	" price priority product project property purpose qty quantity question rating reason reference region remark responsible result role room" +
+	" score setting signature size sku source state status step street subject summary supplier surname task team telephone term time title" +
+	" topic town translation type unit url user username value version visitor website weight width year zip" +
+	" abteilung adresse alter antwort anzahl artikel aufgabe bedeutung begriff bemerkung beschreibung betrag bezeichnung datum einheit farbe firma" +
+	" frage größe jahr kategorie kommentar kunde land menge monat nachname notiz nummer ort plz preis produkt raum stadt straße telefon thema titel" +
+	" typ vorname wert zimmer année catégorie commentaire lieu montant nom numéro pays prénom prix produit quantité remarque réponse société" +
+	" statut téléphone titre valeur ville apellido año cantidad categoría ciudad cliente descripción dirección edad empresa estado fecha nombre país" +
+	" precio pregunta producto respuesta teléfono tipo título valor città cognome data descrizione indirizzo nome prezzo prodotto quantità valore" +
+	" cidade descrição endereço preço produto quantidade aantal adres naam omschrijving plaats prijs waarde antal beskrivning namn navn pris nimi" +
+	" cena ilość imię miasto nazwa nazwisko opis uwagi wartość jméno město název popis poznámka név város açıklama adı fiyat şehir tarih" +
+	" адрес город дата должность значение имя количество комментарий наименование название номер описание отдел примечание статус страна сумма" +
+	" телефон тип товар фамилия фио цена місто назва όνομα πόλη περιγραφή τιμή שם עיר תאריך מחיר الاسم المدينة التاريخ السعر नाम शहर" +
+	" ชื่อ เมือง วันที่ ราคา หมายเหตุ tên nama kota 名前 氏名 住所 部署 日付 価格 備考 項目 内容 都市 商品 商品名 電話 姓名 名称 名稱 地址 城市" +
+	" 部门 日期 价格 数量 备注 项目 说明 描述 电话 类型 이름 주소 도시 부서 날짜 가격 수량 비고 "

@@ -1,0 +1,251 @@
+package core
+
+import (
+	"slices"
+	"strings"
+)
+
+// So much of a table is looked at to tell what names its columns: titles, two rows of
+// a header, and rows that show what a value looks like.
+const (
+	HeadRows    = 24
+	TitleRows   = 16
+	HeadColumns = 128
+)
+
+// sureScore is the [headScore] from which a row is a header whatever the format.
+const sureScore = 2
+
+// neverName is the score of a cell that is plainly a value. A header may have one, not two.
+const neverName = -6
+
+// tableHead is what the first rows of a table say of it.
+type tableHead struct {
+	From, To int  // the rows that name the columns, if any; those before them are titles
+	width    int  // most cells with text in a row
+	Doubtful bool // nothing speaks against that header, and little for it
+	anew     bool // so much speaks for it that it ends a table above
+	stacked  bool // each name is written over two rows
+	keyed    bool // no header: each row is a key and its value
+}
+
+// FindHeader looks at rows, none of which is empty.
+func FindHeader(all [][]string) tableHead {
+	rows := headCells(all)
+	var h tableHead
+	for _, row := range all {
+		h.width = max(h.width, Filled(row))
+	}
+	titles := 0
+	for titles < len(rows) && Filled(rows[titles]) <= 1 {
+		titles++
+	}
+	h.From, h.To = titles, titles
+	if h.keyed = isKeyed(leadingPairs(rows[titles:])); h.keyed {
+		return h
+	}
+	best := -1
+	for i := 0; i+1 < len(rows) && i < TitleRows; i++ {
+		if i+2 < len(rows) && isDoubleHeader(rows[i], rows[i+1], rows[i+2]) {
+			return tableHead{From: i, To: i + 2, width: h.width, anew: true}
+		}
+		if Filled(rows[i]) <= 1 {
+			continue
+		}
+		// Below rows that may be values themselves it takes good reasons.
+		if score, plain := headScore(rows[i], rows[i+1:]); score > best && (score >= sureScore || i == titles && namesAll(rows[i])) {
+			best = score
+			h.From, h.To, h.Doubtful, h.anew = i, i+1, score < sureScore, plain
+		}
+		if Filled(rows[i]) >= min(h.width, HeadColumns) || best >= sureScore && Filled(rows[i])*3 > h.width*2 {
+			break
+		}
+	}
+	if h.To > h.From && !h.Doubtful {
+		switch {
+		case continuesNames(rows[h.To], rows[h.To+1:]) && (rows[h.To][0] == "" || rows[h.From][0] == "" && isLabel(rows[h.To][0]) || rows[h.To][0] == rows[h.From][0]):
+			h.To, h.stacked = h.To+1, true
+		case h.From > titles && continuesNames(rows[h.From-1], rows[h.To:]) && Filled(rows[h.From-1])*2 > Filled(rows[h.From]) && rows[h.From-1][0] == "":
+			h.From, h.stacked = h.From-1, true
+		}
+	}
+	return h
+}
+
+// namesAll tells whether a row has a text of its own for each column, but perhaps the first.
+func namesAll(row []string) bool { return Filled(row[1:]) == len(row)-1 && allDifferent(row) }
+
+// headCells are the rows in their first columns that have text, with each cell on one line.
+func headCells(rows [][]string) [][]string {
+	var columns []int
+	for i, used := range UsedColumns(rows) {
+		if used && len(columns) < HeadColumns {
+			columns = append(columns, i)
+		}
+	}
+	out := make([][]string, len(rows))
+	for r, row := range rows {
+		out[r] = make([]string, len(columns))
+		for c, i := range columns {
+			if out[r][c] = cellAt(row, i); i < len(row) && row[i] == Spanned {
+				out[r][c] = Spanned
+			}
+		}
+	}
+	return out
+}
+
+// columnOf lists the texts of a column.
+func columnOf(rows [][]string, i int) []string {
+	var values []string
+	for _, row := range rows {
+		if HasText(row[i]) {
+			values = append(values, row[i])
+		}
+	}
+	return values
+}
+
+// headScore weighs what speaks for and against a row as the header of those below.
+// It is plain if nothing speaks against it and most columns speak for it.
+func headScore(row []string, below [][]string) (score int, plain bool) {
+	below = slices.DeleteFunc(slices.Clone(below), func(r []string) bool { return slices.Equal(r, row) })
+	if len(below) == 0 {
+		return -1, false
+	}
+	periods, against, never := countOf(row, isPeriod), false, 0
+	counts := countsUp(row) && !countsUp(below[0])
+	for i, head := range row {
+		values := columnOf(below, i)
+		s := 0
+		switch {
+		case head == Spanned:
+		case head == "" && i == 0:
+			s = 1
+		case head == "":
+			s = -2 * min(len(values)*2/max(len(below), 1), 1)
+		case counts && strings.Trim(head, "0123456789") == "":
+			s = 1
+		case isPeriod(head):
+			s = periodScore(row, i, periods, values)
+		case i == 0 && len(row) == 2:
+			s = min(nameScore(head, values), 1+countOf(values, isNumeric)) // as likely a key
+		default:
+			s = nameScore(head, values)
+		}
+		if score += s; s == neverName {
+			never++
+		}
+		against = against || s < 0
+	}
+	if named := len(row) - countOf(row, func(s string) bool { return s == "" }); never > 1 || named*2 <= Filled(slices.MaxFunc(below, byFilled)) {
+		return -1, false // values, or a line above a wider table
+	}
+	if !allDifferent(row) && countOf(below[0], isNumeric) == 0 && slices.Contains(row, Spanned) {
+		return -1, false // the fields of a form, side by side
+	}
+	return score, !against && score >= Filled(row)+len(row)/4
+}
+
+func byFilled(a, b []string) int { return Filled(a) - Filled(b) }
+
+// periodScore weighs a year or a date as the name of a column. It takes several of them,
+// over other things or in steps of one year.
+func periodScore(row []string, i, periods int, values []string) int {
+	alike := countOf(values, func(v string) bool { return isPeriod(v) && isYear(v) == isYear(row[i]) })
+	switch {
+	case i == 0:
+		if periods == len(row) && alike == 0 {
+			return 2
+		}
+	case periods > 1 && alike*2 <= len(values), periods > 2 && yearsInSteps(row):
+		return 2
+	case alike == 0:
+		return -1
+	}
+	return neverName
+}
+
+// countsUp tells a row that ends in the numbers of its columns, as for days or weeks.
+func countsUp(row []string) bool {
+	n := 1
+	for i := len(row) - 1; i > 0 && wholeNumber(row[i]) > 1 && wholeNumber(row[i]) == wholeNumber(row[i-1])+1; i-- {
+		n++
+	}
+	return n >= 5 && n < len(row)
+}
+
+func yearsInSteps(row []string) bool {
+	years := slices.DeleteFunc(slices.Clone(row), func(s string) bool { return !isYear(s) })
+	for i := 1; i < len(years); i++ {
+		if step := wholeNumber(years[i]) - wholeNumber(years[i-1]); step != 1 && step != -1 {
+			return false
+		}
+	}
+	return len(years) > 2
+}
+
+// nameScore weighs a text as the name of a column of values.
+func nameScore(head string, values []string) int {
+	shape := shapeOf(head)
+	most := func(f func(string) bool) bool { return len(values) > 0 && countOf(values, f)*3 >= len(values)*2 }
+	switch {
+	case shape == shapeNumber, shape == shapeAddress, len(head) > 400:
+		return neverName
+	case slices.Contains(values, head):
+		return -2
+	case shape == shapeCode && most(func(v string) bool { return patternOf(v) == patternOf(head) }):
+		return -3
+	case shape != shapeWords && most(func(v string) bool { return shapeOf(v) == shape }):
+		return -1
+	case isLabel(head), most(func(v string) bool { return shapeOf(v) > shape && shapeOf(v) != shapeSentence }):
+		return 2
+	case shape == shapeSentence:
+		return -1
+	case len(values) > 1 && most(func(v string) bool { return len(v) > 3*len(head) && len(v) > 20 }):
+		return 1
+	case len(values) > 3 && len(slices.Compact(slices.Sorted(slices.Values(values))))*2 <= len(values):
+		return 1 // few values that come again, and it is none of them
+	}
+	return 0
+}
+
+// leadingPairs are the first rows in two columns, if most rows are such and only later ones wider.
+func leadingPairs(rows [][]string) [][]string {
+	var pairs [][]string
+	for _, row := range rows {
+		if len(row) <= 2 || Filled(row[2:]) > 0 {
+			break
+		}
+		pairs = append(pairs, row[:2])
+	}
+	if len(pairs) < 5 || len(pairs)*2 <= len(rows) {
+		return rows
+	}
+	return pairs
+}
+
+// isKeyed tells rows of a key and a value from two columns under a header: by the colons
+// or the words of the keys, or by values of all sorts under what is no name of a column.
+func isKeyed(rows [][]string) bool {
+	if len(rows) == 0 || len(rows[0]) != 2 {
+		return false
+	}
+	keys, values := columnOf(rows, 0), columnOf(rows[1:], 1)
+	if len(keys) < len(rows) || countOf(keys, isNumeric) > 0 || countOf(keys, func(k string) bool { return len(k) > 100 }) > 0 {
+		return false
+	}
+	colon := func(s string) bool { return strings.HasSuffix(s, ":") || strings.HasSuffix(s, "：") }
+	switch first := rows[0][1]; {
+	case colon(keys[0]) && !colon(first):
+		return true
+	case len(rows) < 2 || isLabel(first) || len(slices.Compact(slices.Sorted(slices.Values(keys)))) < len(keys):
+		return false
+	}
+	words, numbers := countOf(values, func(v string) bool { return shapeOf(v) == shapeWords }), countOf(values, isNumeric)
+	sorts := map[string]bool{}
+	for _, v := range values {
+		sorts[sortOf(v)] = true
+	}
+	return countOf(keys[1:], isLabel)*2 >= len(keys)-1 || numbers > 0 && (words*3 >= len(values) || len(sorts) > 3)
+}

@@ -1,0 +1,130 @@
+package core
+
+import (
+	"slices"
+	"strings"
+)
+
+// isDoubleHeader tells a header of two rows, whose first one has merged cells: the second
+// has names below those, and leaves the other columns to the first or repeats itself.
+func isDoubleHeader(upper, lower, below []string) bool {
+	gaps, merges, alone, numbers, names := 0, 0, 0, 0, 0
+	for i, over := range upper {
+		under := lower[i]
+		if !isName(over, below[i]) || !isName(under, below[i]) || strings.Contains(over, ": ") {
+			return false
+		}
+		switch {
+		case !HasText(under) || under == over:
+			if HasText(over) || i == 0 {
+				alone++
+			}
+			continue
+		case over == Spanned:
+			merges++
+		case over == "" && i > firstFilled(upper):
+			gaps++
+		}
+		if names++; isNumeric(below[i]) {
+			numbers++
+		}
+	}
+	groups := Filled(upper) > 1 || firstFilled(upper) > 0
+	switch {
+	case !groups || gaps+merges == 0 || !allDifferent(joinHeader([][]string{upper, lower})):
+		return false
+	case merges > 0:
+		return alone > 0 && names <= 2*merges || numbers*2 > names || numbers > 0 && !allDifferent(lower)
+	case !allDifferent(lower):
+		return numbers > 0
+	}
+	return numbers*2 >= names && (alone > 0 || upper[0] == "" && Filled(upper) > 1)
+}
+
+func allDifferent(names []string) bool {
+	seen := make(map[string]bool, len(names))
+	for _, name := range names {
+		if seen[name] && HasText(name) {
+			return false
+		}
+		seen[name] = true
+	}
+	return true
+}
+
+// isName tells whether cell may name a column that has value in it.
+func isName(cell, value string) bool {
+	return len(cell) <= 200 && (!isNumeric(cell) || isPeriod(cell) && !isPeriod(value))
+}
+
+// joinHeader makes one name for each column of the rows of a header. Where merged cells
+// are not marked, as in CSV, a name counts for the columns to its right that the next row names.
+func joinHeader(rows [][]string) []string {
+	width := 0
+	for _, row := range rows {
+		width = max(width, len(row))
+	}
+	header := make([]string, width)
+	for r, row := range rows {
+		left, marked := "", slices.Contains(row, Spanned)
+		for i := range header {
+			cell := cellAt(row, i)
+			if i < len(row) && row[i] == Spanned || cell == "" && !marked && r+1 < len(rows) && cellAt(rows[r+1], i) != "" {
+				cell = left
+			}
+			left = cell
+			switch {
+			case cell == "" || cell == header[i] || strings.HasSuffix(header[i], " "+cell):
+			case header[i] == "":
+				header[i] = cell
+			case len(header[i])+len(cell) > 400 && (i >= len(row) || !HasText(row[i])):
+				// A long merged cell is not copied for each of its columns.
+			case len(header[i]) > 400 && i > 0 && strings.HasPrefix(header[i-1], header[i][:400]):
+				header[i] = cell
+			default:
+				header[i] += " " + cell
+			}
+		}
+	}
+	return header[:len(UsedColumns([][]string{header}))]
+}
+
+// continuesNames tells a row beside a header that has different words, such as units, over
+// most of the columns of numbers, and no number itself.
+func continuesNames(row []string, below [][]string) bool {
+	if len(below) == 0 || countOf(row, isNumeric) > countOf(row, isPeriod) {
+		return false
+	}
+	var words []string
+	columns := 0
+	for i, cell := range row {
+		if values := columnOf(below, i); countOf(values, isNumeric)*10 > len(values)*8 {
+			if columns++; HasText(cell) && !isNumeric(cell) && len(cell) < 40 {
+				words = append(words, cell)
+			}
+		}
+	}
+	return len(words)*2 > columns && len(slices.Compact(words)) > 1
+}
+
+// stackedHeader puts the words of each column together.
+func stackedHeader(upper, lower []string) []string {
+	names := make([]string, max(len(upper), len(lower)))
+	over := ""
+	for i := range names {
+		if i >= len(upper) || upper[i] != Spanned {
+			over = cellAt(upper, i)
+		}
+		switch under := cellAt(lower, i); {
+		case under == "" && i < len(lower) && lower[i] == Spanned:
+			names[i] = Spanned
+		case under == "" || under == over || under == "-":
+			names[i] = over
+		case len(over) > 400:
+			names[i] = cellAt(upper, i) + " " + under
+		default:
+			names[i] = over + " " + under
+		}
+	}
+	return names
+}

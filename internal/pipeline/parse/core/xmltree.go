@@ -1,0 +1,203 @@
+package core
+
+import (
+	"encoding/xml"
+	"errors"
+	"io"
+	"strconv"
+	"strings"
+)
+
+// Mixed reads the rest of the element that was just started, and calls element for each child
+// and text for what stands between them. What element leaves unread of a child is passed over.
+func (w *XMLWalk) Mixed(element func(xml.StartElement) error, text func(xml.CharData) error) error {
+	for depth := w.Depth; w.Depth >= depth; {
+		tok, err := w.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		switch t := tok.(type) {
+		case xml.StartElement:
+			if err = element(t); err == nil && w.Depth > depth {
+				err = w.Skip()
+			}
+		case xml.CharData:
+			if text != nil {
+				err = text(t)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Children is [xmlWalk.mixed] for elements that have no text of their own.
+func (w *XMLWalk) Children(element func(xml.StartElement) error) error { return w.Mixed(element, nil) }
+
+// InnerText reads the rest of the element that was just started, for all text in it.
+func (w *XMLWalk) InnerText() (string, error) {
+	var all strings.Builder
+	var descend func(xml.StartElement) error
+	descend = func(xml.StartElement) error {
+		return w.Mixed(descend, func(t xml.CharData) error {
+			if all.Write(t); all.Len() > w.Job.Limits.TextBytes {
+				return TextTooLarge(w.Job.Limits)
+			}
+			return nil
+		})
+	}
+	err := descend(xml.StartElement{})
+	return all.String(), err
+}
+
+// WalkPart calls root for the root element of an entry.
+func (a *Archive) WalkPart(name string, root func(*XMLWalk, xml.StartElement) error) error {
+	return a.EachToken(name, func(w *XMLWalk, t xml.Token) error {
+		if e, ok := t.(xml.StartElement); ok && w.Depth == 1 {
+			return root(w, e)
+		}
+		return nil
+	})
+}
+
+// XMLNode is an element in memory, for what is small and not read in order: properties, a slide,
+// a chart. Its methods take nil for an element that is not there.
+type XMLNode struct {
+	xml.StartElement
+	Kids []*XMLNode
+	Text string // of an element without children
+}
+
+// maxXMLNodes bounds the elements and attributes of a tree, to about 100 MB.
+const maxXMLNodes = 800_000
+
+// Tree reads the rest of e, which was just started. Outlines and animations, the bulk of many
+// drawings, are left out.
+func (w *XMLWalk) Tree(e xml.StartElement) (*XMLNode, error) {
+	left := maxXMLNodes
+	return w.subtree(e, &left)
+}
+
+func (w *XMLWalk) subtree(e xml.StartElement, left *int) (*XMLNode, error) {
+	if *left -= 1 + len(e.Attr); *left < 0 {
+		return nil, Failf(ReasonTooLarge, "a slide, chart or formula has more than %d elements; simplify it", maxXMLNodes)
+	}
+	n := &XMLNode{StartElement: e}
+	var text []byte
+	err := w.Mixed(func(e xml.StartElement) error {
+		if e.Name.Local == "custGeom" || e.Name.Local == "timing" {
+			return nil
+		}
+		kid, err := w.subtree(e, left)
+		n.Kids = append(n.Kids, kid)
+		return err
+	}, func(t xml.CharData) error {
+		text = append(text, t...)
+		return nil
+	})
+	if len(n.Kids) == 0 {
+		n.Text = string(text)
+	}
+	return n, err
+}
+
+// PartTree reads a whole entry; without a name there is none.
+func (a *Archive) PartTree(name string) (root *XMLNode, err error) {
+	if name == "" {
+		return nil, nil
+	}
+	err = a.WalkPart(name, func(w *XMLWalk, e xml.StartElement) error {
+		root, err = w.Tree(e)
+		return err
+	})
+	return root, err
+}
+
+// LocalName is the element's name without its namespace, or "" for nil.
+func (n *XMLNode) LocalName() string {
+	if n == nil {
+		return ""
+	}
+	return n.Name.Local
+}
+
+// Children returns the child elements, or none for nil.
+func (n *XMLNode) Children() []*XMLNode {
+	if n == nil {
+		return nil
+	}
+	return n.Kids
+}
+
+// At follows a path of names, to the first child of each.
+func (n *XMLNode) At(path ...string) *XMLNode {
+	if len(path) == 0 {
+		return n
+	}
+	for _, kid := range n.Children() {
+		if kid.LocalName() == path[0] {
+			return kid.At(path[1:]...)
+		}
+	}
+	return nil
+}
+
+// All finds the elements of a name at any depth, but not inside of one another.
+func (n *XMLNode) All(name string) []*XMLNode { return n.gather(name, nil) }
+
+func (n *XMLNode) gather(name string, found []*XMLNode) []*XMLNode {
+	for _, kid := range n.Children() {
+		if kid.LocalName() == name {
+			found = append(found, kid)
+		} else {
+			found = kid.gather(name, found)
+		}
+	}
+	return found
+}
+
+// Attribute returns the value of an attribute, or "" for nil.
+func (n *XMLNode) Attribute(local string) string {
+	if n == nil {
+		return ""
+	}
+	return Attr(n.StartElement, local)
+}
+
+// Val is the attribute in which Office Open XML keeps the value of most properties.
+func (n *XMLNode) Val() string { return n.Attribute("val") }
+
+// On tells whether a switch is there and not turned off.
+func (n *XMLNode) On() bool { return n != nil && (n.Val() == "" || XMLTrue(n.Val())) }
+
+// Content is all text in the element.
+func (n *XMLNode) Content() string {
+	if n == nil {
+		return ""
+	}
+	if len(n.Kids) == 0 {
+		return n.Text
+	}
+	var all strings.Builder
+	for _, kid := range n.Kids {
+		all.WriteString(kid.Content())
+	}
+	return all.String()
+}
+
+// XMLTrue reads a boolean attribute.
+func XMLTrue(value string) bool { return value == "1" || value == "true" || value == "on" }
+
+// XMLInt reads a whole number that is small enough to count on from.
+func XMLInt(value string, otherwise int) int {
+	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 31)
+	if err != nil {
+		return otherwise
+	}
+	return int(n)
+}

@@ -1,0 +1,158 @@
+package core
+
+import (
+	"encoding/xml"
+	"errors"
+	"io"
+	"regexp"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// WalkXMLText walks a decoded document, and knows the entities that it declares as plain text. One
+// that is made of others or lies in another file stays as it is written.
+func (j *Job) WalkXMLText(text string) (*XMLWalk, error) {
+	w := j.NewXMLWalk(strings.NewReader(text))
+	w.Dec.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil }
+	head := text[:min(len(text), SniffBytes)]
+	if !strings.Contains(head, "<!ENTITY") {
+		return w, nil
+	}
+	entities := map[string]string{}
+	for _, m := range regexp.MustCompile(`<!ENTITY\s+([^\s%]+)\s+(?:"([^"]*)"|'([^']*)'|SYSTEM|PUBLIC)`).FindAllStringSubmatch(head, -1) {
+		entities[m[1]] = FirstOf(xmlEntityText(m[2]+m[3]), "&"+m[1]+";")
+	}
+	size := 0
+	for piece := range strings.SplitSeq(text, "&") {
+		name, _, _ := strings.Cut(piece, ";")
+		if size += len(entities[name]); size > j.Limits.TextBytes {
+			return nil, TextTooLarge(j.Limits)
+		}
+	}
+	for name, value := range xml.HTMLEntity {
+		entities[name] = FirstOf(entities[name], value)
+	}
+	w.Dec.Entity = entities
+	return w, nil
+}
+
+// xmlEntityText is the text of an entity's value, without its tags.
+func xmlEntityText(value string) string {
+	dec := xml.NewDecoder(strings.NewReader(value))
+	dec.Strict, dec.Entity = false, xml.HTMLEntity
+	var text strings.Builder
+	for tok, err := dec.Token(); err == nil; tok, err = dec.Token() {
+		if data, ok := tok.(xml.CharData); ok {
+			text.Write(data)
+		}
+	}
+	return text.String()
+}
+
+// EscapedText writes character data again, for XML or HTML.
+func EscapedText(data xml.CharData) string {
+	return strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(string(data), "&", "&amp;"), "<", "&lt;"), "]]>", "]]&gt;")
+}
+
+// XMLWalk reads XML tokens with a cap on nesting and an eye on the context.
+// encoding/xml expands no entities of the document's own, so there is nothing
+// to blow up; the named entities of HTML are known.
+type XMLWalk struct {
+	Job   *Job
+	Dec   *xml.Decoder
+	Depth int
+	count int
+}
+
+// NewXMLWalk starts a walk over r.
+func (j *Job) NewXMLWalk(r io.Reader) *XMLWalk {
+	dec := xml.NewDecoder(r)
+	dec.Entity = xml.HTMLEntity
+	dec.CharsetReader = func(label string, in io.Reader) (io.Reader, error) {
+		name := CanonicalCharset(label)
+		if name == "" || name == CharsetUTF8 || len(name) > 6 && name[:6] == "utf-16" {
+			return in, nil // decoded already, or mislabelled
+		}
+		return EncodingOf(name).NewDecoder().Reader(in), nil
+	}
+	return &XMLWalk{Job: j, Dec: dec}
+}
+
+// Next returns the next token, or io.EOF.
+func (w *XMLWalk) Next() (xml.Token, error) {
+	if w.count++; w.count%4096 == 0 {
+		if err := w.Job.Alive(); err != nil {
+			return nil, err
+		}
+	}
+	tok, err := w.Dec.Token()
+	if err != nil {
+		if errors.Is(err, io.EOF) {
+			return nil, io.EOF
+		}
+		if _, ok := errors.AsType[*pipeline.Error](err); ok {
+			return nil, err // of the reader below
+		}
+		return nil, Fail(ReasonMalformed, "the XML is not well-formed", err)
+	}
+	switch tok.(type) {
+	case xml.StartElement:
+		if w.Depth++; w.Depth > w.Job.Limits.Depth {
+			return nil, TooDeep(w.Job.Limits)
+		}
+	case xml.EndElement:
+		w.Depth--
+	}
+	return tok, nil
+}
+
+// Skip passes over the rest of the element that was just started.
+func (w *XMLWalk) Skip() error {
+	for level := w.Depth - 1; w.Depth > level; {
+		if _, err := w.Next(); err != nil {
+			if errors.Is(err, io.EOF) {
+				return nil
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// Each calls f for every token until the end of the document.
+func (w *XMLWalk) Each(f func(xml.Token) error) error {
+	for {
+		tok, err := w.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := f(tok); err != nil {
+			return err
+		}
+	}
+}
+
+// EachToken walks one entry of an archive.
+func (a *Archive) EachToken(name string, f func(*XMLWalk, xml.Token) error) error {
+	rc, err := a.Open(name)
+	if err != nil {
+		return err
+	}
+	w := a.Job.NewXMLWalk(rc)
+	err = w.Each(func(t xml.Token) error { return f(w, t) })
+	return errors.Join(err, rc.Close())
+}
+
+// Attr returns the attribute of that local name, whatever its namespace.
+func Attr(e xml.StartElement, local string) string {
+	for _, a := range e.Attr {
+		if a.Name.Local == local {
+			return a.Value
+		}
+	}
+	return ""
+}

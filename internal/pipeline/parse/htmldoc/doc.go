@@ -1,0 +1,2 @@
+// Package htmldoc reads web pages and EPUB books.
+package htmldoc

@@ -1,0 +1,155 @@
+package htmldoc
+
+import (
+	"encoding/xml"
+	"net/url"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// ParseEPUB extracts the chapters of a book in reading order.
+func ParseEPUB(j *core.Job) (*pipeline.Parsed, error) {
+	if err := refuseDRM(j.Zip); err != nil {
+		return nil, err
+	}
+	book, err := epubPackage(j.Zip)
+	if err != nil {
+		return nil, err
+	}
+	b := j.NewBuilder()
+	warnings := book.warnings
+	for _, part := range book.spine {
+		if !j.Zip.Has(part) {
+			warnings = append(warnings, "some chapters listed in the book are missing")
+			continue
+		}
+		more, err := chapter(j, b, part)
+		if err != nil {
+			return nil, err
+		}
+		warnings = append(warnings, more...)
+	}
+	out := b.Done(core.TypeEPUB)
+	out.Metadata = book.meta
+	out.Title = book.meta["title"]
+	out.Language = core.FirstOf(core.LanguageTag(book.meta["language"]), out.Language)
+	slices.Sort(warnings)
+	out.Warnings = slices.Compact(warnings)
+	return out, nil
+}
+
+// chapter adds one XHTML file of the book.
+func chapter(j *core.Job, b *core.Builder, part string) (warnings []string, err error) {
+	if err := j.Alive(); err != nil {
+		return nil, err
+	}
+	raw, err := j.Zip.Read(part)
+	if err != nil {
+		return nil, err
+	}
+	t := core.DecodeText(raw, core.FirstOf(j.DeclaredCharset(core.KindXML, raw), j.DeclaredCharset(core.KindHTML, raw)))
+	_, err = Page(b, t.Text, false)
+	return t.Warnings, err
+}
+
+// epubBook is the package document of a book.
+type epubBook struct {
+	spine    []string // entry names in reading order
+	meta     map[string]string
+	warnings []string
+}
+
+// epubPackage finds and reads the package document.
+func epubPackage(a *core.Archive) (epubBook, error) {
+	opf := ""
+	err := a.EachToken("META-INF/container.xml", func(_ *core.XMLWalk, t xml.Token) error {
+		if e, ok := t.(xml.StartElement); ok && e.Name.Local == "rootfile" && opf == "" {
+			opf = strings.TrimPrefix(core.Attr(e, "full-path"), "/")
+		}
+		return nil
+	})
+	if err != nil {
+		return epubBook{}, err
+	}
+	p := opfWalk{base: opf, items: map[string]string{}, book: epubBook{meta: map[string]string{}}}
+	if err := a.EachToken(opf, p.token); err != nil {
+		return epubBook{}, err
+	}
+	for _, id := range p.order {
+		if part := p.items[id]; part != "" {
+			p.book.spine = append(p.book.spine, part)
+		} else if len(p.book.warnings) == 0 {
+			p.book.warnings = []string{"pages of the book that are images or other non-text content were skipped"}
+		}
+	}
+	if len(p.book.spine) > a.Job.Limits.Pages {
+		return epubBook{}, core.TooManyPages(a.Job.Limits)
+	}
+	return p.book, nil
+}
+
+// opfWalk reads manifest, spine and metadata.
+type opfWalk struct {
+	base  string
+	items map[string]string // id → entry name of the files that can hold text
+	order []string          // ids of the spine
+	book  epubBook
+	key   string
+}
+
+func (p *opfWalk) token(_ *core.XMLWalk, tok xml.Token) error {
+	switch t := tok.(type) {
+	case xml.StartElement:
+		p.key = ""
+		switch t.Name.Local {
+		case "item":
+			if mt := core.Attr(t, "media-type"); strings.HasSuffix(mt, "xml") || strings.HasPrefix(mt, "text/") {
+				href := core.Attr(t, "href")
+				if plain, err := url.PathUnescape(href); err == nil {
+					href = plain
+				}
+				p.items[core.Attr(t, "id")] = core.Resolve(p.base, href)
+			}
+		case "itemref":
+			p.order = append(p.order, core.Attr(t, "idref"))
+		case "title", "language", "creator", "description", "subject", "publisher", "date":
+			p.key = t.Name.Local
+		}
+	case xml.EndElement:
+		p.key = ""
+	case xml.CharData:
+		key := p.key
+		if key == "creator" {
+			key = "author"
+		}
+		if key != "" && p.book.meta[key] == "" {
+			core.SetMeta(p.book.meta, key, string(t))
+		}
+	}
+	return nil
+}
+
+// refuseDRM tells a book under DRM: its encryption file names more than fonts,
+// which are often only obfuscated.
+func refuseDRM(a *core.Archive) error {
+	const name = "META-INF/encryption.xml"
+	if !a.Has(name) {
+		return nil
+	}
+	return a.EachToken(name, func(_ *core.XMLWalk, t xml.Token) error {
+		e, ok := t.(xml.StartElement)
+		if !ok || e.Name.Local != "CipherReference" {
+			return nil
+		}
+		uri := strings.ToLower(core.Attr(e, "URI"))
+		for _, ext := range []string{".xhtml", ".html", ".htm", ".opf"} {
+			if strings.HasSuffix(uri, ext) {
+				return core.Failf(core.ReasonEncrypted, "the book is protected by DRM")
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,202 @@
+package htmldoc
+
+import (
+	"slices"
+	"strings"
+
+	"golang.org/x/net/html"
+	"golang.org/x/net/html/atom"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// Parse extracts a page without its site's navigation. HTML inside of another file has none.
+func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
+	b := j.NewBuilder()
+	head, err := Page(b, t.Text, j.Depth == 0)
+	if err != nil {
+		return nil, err
+	}
+	out := b.Done(core.TypeHTML)
+	out.Charset, out.Warnings = t.Charset, t.Warnings
+	if head.needsScripts {
+		out.Warnings = append(out.Warnings, warnNeedsScripts)
+		if len(out.Blocks) == 1 && len(out.Text) <= maxPlaceholder && placeholder.MatchString(out.Text) {
+			out.Text, out.Blocks = "", nil
+		}
+	}
+	head.Describe(out)
+	return out, nil
+}
+
+// Page adds the text of a page. Of a page of a site it leaves out the navigation, unless that is all it has.
+func Page(b *core.Builder, src string, ofSite bool) (Head, error) {
+	doc, err := parseDOM(b.Job, src)
+	if err != nil {
+		return Head{}, err
+	}
+	head, before := readHead(doc), len(b.Blocks)
+	pruned := ofSite && dropNavigation(doc)
+	if err := (&htmlWalk{b: b}).blocks(doc); err != nil {
+		return Head{}, err
+	}
+	if pruned && len(b.Blocks) == before {
+		return Page(b, src, false)
+	}
+	head.needsScripts = b.Job.Depth == 0 && needsScripts(doc, b.Text.String())
+	return head, nil
+}
+
+// FromXHTML writes out what XML has and HTML lacks. To a parser of HTML, <script/> and <title/> only
+// begin an element, which takes the rest of the page with it, and CDATA is a comment. Files do not
+// say reliably which of the two they are, and in HTML neither is written to mean that.
+func FromXHTML(src string) string {
+	if !strings.Contains(src, "/>") && !strings.Contains(src, "<![CDATA[") {
+		return src
+	}
+	var out strings.Builder
+	out.Grow(len(src))
+	z := html.NewTokenizer(strings.NewReader(src))
+	z.AllowCDATA(true)
+	for at := 0; ; {
+		token := z.Next()
+		if token == html.ErrorToken {
+			return out.String() + src[at:]
+		}
+		raw := src[at : at+len(z.Raw())]
+		at += len(raw)
+		switch {
+		case token == html.SelfClosingTagToken:
+			z.NextIsNotRawText()
+			if name, _ := z.TagName(); !isVoidElement(atom.Lookup(name)) {
+				raw = strings.TrimSuffix(raw, "/>") + "></" + string(name) + ">"
+			}
+		case token == html.StartTagToken:
+			if name, _ := z.TagName(); atom.Lookup(name) == atom.Noscript {
+				z.NextIsNotRawText()
+			}
+		case token == html.TextToken && strings.HasPrefix(raw, "<![CDATA[") && strings.HasSuffix(raw, "]]>"):
+			raw = html.EscapeString(raw[len("<![CDATA[") : len(raw)-len("]]>")])
+		}
+		out.WriteString(raw)
+	}
+}
+
+// isVoidElement tells elements that have no end tag, or whose end tag would end the page.
+func isVoidElement(a atom.Atom) bool {
+	switch a {
+	case atom.Area, atom.Base, atom.Br, atom.Col, atom.Embed, atom.Hr, atom.Img, atom.Input, atom.Link, atom.Meta,
+		atom.Param, atom.Source, atom.Track, atom.Wbr, atom.Html, atom.Body:
+		return true
+	}
+	return false
+}
+
+// parseDOM parses HTML and checks its nesting.
+func parseDOM(j *core.Job, src string) (*html.Node, error) {
+	doc, err := html.ParseWithOptions(strings.NewReader(FromXHTML(src)), html.ParseOptionEnableScripting(false))
+	if err != nil {
+		// Reading from memory, the parser fails on its own cap of nesting only.
+		return nil, core.Fail(core.ReasonTooDeep, "the page is nested too deeply", err)
+	}
+	depth := 0
+	for n := doc; n != nil; {
+		switch {
+		case n.FirstChild != nil:
+			n, depth = n.FirstChild, depth+1
+			if depth > j.Limits.Depth+2 { // the document and <html> are not the author's
+				return nil, core.TooDeep(j.Limits)
+			}
+			continue
+		case n.NextSibling != nil:
+			n = n.NextSibling
+			continue
+		}
+		for n = n.Parent; n != nil && n.NextSibling == nil; n = n.Parent {
+			depth--
+		}
+		if n != nil {
+			n, depth = n.NextSibling, depth-1
+		}
+	}
+	return doc, j.Alive()
+}
+
+// Head is what the page says of itself.
+type Head struct {
+	title, lang  string
+	meta         map[string]string
+	needsScripts bool
+}
+
+// Describe copies what the head says of a page into the result.
+func (h Head) Describe(out *pipeline.Parsed) {
+	out.Metadata = h.meta
+	out.Title = core.FirstOf(h.title, h.meta["title"])
+	out.Language = core.FirstOf(core.LanguageTag(h.lang), out.Language)
+}
+
+// readHead reads <title>, <meta> and the language of the page.
+func readHead(doc *html.Node) Head {
+	h := Head{meta: map[string]string{}}
+	for n := range doc.Descendants() {
+		if n.Type != html.ElementNode {
+			continue
+		}
+		switch n.DataAtom {
+		case atom.Html:
+			h.lang = core.FirstOf(attribute(n, "lang"), attribute(n, "xml:lang"))
+		case atom.Title:
+			if h.title == "" && n.Namespace == "" && n.FirstChild != nil {
+				h.title = core.Collapse(core.StripControl(n.FirstChild.Data))
+			}
+		case atom.Meta:
+			name := strings.ToLower(core.FirstOf(attribute(n, "name"), attribute(n, "property")))
+			if key := metaKey(name); key != "" {
+				core.SetMeta(h.meta, key, attribute(n, "content"))
+			}
+		case atom.Body:
+			return h
+		}
+	}
+	return h
+}
+
+func metaKey(name string) string {
+	switch name {
+	case "author", "description", "keywords":
+		return name
+	case "og:title":
+		return "title"
+	case "article:published_time", "date", "dc.date":
+		return "created"
+	case "article:modified_time":
+		return "modified"
+	}
+	return ""
+}
+
+func attribute(n *html.Node, name string) string {
+	for _, a := range n.Attr {
+		if a.Key == name {
+			return a.Val
+		}
+	}
+	return ""
+}
+
+func hasAttribute(n *html.Node, name string) bool {
+	return slices.ContainsFunc(n.Attr, func(a html.Attribute) bool { return a.Key == name })
+}
+
+// styleOf is the value of a property in the element's own style, in lower case.
+func styleOf(n *html.Node, property string) string {
+	for rule := range strings.SplitSeq(attribute(n, "style"), ";") {
+		if name, value, _ := strings.Cut(rule, ":"); strings.EqualFold(strings.TrimSpace(name), property) {
+			value, _, _ = strings.Cut(value, "!")
+			return strings.ToLower(strings.TrimSpace(value))
+		}
+	}
+	return ""
+}

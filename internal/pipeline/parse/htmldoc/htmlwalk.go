@@ -1,0 +1,332 @@
+package htmldoc
+
+import (
+	"strings"
+
+	"golang.org/x/net/html"
+	"golang.org/x/net/html/atom"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// htmlWalk turns a tree of elements into blocks. Text of inline elements
+// gathers until a block element begins or ends.
+type htmlWalk struct {
+	b      *core.Builder // nil: all text gathers as that of one heading or cell
+	inline strings.Builder
+	item   bool     // the next flush is the first text of a list item
+	number string   // of that item, and of those that begin with it
+	list   htmlList // the innermost one
+	quote  int      // depth of quotations
+	inNav  bool
+}
+
+// blocks walks the children of n; nesting is bounded by parseDOM.
+func (w *htmlWalk) blocks(n *html.Node) error {
+	if err := w.children(n); err != nil {
+		return err
+	}
+	return w.flush()
+}
+
+func (w *htmlWalk) children(n *html.Node) error {
+	for c := n.FirstChild; c != nil; c = c.NextSibling {
+		var err error
+		switch c.Type {
+		case html.TextNode:
+			w.write(c.Data)
+		case html.ElementNode:
+			err = w.element(c)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write adds text, behind the number of the item that it is the first of.
+func (w *htmlWalk) write(text string) {
+	if w.number != "" && strings.TrimSpace(text) != "" {
+		w.inline.WriteString(w.number)
+		w.number = ""
+	}
+	w.inline.WriteString(text)
+}
+
+// element handles one element by its role.
+func (w *htmlWalk) element(n *html.Node) error {
+	switch {
+	case isDropped(n):
+		w.inline.WriteByte(' ')
+		return nil
+	case !IsBlockElement(n.DataAtom):
+		return w.inlineElement(n)
+	}
+	if err := w.flush(); err != nil {
+		return err
+	}
+	if done, err := w.wholeBlock(n); done || err != nil {
+		return err
+	}
+	switch n.DataAtom {
+	case atom.Blockquote:
+		w.quote++
+		defer func() { w.quote-- }()
+	case atom.Nav:
+		defer func(outer bool) { w.inNav = outer }(w.inNav)
+		w.inNav = true
+	case atom.Ol, atom.Ul, atom.Menu, atom.Dir:
+		defer func(outer htmlList) { w.list = outer }(w.list)
+		w.list = htmlListOf(n, w.inNav)
+	case atom.Li, atom.Dt:
+		defer func() { w.item, w.number = false, "" }()
+		w.item = true
+		if n.DataAtom == atom.Li {
+			w.number += w.list.take(n)
+		}
+	}
+	return w.blocks(n)
+}
+
+func (w *htmlWalk) inlineElement(n *html.Node) error {
+	switch {
+	case n.DataAtom == atom.Br:
+		w.inline.WriteString(lineBreak)
+	case n.DataAtom == atom.Input, n.DataAtom == atom.Select:
+		w.write(" " + enteredValue(n) + " ")
+		return nil
+	case n.DataAtom == atom.Sup:
+		// Without a mark, ten to the second would read as 102.
+		if s := w.inline.String(); s != "" && s[len(s)-1] >= '0' && s[len(s)-1] <= '9' && core.StartsLikeNumber(firstText(n)) {
+			w.inline.WriteByte('^')
+		}
+	case n.DataAtom == atom.Button, n.Namespace == "svg" && n.Data == "text":
+		w.inline.WriteByte(' ')
+		defer w.inline.WriteByte(' ')
+	}
+	return w.children(n)
+}
+
+// wholeBlock adds an element that makes one block, whatever is in it, and tells whether n is one.
+func (w *htmlWalk) wholeBlock(n *html.Node) (bool, error) {
+	if w.b == nil {
+		return false, nil
+	}
+	switch n.DataAtom {
+	case atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6:
+		text := textOf(n)
+		if text != "" {
+			text, w.item, w.number = w.number+text, false, ""
+		}
+		return true, w.b.Heading(int(n.Data[1]-'0'), text)
+	case atom.Pre, atom.Listing, atom.Xmp, atom.Textarea:
+		if err := w.loneNumber(); err != nil {
+			return true, err
+		}
+		return true, w.b.Add(pipeline.BlockCode, 0, codeOf(n))
+	case atom.Table:
+		if t, ok := dataTable(n); ok {
+			if err := w.loneNumber(); err != nil {
+				return true, err
+			}
+			return true, addTable(w.b, t)
+		}
+	}
+	return false, nil
+}
+
+// loneNumber adds the number of an item that begins with a listing or a table.
+func (w *htmlWalk) loneNumber() error {
+	number := w.number
+	w.item, w.number = false, ""
+	return w.b.Add(pipeline.BlockListItem, 0, number)
+}
+
+// lineBreak stands for <br> until white space has been collapsed.
+const lineBreak = "\x00"
+
+// flush makes a block of the inline text gathered so far.
+func (w *htmlWalk) flush() error {
+	if w.b == nil {
+		w.inline.WriteByte(' ')
+		return nil
+	}
+	if w.inline.Len() == 0 {
+		return nil
+	}
+	text := core.Collapse(visibleText(w.inline.String()))
+	w.inline.Reset()
+	if strings.Contains(text, lineBreak) {
+		parts := strings.Split(text, lineBreak)
+		for i := range parts {
+			parts[i] = strings.TrimSpace(parts[i])
+		}
+		text = strings.TrimSpace(strings.Join(parts, "\n"))
+	}
+	if strings.Trim(text, " \n\u200C") == "" { // newsletters pad their previews with non-joiners
+		return nil
+	}
+	kind := pipeline.BlockParagraph
+	switch {
+	case w.item:
+		kind, w.item = pipeline.BlockListItem, false
+	case w.quote > 0:
+		kind = pipeline.BlockQuote
+	}
+	return w.b.Add(kind, 0, text)
+}
+
+// textOf is all text below n, on one line.
+func textOf(n *html.Node) string {
+	var w htmlWalk
+	_ = w.children(n) // only a builder fails
+	return core.Collapse(visibleText(strings.ReplaceAll(w.inline.String(), lineBreak, " ")))
+}
+
+// visibleText is without soft hyphens and spaces of no width, which would divide words for a search.
+func visibleText(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '\u00AD' || r == '\u200B' || r == '\uFEFF' || r == '\u034F' {
+			return -1
+		}
+		return r
+	}, s)
+}
+
+// firstText is the text that n begins with, unless that is in another element.
+func firstText(n *html.Node) string {
+	if n.FirstChild == nil || n.FirstChild.Type != html.TextNode {
+		return ""
+	}
+	return strings.TrimLeft(n.FirstChild.Data, "−–")
+}
+
+// enteredValue is what a field of a form was filled with.
+func enteredValue(n *html.Node) string {
+	if n.DataAtom == atom.Select {
+		for c := range n.Descendants() {
+			if c.DataAtom == atom.Option && hasAttribute(c, "selected") {
+				return firstText(c)
+			}
+		}
+		return ""
+	}
+	switch strings.ToLower(attribute(n, "type")) {
+	case "", "text", "number", "date", "time", "email", "tel", "url":
+		return attribute(n, "value")
+	case "checkbox", "radio":
+		if hasAttribute(n, "checked") && !hasAttribute(n, "class") { // styled ones switch tabs and menus
+			return "[x]"
+		}
+	}
+	return ""
+}
+
+// codeOf is the text of preformatted n. Some pages have a block element for each
+// line and no line ends.
+func codeOf(n *html.Node) string {
+	var b strings.Builder
+	newLine := false // owed before more text
+	var walk func(*html.Node)
+	walk = func(n *html.Node) {
+		for c := range n.ChildNodes() {
+			switch {
+			case isDropped(c):
+				continue
+			case c.DataAtom == atom.Br:
+				b.WriteByte('\n')
+			case c.Type == html.ElementNode && IsBlockElement(c.DataAtom):
+				newLine = b.Len() > 0 && !strings.HasSuffix(b.String(), "\n")
+			case c.Type == html.TextNode:
+				if newLine {
+					b.WriteByte('\n')
+					newLine = false
+				}
+				b.WriteString(c.Data)
+			}
+			walk(c)
+		}
+	}
+	walk(n)
+	return b.String()
+}
+
+// isDropped tells elements whose content is not text for readers.
+func isDropped(n *html.Node) bool {
+	if n.Type != html.ElementNode {
+		return false
+	}
+	switch n.DataAtom {
+	case atom.Head, atom.Title, atom.Desc, atom.Script, atom.Style, atom.Iframe, atom.Embed, atom.Canvas, atom.Audio, atom.Video,
+		atom.Noframes, atom.Noembed, atom.Datalist, atom.Annotation, atom.AnnotationXml:
+		return true
+	case atom.Template:
+		return !hasAttribute(n, "shadowrootmode") && !hasAttribute(n, "shadowmode")
+	case atom.Noscript, atom.Object:
+		return !hasMoreText(n, htmlNoticeBytes)
+	case atom.Button:
+		return !isFoldingTitle(n)
+	case atom.Html, atom.Body:
+		return false // hidden until a script has run
+	}
+	if n.Namespace == "svg" && n.Data == "metadata" {
+		return true
+	}
+	hidden := hasAttribute(n, "hidden") && attribute(n, "hidden") != "until-found" || styleOf(n, "display") == "none"
+	return hidden && !isFoldedAway(n)
+}
+
+// htmlNoticeBytes is the most that asks to switch on scripts or plug-ins. More is the page for those who have none.
+const htmlNoticeBytes = 300
+
+func hasMoreText(n *html.Node, than int) bool {
+	for c := range n.Descendants() {
+		if c.Type == html.TextNode && c.Parent.DataAtom != atom.Style && c.Parent.DataAtom != atom.Script {
+			if than -= len(strings.TrimSpace(c.Data)); than < 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isFoldingTitle tells a button that is the title of what it unfolds, as the questions of a FAQ are.
+func isFoldingTitle(n *html.Node) bool {
+	switch n.Parent.DataAtom {
+	case atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6, atom.Dt, atom.Th:
+		return !hasAttribute(n, "aria-label")
+	}
+	class := attribute(n, "class")
+	return attribute(n, "role") == "tab" || strings.Contains(class, "accordion") || strings.Contains(class, "collapsible") ||
+		hasAttribute(n, "aria-expanded") && strings.HasSuffix(strings.TrimSpace(firstText(n)), "?")
+}
+
+// isFoldedAway tells what is hidden only until its tab or its title is clicked.
+func isFoldedAway(n *html.Node) bool {
+	if role := attribute(n, "role"); role == "tabpanel" || role == "region" {
+		return true
+	}
+	class := strings.ToLower(attribute(n, "class"))
+	for _, sign := range []string{"accordion", "collaps", "tab-pane", "tab-content", "tabcontent", "answer", "expand", "spoiler"} {
+		if strings.Contains(class, sign) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsBlockElement reports whether an element begins a new line.
+func IsBlockElement(a atom.Atom) bool {
+	switch a {
+	case atom.Address, atom.Article, atom.Aside, atom.Blockquote, atom.Body, atom.Caption, atom.Center, atom.Dd, atom.Details,
+		atom.Dialog, atom.Dir, atom.Div, atom.Dl, atom.Dt, atom.Fieldset, atom.Figcaption, atom.Figure, atom.Footer,
+		atom.Form, atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6, atom.Header, atom.Hgroup, atom.Hr, atom.Html,
+		atom.Legend, atom.Li, atom.Listing, atom.Main, atom.Menu, atom.Nav, atom.Ol, atom.Option, atom.P, atom.Pre,
+		atom.Search, atom.Section, atom.Summary, atom.Table, atom.Tbody, atom.Td, atom.Textarea, atom.Tfoot, atom.Th,
+		atom.Thead, atom.Tr, atom.Ul, atom.Xmp:
+		return true
+	}
+	return false
+}

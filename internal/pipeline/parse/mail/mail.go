@@ -1,0 +1,271 @@
+package mail
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/htmldoc"
+	"granary.dev/granary/internal/pipeline/parse/textdoc"
+)
+
+// maxMailWarnings is what a document keeps of them, less one for pictures and one that counts the others.
+const maxMailWarnings = 18
+
+// mailFile is an attachment.
+type mailFile struct {
+	name, mediaType string
+	data            []byte
+	load            func() ([]byte, error)           // instead of data, so that one at a time is in memory
+	parse           func() (*pipeline.Parsed, error) // instead of both, for a mail that is no file of its own
+}
+
+// mailContent is what a mail has below its header, whichever format it is kept in.
+type mailContent struct {
+	bodies   []*pipeline.Parsed
+	files    []mailFile
+	pictures []string // names of those that are shown in the body
+}
+
+// mailWriter writes one mail, or those of a mailbox.
+type mailWriter struct {
+	job      *core.Job
+	b        *core.Builder
+	warnings []string
+	omitted  int // warnings beyond those
+	pictures []string
+	charset  string // of the last body that named one
+
+	// Bytes of text and blocks that attachments may still take: the mails themselves come first.
+	roomBytes, roomBlocks int
+
+	parts, held int // of the present mail: its parts, and the bytes of text in its bodies
+}
+
+func newMailWriter(j *core.Job) *mailWriter {
+	return &mailWriter{job: j, b: j.NewBuilder(), roomBytes: j.Limits.TextBytes, roomBlocks: j.Limits.Blocks}
+}
+
+// Parse reads a mail, a mailbox, or a page that was saved as a mail.
+func Parse(j *core.Job) (*pipeline.Parsed, error) {
+	if IsTNEF(j.Head) {
+		return parseTNEF(j)
+	}
+	if line, rest := cutMailLine(trimMailStart(j.Head)); len(rest) > 0 && isMboxLine(line) && (hasTimeOfDay(line) || readMIME(rest).isMail()) {
+		return parseMbox(j)
+	}
+	data, err := j.ReadFirst(min(j.In.Size, j.Limits.WholeBytes))
+	if err != nil {
+		return nil, err
+	}
+	w := newMailWriter(j)
+	if j.In.Size > j.Limits.WholeBytes {
+		w.warnCut()
+	}
+	root := readMIME(plainMail(data))
+	if !root.isMail() {
+		return parseHeadless(j, data)
+	}
+	if isSavedPage(j, root) {
+		return w.savedPage(root)
+	}
+	head, err := w.mime(root)
+	if err != nil {
+		return nil, err
+	}
+	return w.done(core.TypeMail, head), nil
+}
+
+// plainMail undoes what saving did to a mail: UTF-16, the line ends of old Macs, the wrapping of Apple Mail.
+func plainMail(data []byte) []byte {
+	if core.WideCharset(data) != "" {
+		data = []byte(core.DecodeText(data, "").Text)
+	}
+	if !bytes.Contains(data[:min(len(data), 2000)], []byte("\n")) && bytes.Contains(data, []byte("\r")) {
+		data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
+	}
+	data = unwrapEMLX(trimMailStart(data))
+	if line, rest := cutMailLine(data); isMboxLine(bytes.TrimPrefix(line, []byte(">"))) {
+		return rest
+	}
+	return data
+}
+
+func (p mimePart) isMail() bool {
+	for name := range p.fields {
+		if isKnownMailField(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// parseHeadless reads what is only called a mail.
+func parseHeadless(j *core.Job, data []byte) (*pipeline.Parsed, error) {
+	t := core.DecodeText(data, j.DeclaredCharset(core.KindHTML, data))
+	if core.LooksLikeHTML(core.FoldHead(data)) {
+		return htmldoc.Parse(j, t)
+	}
+	if len(t.Text) > j.Limits.TextBytes || j.In.Size > j.Limits.WholeBytes {
+		return nil, core.TextTooLarge(j.Limits)
+	}
+	if strings.TrimSpace(t.Text) != "" {
+		t.Warnings = append(t.Warnings, "the file has no email header and was read as plain text")
+	}
+	return textdoc.ParsePlain(j, t)
+}
+
+// mime adds a mail in the Internet's format.
+func (w *mailWriter) mime(root mimePart) (mailHead, error) {
+	w.parts, w.held, w.charset = 0, 0, ""
+	var c mailContent
+	if err := w.collect(&c, root, mimePlace{}); err != nil {
+		return mailHead{}, err
+	}
+	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !core.IsSevenBit([]byte(raw)) {
+		w.decode([]byte(raw), w.charset) // settles the charset for all fields, and says if that is a guess
+	}
+	head := root.head(w.charset)
+	return head, w.write(head, c)
+}
+
+// write adds a mail: its subject as a heading, its header, its body, and each attachment below its name.
+func (w *mailWriter) write(head mailHead, c mailContent) error {
+	subject := head.subject
+	if len(w.b.Blocks) > 0 {
+		subject = core.FirstOf(subject, "(no subject)") // or it would stand in the section of the mail before it
+	}
+	if err := w.b.Heading(1, subject); err != nil {
+		return err
+	}
+	if err := w.b.Paragraph(head.lines()); err != nil {
+		return err
+	}
+	for _, body := range c.bodies {
+		if err := w.b.Include(body, 1); err != nil {
+			return err
+		}
+	}
+	w.pictures = append(w.pictures, c.pictures...)
+	for _, f := range c.files {
+		if err := w.attach(f); err != nil {
+			return err
+		}
+	}
+	return w.job.Alive()
+}
+
+// attach adds an attachment. Whatever is wrong with it is a warning.
+func (w *mailWriter) attach(f mailFile) error {
+	p, err := w.parseAttachment(f)
+	if alive := w.job.Alive(); alive != nil {
+		return alive
+	}
+	name := mailFileName(f.name)
+	if name == "" {
+		kind, _, _ := strings.Cut(f.mediaType, ";")
+		name = "unnamed " + core.FirstOf(mailFileName(kind), "file")
+		if kind == core.TypeMail || kind == core.TypeMSG {
+			name = "Attached mail"
+		}
+	}
+	if err := w.b.Heading(2, name); err != nil {
+		return err
+	}
+	if err == nil && !w.takeRoom(p) {
+		err = core.Failf(core.ReasonTextTooLarge, "its text is too long to index with the email; add it as a separate file")
+	}
+	if err != nil {
+		w.warn("attachment “%s” was skipped: %s", name, messageOfFailure(err))
+		return nil
+	}
+	for _, warning := range p.Warnings {
+		w.warn("attachment “%s”: %s", name, warning)
+	}
+	if len(p.Blocks) == 0 && len(p.Warnings) == 0 {
+		w.warn("attachment “%s” has no text", name)
+	}
+	return w.b.Include(p, 2)
+}
+
+// takeRoom leaves a sixteenth of the limits to the names of further attachments.
+func (w *mailWriter) takeRoom(p *pipeline.Parsed) bool {
+	size, lim := len(p.Text)+2*len(p.Blocks), w.job.Limits
+	if size > min(w.roomBytes, lim.TextBytes-lim.TextBytes/16-w.b.Text.Len()) || len(p.Blocks) > min(w.roomBlocks, lim.Blocks-lim.Blocks/16-len(w.b.Blocks)) {
+		return false
+	}
+	w.roomBytes, w.roomBlocks = w.roomBytes-size, w.roomBlocks-len(p.Blocks)
+	return true
+}
+
+func (w *mailWriter) parseAttachment(f mailFile) (p *pipeline.Parsed, err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			p, err = nil, core.Fail(core.ReasonCrashed, "the parser failed on this file", fmt.Errorf("panic: %v", r))
+		}
+	}()
+	if f.parse != nil {
+		return f.parse()
+	}
+	if f.load != nil {
+		if f.data, err = f.load(); err != nil {
+			return nil, err
+		}
+	}
+	if len(f.data) == 0 {
+		return nil, core.Failf(core.ReasonMalformed, "it is empty, or was not saved with the email")
+	}
+	return w.job.ParseInside(f.name, f.mediaType, f.data)
+}
+
+// mailFileName is without the folders that some senders leave in it, and fit for a message.
+func mailFileName(name string) string {
+	name = core.Collapse(core.StripControl(strings.ToValidUTF8(name[strings.LastIndexByte(name, '\\')+1:], "\uFFFD")))
+	return strings.ToValidUTF8(name[:min(len(name), 255)], "")
+}
+
+func messageOfFailure(err error) string {
+	if e, ok := errors.AsType[*pipeline.Error](err); ok {
+		return e.Message
+	}
+	return "it is corrupt"
+}
+
+func (w *mailWriter) warn(format string, args ...any) {
+	switch text := fmt.Sprintf(format, args...); {
+	case slices.Contains(w.warnings, text):
+	case len(w.warnings) < maxMailWarnings:
+		w.warnings = append(w.warnings, text)
+	default:
+		w.omitted++
+	}
+}
+
+func (w *mailWriter) warnCut() {
+	w.warn("only the first %d bytes of an email were read; add its large attachments as separate files", w.job.Limits.WholeBytes)
+}
+
+func (w *mailWriter) warnEncrypted() {
+	w.warn("the email is encrypted, so only its header was read; save a decrypted copy from your email client")
+}
+
+func (w *mailWriter) done(mediaType string, head mailHead) *pipeline.Parsed {
+	out := w.b.Done(mediaType)
+	out.Title, out.Metadata, out.Warnings = head.subject, head.metadata(), w.warnings
+	out.Title = strings.ToValidUTF8(out.Title[:min(len(out.Title), core.MaxMetadataValue)], "")
+	if n := len(w.pictures); n > 0 {
+		names := strings.Join(w.pictures[:min(n, 3)], ", ")
+		if n > 3 {
+			names += fmt.Sprintf(" and %d more", n-3)
+		}
+		out.Warnings = append(out.Warnings, "inline images in the email were skipped: "+names)
+	}
+	if w.omitted > 0 {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%d more attachments or parts were skipped or truncated", w.omitted))
+	}
+	return out
+}

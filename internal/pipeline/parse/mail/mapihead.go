@@ -1,0 +1,81 @@
+package mail
+
+import (
+	"cmp"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// head prefers the properties, which Outlook shows, to the header that the mail arrived with.
+func (m *mapiMessage) head() mailHead {
+	arrived := readMIME([]byte(strings.TrimPrefix(m.decode(m.props[mapiHeaders]).Text, "Microsoft Mail Internet Headers Version 2.0\r\n"))).head(m.charset)
+	h := mailHead{subject: core.FirstOf(m.text(m.props, mapiSubject, mapiTopic), arrived.subject), sent: arrived.sent, more: m.details()}
+	h.from = m.person(m.props, mapiRepresented, mapiRepresentedSMTP, mapiRepresentedMail)
+	if sender := m.person(m.props, mapiSender, mapiSenderSMTP, mapiSenderMail); strings.HasPrefix(sender, h.from) {
+		h.from = sender // the same one, of whom more may be known
+	}
+	if !strings.Contains(h.from, "@") {
+		h.from = core.FirstOf(arrived.from, h.from)
+	}
+	var lists [4][]string
+	for _, r := range m.recipients {
+		if person := m.person(r, mapiDisplayName, mapiSMTPAddress, mapiAddress); person != "" {
+			at := max(1, r.number(mapiRecipientType)&3)
+			lists[at] = append(lists[at], person)
+		}
+	}
+	h.to = core.FirstOf(strings.Join(lists[1], ", "), m.text(m.props, mapiDisplayTo), arrived.to)
+	h.cc = core.FirstOf(strings.Join(lists[2], ", "), m.text(m.props, mapiDisplayCc), arrived.cc)
+	h.bcc = core.FirstOf(strings.Join(lists[3], ", "), m.text(m.props, mapiDisplayBcc))
+	if h.sent.IsZero() {
+		h.sent, h.date = cmp.Or(m.props.time(mapiSubmitted), m.props.time(mapiDelivered)), arrived.date
+	}
+	return h
+}
+
+// person is a name with its address, unless that is a path in the directory of Exchange.
+func (m *mapiMessage) person(p mapiProperties, nameID uint32, addressIDs ...uint32) string {
+	name := strings.Trim(m.text(p, nameID), "'")
+	for _, id := range addressIDs {
+		switch address := m.text(p, id); {
+		case !strings.Contains(address, "@") || strings.HasPrefix(address, "/"):
+		case name == "" || strings.Contains(name, address):
+			return core.FirstOf(name, address)
+		default:
+			return name + " <" + address + ">"
+		}
+	}
+	return name
+}
+
+// details are the lines that an appointment, a task or a contact has in place of a body.
+func (m *mapiMessage) details() (out []string) {
+	type field struct {
+		label string
+		id    uint32
+	}
+	var fields []field
+	switch class := strings.ToLower(m.text(m.props, mapiClass)); {
+	case strings.HasPrefix(class, "ipm.appointment"), strings.HasPrefix(class, "ipm.schedule"):
+		fields = []field{{"Start", mapiNamed | 0x820D}, {"End", mapiNamed | 0x820E}, {"Location", mapiNamed | 0x8208}, {"Recurrence", mapiNamed | 0x8232}}
+	case strings.HasPrefix(class, "ipm.task"):
+		fields = []field{{"Start", mapiNamed | 0x8104}, {"Due", mapiNamed | 0x8105}, {"Owner", mapiNamed | 0x811F}}
+	case strings.HasPrefix(class, "ipm.contact"):
+		fields = []field{
+			{"Name", mapiDisplayName}, {"Company", 0x3A16}, {"Department", 0x3A18}, {"Job title", 0x3A17}, {"Mail", mapiNamed | 0x8083},
+			{"Mail", mapiNamed | 0x8093}, {"Mail", mapiNamed | 0x80A3}, {"Business phone", 0x3A08}, {"Home phone", 0x3A09}, {"Mobile phone", 0x3A1C},
+			{"Fax", 0x3A24}, {"Business address", mapiNamed | 0x801B}, {"Home address", mapiNamed | 0x801A}, {"Web page", 0x3A51},
+		}
+	}
+	for _, f := range fields {
+		value := m.text(m.props, f.id)
+		if t := m.props.time(f.id); !t.IsZero() {
+			value = t.Format("2006-01-02 15:04 -07:00")
+		}
+		if value != "" {
+			out = append(out, f.label+": "+value)
+		}
+	}
+	return out
+}

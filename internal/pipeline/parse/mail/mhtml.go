@@ -1,0 +1,90 @@
+package mail
+
+import (
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/htmldoc"
+)
+
+// isSavedPage tells a page or a document that was saved in the form of a mail from a mail with pictures.
+func isSavedPage(j *core.Job, root mimePart) bool {
+	f := root.fields
+	if f["to"] != "" || f["received"] != "" || strings.Contains(f["from"], "@") {
+		return false
+	}
+	if root.mediaType == core.TypeMHTML {
+		return j.Extension() != ".eml" || f["snapshot-content-location"] != ""
+	}
+	return root.mediaType == core.TypeHTML && (f["content-location"] != "" || strings.HasPrefix(j.Extension(), ".mht"))
+}
+
+// savedPage reads the page, and after it its frames, which are the sheets of a workbook that Excel has saved.
+func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
+	pages, err := w.savedParts(root, 0)
+	if err != nil {
+		return nil, err
+	}
+	if len(pages) == 0 {
+		head, err := w.mime(root)
+		if err != nil {
+			return nil, err
+		}
+		return w.done(core.TypeMHTML, head), nil
+	}
+	var first htmldoc.Head
+	for i, p := range pages {
+		data, whole := p.content()
+		if !whole {
+			w.warn("the saved page is truncated or corrupt")
+		}
+		text := w.decode(data, core.FirstOf(p.params["charset"], htmlCharset(data)))
+		head, err := htmldoc.Page(w.b, text, strings.HasPrefix(core.FirstOf(p.fields["content-location"], "http"), "http"))
+		switch {
+		case i > 0 && pipeline.ReasonOf(err) == core.ReasonTooDeep:
+			w.warn("a frame of the page was skipped: %s", messageOfFailure(err))
+		case err != nil:
+			return nil, err
+		case i == 0:
+			first = head
+		}
+	}
+	out := w.done(core.TypeMHTML, mailHead{})
+	first.Describe(out)
+	out.Title = core.FirstOf(out.Title, mailFileName(mailField(root.fields["subject"], w.charset)))
+	return out, nil
+}
+
+// savedParts lists the parts that are HTML, the one that the file names as its start first.
+func (w *mailWriter) savedParts(p mimePart, depth int) (pages []mimePart, err error) {
+	if p.mediaType == core.TypeHTML || p.mediaType == "application/xhtml+xml" {
+		return []mimePart{p}, nil
+	}
+	if !strings.HasPrefix(p.mediaType, "multipart/") {
+		return nil, nil
+	}
+	parts, closed := p.parts(w.job.Limits.ArchiveEntries)
+	if w.parts += len(parts); w.parts > w.job.Limits.ArchiveEntries {
+		return nil, core.Failf(core.ReasonArchiveTooLarge, "the saved page has more than %d parts", w.job.Limits.ArchiveEntries)
+	}
+	if depth > min(w.job.Limits.Depth, maxMIMEDepth) {
+		return nil, core.TooDeep(w.job.Limits)
+	}
+	if !closed {
+		w.warn("the saved page is truncated or corrupt")
+	}
+	for _, data := range parts {
+		part := readMIME(data)
+		inner, err := w.savedParts(part, depth+1)
+		if err != nil {
+			return nil, err
+		}
+		if id := part.fields["content-id"]; id != "" && id == p.params["start"] {
+			pages, p.params["start"] = append(inner, pages...), ""
+		} else {
+			pages = append(pages, inner...)
+		}
+	}
+	return pages, nil
+}

@@ -1,0 +1,156 @@
+package mail
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// typeTNEF is winmail.dat, in which Outlook sends a body and attachments as properties ([MS-OXTNEF]).
+const typeTNEF = "application/vnd.ms-tnef"
+
+// Ids of its attributes.
+const (
+	tnefSubject         = 0x8004
+	tnefBody            = 0x800C
+	tnefAttachData      = 0x800F
+	tnefAttachTitle     = 0x8010
+	tnefAttachStart     = 0x9002
+	tnefProperties      = 0x9003
+	tnefAttachmentProps = 0x9005
+	tnefCodePage        = 0x9007
+)
+
+// IsTNEF reports whether head begins a winmail.dat.
+func IsTNEF(head []byte) bool { return bytes.HasPrefix(head, []byte("\x78\x9F\x3E\x22")) }
+
+func parseTNEF(j *core.Job) (*pipeline.Parsed, error) {
+	data, err := j.ReadAll()
+	if err != nil {
+		return nil, err
+	}
+	m, whole := readTNEF(data, j.Limits.ArchiveEntries)
+	out, err := parseMAPI(j, m, typeTNEF)
+	if err == nil && !whole {
+		out.Warnings = append(out.Warnings, "the file is truncated or corrupt and was only partly read")
+	}
+	return out, err
+}
+
+// tnefReader gives nothing more once it was asked for more than it has.
+type tnefReader struct {
+	data  []byte
+	short bool
+}
+
+func (r *tnefReader) take(n int) []byte {
+	if n < 0 || n > len(r.data) {
+		r.data, r.short = nil, true
+		return nil
+	}
+	out := r.data[:n]
+	r.data = r.data[n:]
+	return out
+}
+
+func (r *tnefReader) number() int {
+	if b := r.take(4); len(b) == 4 {
+		return int(binary.LittleEndian.Uint32(b))
+	}
+	return 0
+}
+
+// sized reads a length, so many bytes, and what pads them.
+func (r *tnefReader) sized() []byte {
+	out := r.take(r.number())
+	r.take(min(-len(out)&3, len(r.data)))
+	return out
+}
+
+func readTNEF(data []byte, most int) (m *mapiMessage, whole bool) {
+	m, whole = &mapiMessage{props: mapiProperties{}}, true
+	r := tnefReader{data: data}
+	r.take(6)
+	props := mapiProperties{} // of the last attachment
+	for len(r.data) > 10 && len(m.attachments) <= most {
+		r.take(1)
+		id := r.number() & 0xFFFF
+		value := r.take(r.number())
+		r.take(2)
+		switch id {
+		case tnefSubject:
+			m.props[mapiSubject] = mapiValue{mapiString, value}
+		case tnefBody:
+			m.props[mapiBody] = mapiValue{mapiString, value}
+		case tnefCodePage:
+			m.charset = mapiCharset((&tnefReader{data: value}).number())
+		case tnefProperties:
+			whole = readTNEFProperties(m.props, value) && whole
+		case tnefAttachStart:
+			props = mapiProperties{}
+			m.attachments = append(m.attachments, mapiAttachment{props: props})
+		case tnefAttachTitle:
+			props[mapiShortFileName] = mapiValue{mapiString, value}
+		case tnefAttachData:
+			props[mapiAttachData] = mapiValue{mapiBinary, value}
+		case tnefAttachmentProps:
+			whole = readTNEFProperties(props, value) && whole
+		}
+	}
+	for i, a := range m.attachments {
+		v := a.props[mapiAttachData]
+		if v.kind == mapiObject {
+			v.data = v.data[min(16, len(v.data)):] // behind the id of its interface
+		}
+		m.attachments[i].load = func() ([]byte, error) { return v.data, nil }
+	}
+	return m, whole && !r.short
+}
+
+// readTNEFProperties keeps the first value of each, and tells whether it could read all.
+func readTNEFProperties(props mapiProperties, data []byte) bool {
+	r := tnefReader{data: data}
+	for n := r.number(); n > 0 && !r.short; n-- {
+		tag := r.number()
+		id, kind, count := uint32(tag>>16), uint16(tag)&^0x1000, 1
+		if id >= 0x8000 {
+			r.take(16)
+			if id = mapiNamed; r.number() == 0 {
+				id |= uint32(r.number())
+			} else {
+				r.sized()
+			}
+		}
+		size := tnefSize(kind)
+		if size == 0 || tag&0x1000 != 0 {
+			count = r.number()
+		}
+		for i := 0; i < count && !r.short; i++ {
+			var value []byte
+			if size == 0 {
+				value = r.sized()
+			} else {
+				value = r.take(size)
+			}
+			if i == 0 && len(value) > 0 && len(props) <= 1<<16 {
+				props[id] = mapiValue{kind, value}
+			}
+		}
+	}
+	return !r.short
+}
+
+// tnefSize is the room that a value of a type takes, 0 where it is given with each.
+func tnefSize(kind uint16) int {
+	switch kind {
+	case mapiString, mapiUnicode, mapiBinary, mapiObject:
+		return 0
+	case 0x05, 0x06, 0x07, 0x14, mapiTime: // double, currency, date, 64 bits
+		return 8
+	case 0x48: // GUID
+		return 16
+	}
+	return 4
+}

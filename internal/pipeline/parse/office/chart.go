@@ -1,0 +1,169 @@
+package office
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// chartSeries is a row of values, and the category of each, by the number of the point.
+type chartSeries struct {
+	name       string
+	categories map[int]string
+	values     map[int]string
+}
+
+// chart adds the titles of a chart and the values that it shows, which the file keeps beside the
+// workbook that they come from.
+func (o *officeReader) chart(b *core.Builder, space *core.XMLNode, part string) error {
+	for _, title := range space.All("title") {
+		if err := b.Paragraph(core.FirstOf(drawingText(title.At("tx")), chartName(title.At("tx")))); err != nil {
+			return err
+		}
+	}
+	series := chartSeriesOf(space)
+	for len(series) > 0 {
+		n := 1
+		for n < len(series) && maps.Equal(series[n].categories, series[0].categories) {
+			n++
+		}
+		if err := chartTable(b, series[:n]); err != nil {
+			return err
+		}
+		series = series[n:]
+	}
+	for _, label := range space.All("dLbl") {
+		if len(label.All("fld")) > 0 {
+			continue // stands for a value
+		}
+		if err := b.Paragraph(drawingText(label.At("tx"))); err != nil {
+			return err
+		}
+	}
+	rels, err := o.job.Zip.Relations(part)
+	if err != nil {
+		return err
+	}
+	boxes, err := o.job.Zip.PartTree(o.job.Zip.RelatedOr(rels, "chartUserShapes", ""))
+	for _, box := range boxes.All("txBody") {
+		if err := b.Paragraph(drawingText(box)); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func chartName(tx *core.XMLNode) string {
+	return core.Collapse(mathJoin(tx.All("v"), (*core.XMLNode).Content, " "))
+}
+
+func chartSeriesOf(space *core.XMLNode) []chartSeries {
+	var series []chartSeries
+	from1904 := space.At("date1904").On()
+	for _, plot := range space.At("chart", "plotArea").Children() {
+		for _, s := range plot.Children() {
+			if s.LocalName() == "ser" {
+				series = append(series, chartSeries{
+					name:       chartName(s.At("tx")),
+					categories: chartPoints(core.OrDefault(s.At("cat"), s.At("xVal")), from1904),
+					values:     chartPoints(core.OrDefault(s.At("val"), s.At("yVal")), from1904),
+				})
+			}
+		}
+	}
+	// The kinds that came with Office 2016 keep their data apart from the series.
+	data := map[string]*core.XMLNode{}
+	for _, d := range space.At("chartData").All("data") {
+		data[d.Attribute("id")] = d
+	}
+	for _, s := range space.All("series") {
+		if d := data[s.At("dataId").Val()]; d != nil {
+			delete(data, d.Attribute("id"))
+			series = append(series, chartSeries{chartName(s.At("tx")), chartPoints(d.At("strDim"), false), chartPoints(d.At("numDim"), false)})
+		}
+	}
+	return series
+}
+
+// chartPoints reads cached cells. Categories may have levels, the innermost first; an outer one
+// names only the first point of each group.
+func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
+	const mostLevels, longest = 8, 200
+	levels := source.All("lvl")
+	if len(levels) == 0 {
+		levels = []*core.XMLNode{source}
+	}
+	points, plain := map[int]string{}, ""
+	if source.LocalName() == "numDim" || source.At("numRef") != nil || source.At("numLit") != nil {
+		plain = "General"
+	}
+	for i, level := range levels[:min(len(levels), mostLevels)] {
+		format := level.Attribute("formatCode")
+		for _, code := range level.All("formatCode") {
+			format = code.Content()
+		}
+		own := map[int]string{}
+		for _, pt := range level.All("pt") {
+			own[core.XMLInt(pt.Attribute("idx"), len(own))] = chartValue(core.Collapse(pt.Content()), core.FirstOf(pt.Attribute("formatCode"), format, plain), from1904)
+		}
+		if i == 0 {
+			points = own
+			continue
+		}
+		group := ""
+		for _, at := range slices.Sorted(maps.Keys(points)) {
+			if len(group) > longest {
+				group = ""
+			}
+			group = core.FirstOf(own[at], group)
+			points[at] = strings.TrimSpace(group + " " + points[at])
+		}
+	}
+	return points
+}
+
+// chartTable writes series that have the same categories, a line for each category.
+func chartTable(b *core.Builder, series []chartSeries) error {
+	rows := map[int][]string{}
+	for at, category := range series[0].categories {
+		if category != "" {
+			rows[at] = []string{category}
+		}
+	}
+	size := 0
+	for _, s := range series {
+		if len(s.values) == 0 {
+			rows[-1] = append(rows[-1], s.name)
+		}
+		for at, value := range s.values {
+			if value == "" {
+				continue
+			}
+			if s.name != "" {
+				value = s.name + ": " + value
+			}
+			if size += len(value); size > b.Job.Limits.TextBytes {
+				return core.TextTooLarge(b.Job.Limits)
+			}
+			rows[at] = append(rows[at], value)
+		}
+	}
+	var lines []string
+	for _, at := range slices.Sorted(maps.Keys(rows)) {
+		lines = append(lines, strings.Join(rows[at], "; "))
+	}
+	return b.Add(pipeline.BlockTable, 0, strings.Join(lines, "\n"))
+}
+
+// chartValue writes a number as a sheet would. Texts have no format.
+func chartValue(value, format string, from1904 bool) string {
+	number, err := strconv.ParseFloat(value, 64)
+	if err != nil || format == "" {
+		return value
+	}
+	return parseNumberFormat(format).show(number, plainNumber(number), from1904)
+}

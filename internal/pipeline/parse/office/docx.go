@@ -1,0 +1,242 @@
+package office
+
+import (
+	"encoding/xml"
+	"strconv"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// docxReader reads a Word document.
+type docxReader struct {
+	*officeReader
+	styles    docxStyles
+	numbering docxNumbering
+	title     officeTitle
+	rels      map[string]core.Relation // of the part that is being read
+
+	marks   map[string]string // of the notes that the text refers to, by kind and id
+	counts  map[string]int    // of these, by kind
+	margins []docxMargin
+	section map[string]docxMargin // those that the next section inherits
+
+	fields    []docxField
+	carried   string // text whose paragraph goes on in the next one
+	stress    officeStress
+	cellProps *core.XMLNode // of the open cell
+	inside    int           // how many boxes, notes and margins are open
+}
+
+// docxMargin is a header or footer of a section.
+type docxMargin struct{ part, pages string }
+
+// ParseDOCX extracts the body of a Word document, then its notes, comments, headers and footers.
+func ParseDOCX(j *core.Job) (*pipeline.Parsed, error) {
+	d := &docxReader{
+		officeReader: newOfficeReader(j), styles: docxStyles{},
+		marks: map[string]string{}, counts: map[string]int{}, section: map[string]docxMargin{},
+	}
+	d.numbering = docxNumbering{styles: d.styles, definitions: map[string]*docxListDefinition{}, lists: map[string]*docxList{}}
+	b := j.NewBuilder()
+	if err := d.document(b); err != nil {
+		return nil, err
+	}
+	meta, err := j.Zip.Properties()
+	if err := d.excuse("document metadata", err); err != nil {
+		return nil, err
+	}
+	out := b.Done(core.TypeDOCX)
+	out.Metadata, out.Warnings = meta, d.warnings
+	out.Title = core.FirstOf(meta["title"], d.title.styled, d.title.heading)
+	return out, nil
+}
+
+func (d *docxReader) document(b *core.Builder) error {
+	a := d.job.Zip
+	rels, err := a.Relations(a.Main)
+	if err != nil {
+		return err
+	}
+	side := func(kind, what string, root func(*core.XMLWalk, xml.StartElement) error) error {
+		return d.excuse(what, d.part(a.RelatedOr(rels, kind, core.Resolve(a.Main, kind+".xml")), root))
+	}
+	if err := side("styles", "style information for headings and lists", d.styles.read); err != nil {
+		return err
+	}
+	if err := side("numbering", "list numbering", d.numbering.read); err != nil {
+		return err
+	}
+	if err := d.part(a.Main, func(w *core.XMLWalk, _ xml.StartElement) error { return d.story(w, b) }); err != nil {
+		return err
+	}
+	d.inside++
+	for _, kind := range []string{"footnotes", "endnotes", "comments"} {
+		if err := side(kind, "the text of the "+kind, func(w *core.XMLWalk, _ xml.StartElement) error { return d.notes(w, b) }); err != nil {
+			return err
+		}
+	}
+	settings, err := a.PartTree(a.RelatedOr(rels, "settings", ""))
+	if err := d.excuse("the even-page header, if any,", err); err != nil {
+		return err
+	}
+	return d.addMargins(b, settings.At("evenAndOddHeaders").On())
+}
+
+// part reads a part, if there is one, with its relations at hand.
+func (d *docxReader) part(name string, root func(*core.XMLWalk, xml.StartElement) error) (err error) {
+	if name == "" {
+		return nil
+	}
+	if d.rels, err = d.job.Zip.Relations(name); err != nil {
+		return err
+	}
+	return d.job.Zip.WalkPart(name, root)
+}
+
+// story reads a body, cell, text box, note or margin: a text that no paragraph runs out of.
+func (d *docxReader) story(w *core.XMLWalk, b *core.Builder) error {
+	if err := d.blocks(w, b); err != nil {
+		return err
+	}
+	rest := d.carried
+	d.carried = ""
+	return b.Paragraph(rest)
+}
+
+// aside reads a story that has fields of its own.
+func (d *docxReader) aside(w *core.XMLWalk, b *core.Builder) error {
+	fields, carried := d.fields, d.carried
+	d.fields, d.carried = nil, ""
+	d.inside++
+	err := d.story(w, b)
+	d.inside--
+	d.fields, d.carried = fields, carried
+	return err
+}
+
+func (d *docxReader) blocks(w *core.XMLWalk, b *core.Builder) error {
+	return w.Children(func(e xml.StartElement) error {
+		switch e.Name.Local {
+		case "p":
+			return d.paragraph(w, b)
+		case "tbl":
+			return d.table(w, b)
+		case "altChunk":
+			return d.chunk(b, core.Attr(e, "id"))
+		case "AlternateContent":
+			return d.alternatives(w, func() error { return d.blocks(w, b) })
+		case "tcPr":
+			n, err := w.Tree(e)
+			d.cellProps = n
+			return err
+		case "sectPr":
+			n, err := w.Tree(e)
+			if err == nil {
+				d.endSection(n)
+			}
+			return err
+		case "del", "moveFrom":
+			d.warn(warnOfficeChanges)
+			return nil
+		case "r", "oMath", "oMathPara": // outside of a paragraph, as some programs write them
+			p := &docxParagraph{after: d.job.NewBuilder()}
+			if err := d.inline(w, e, p); err != nil {
+				return err
+			}
+			return d.endParagraph(p, b)
+		}
+		return d.blocks(w, b)
+	})
+}
+
+// alternatives reads the first form of something that gives text.
+func (d *docxReader) alternatives(w *core.XMLWalk, read func() error) error {
+	before := d.spent
+	return w.Children(func(xml.StartElement) error {
+		if d.spent > before {
+			return nil
+		}
+		return read()
+	})
+}
+
+// chunk adds a body in another format, which Word converts when it opens the document.
+func (d *docxReader) chunk(b *core.Builder, id string) error {
+	part := d.rels[id].Target
+	mediaType, err := d.job.Zip.ContentType(part)
+	if err := d.excuse("the type of an embedded body", err); err != nil {
+		return err
+	}
+	p, err := d.inner("an embedded body", part, mediaType)
+	if p == nil || err != nil {
+		return err
+	}
+	return b.Include(p, 0)
+}
+
+// mark numbers a foot- or endnote where the text refers to it.
+func (d *docxReader) mark(kind, id string) string {
+	key := kind + id
+	if d.marks[key] == "" {
+		d.counts[kind]++
+		number := strconv.Itoa(d.counts[kind])
+		if kind == "endnote" {
+			number = core.ListNumeral(d.counts[kind], "lowerRoman")
+		}
+		d.marks[key] = "[" + number + "]"
+	}
+	return d.marks[key]
+}
+
+// notes adds the footnotes, endnotes or comments of a part.
+func (d *docxReader) notes(w *core.XMLWalk, b *core.Builder) error {
+	return w.Children(func(e xml.StartElement) error {
+		if kind := core.Attr(e, "type"); kind != "" && kind != "normal" {
+			return nil // the line above the notes
+		}
+		body := d.job.NewBuilder()
+		if err := d.aside(w, body); err != nil {
+			return err
+		}
+		if e.Name.Local == "comment" {
+			return note(b, officeCommentLabel("Comment", core.Attr(e, "author")), body)
+		}
+		return note(b, d.marks[e.Name.Local+core.Attr(e, "id")], body)
+	})
+}
+
+// endSection notes the headers and footers that a section shows. Word keeps others, too.
+func (d *docxReader) endSection(section *core.XMLNode) {
+	for _, kind := range []string{"headerReference", "footerReference"} {
+		for _, ref := range section.Children() {
+			if pages := core.FirstOf(ref.Attribute("type"), "default"); ref.LocalName() == kind {
+				d.section[kind+pages] = docxMargin{d.rels[ref.Attribute("id")].Target, pages}
+			}
+		}
+		for _, pages := range []string{"first", "default", "odd", "even"} {
+			m := d.section[kind+pages]
+			if d.job.Zip.Has(m.part) && (pages != "first" || section.At("titlePg").On()) && d.first(pages+" "+m.part) {
+				d.margins = append(d.margins, m)
+			}
+		}
+	}
+}
+
+// addMargins adds each text of a header or footer once.
+func (d *docxReader) addMargins(b *core.Builder, even bool) error {
+	for _, m := range d.margins {
+		if m.pages == "even" && !even {
+			continue
+		}
+		body := d.job.NewBuilder()
+		err := d.part(m.part, func(w *core.XMLWalk, _ xml.StartElement) error { return d.aside(w, body) })
+		if err := d.excuse("a header or footer", err); err != nil {
+			return err
+		}
+		if err := d.margin(b, body); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,248 @@
+package office
+
+import (
+	"encoding/xml"
+	"strconv"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// docxParagraph is a paragraph while it is read.
+type docxParagraph struct {
+	text   officeLine
+	props  *core.XMLNode
+	format docxFormat
+	run    docxFormat    // of the open run
+	font   string        // of the open run
+	after  *core.Builder // boxes, charts and objects that are anchored in it
+}
+
+// docxField is an open field. Its instruction comes first and is no text; its result is.
+type docxField struct {
+	result bool // it is being read
+	mute   bool // the field lies in the instruction of another
+}
+
+func (d *docxReader) muted() bool {
+	n := len(d.fields)
+	return n > 0 && (d.fields[n-1].mute || !d.fields[n-1].result)
+}
+
+func (d *docxReader) paragraph(w *core.XMLWalk, b *core.Builder) error {
+	p := &docxParagraph{after: d.job.NewBuilder()}
+	p.text.WriteString(d.carried)
+	d.carried = ""
+	if err := d.inlines(w, p); err != nil {
+		return err
+	}
+	return d.endParagraph(p, b)
+}
+
+func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
+	if section := p.props.At("sectPr"); section != nil {
+		d.endSection(section)
+	}
+	if n := len(d.fields); n > 0 { // a field that is never ended must not take the rest of the text
+		d.fields[n-1] = docxField{result: true}
+	}
+	const longest = 16 << 10 // a longer text is not copied from paragraph to paragraph
+	if p.runsOn() && p.text.Len() < longest {
+		d.carried = p.text.String()
+		return b.Include(gathered(p.after), 0)
+	}
+	out := officeParagraph{
+		text: p.text.String(), label: d.numbering.next(p.format, p.props.At("pStyle").Val()),
+		style: p.format.name, level: p.format.headingLevel(), list: p.format.list != "" && p.format.list != "0",
+	}
+	if err := d.spend(len(out.label)); err != nil {
+		return err
+	}
+	if d.inside == 0 {
+		d.title.offer(out)
+	}
+	if err := out.addTo(b); err != nil {
+		return err
+	}
+	return b.Include(gathered(p.after), 0)
+}
+
+// runsOn tells a paragraph whose end is deleted, and the large first letter of the next one.
+func (p *docxParagraph) runsOn() bool {
+	mark, drop := p.props.At("rPr"), p.props.At("framePr").Attribute("dropCap")
+	hidden := p.text.Len() == 0 && mark.At("vanish").On()
+	return mark.At("del") != nil || mark.At("moveFrom") != nil || hidden || drop == "drop" || drop == "margin"
+}
+
+func (d *docxReader) write(p *docxParagraph, text string) error {
+	switch {
+	case d.muted():
+		return nil
+	case p.run.hidden == "true":
+		if strings.TrimSpace(text) != "" {
+			d.warn(warnOfficeHidden)
+		}
+		return nil
+	}
+	d.stress.count(text, p.run.bold == "true")
+	p.text.add(text, p.run.position == "superscript")
+	return d.spend(len(text))
+}
+
+func (d *docxReader) inlines(w *core.XMLWalk, p *docxParagraph) error {
+	return w.Children(func(e xml.StartElement) error { return d.inline(w, e, p) })
+}
+
+func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagraph) error {
+	switch e.Name.Local {
+	case "r":
+		p.run, p.font = docxFormat{bold: p.format.bold, hidden: p.format.hidden}, ""
+		err := d.inlines(w, p)
+		p.run = docxFormat{}
+		return err
+	case "t":
+		text, err := w.InnerText()
+		if err != nil {
+			return err
+		}
+		return d.write(p, officeSymbolsIn(text, p.font))
+	case "pPr", "rPr", "fldChar", "oMath":
+		n, err := w.Tree(e)
+		if err != nil {
+			return err
+		}
+		return d.detail(n, p)
+	case "del", "moveFrom":
+		d.warn(warnOfficeChanges)
+		return nil
+	case "rt": // tells how a word is spoken, and would cut it in two
+		d.warn(warnOfficeRuby)
+		return nil
+	case "sdtPr", "sdtEndPr":
+		return nil
+	case "AlternateContent":
+		return d.alternatives(w, func() error { return d.inlines(w, p) })
+	case "drawing", "pict", "object":
+		return d.drawing(w, p)
+	case "p":
+		return d.paragraph(w, p.after)
+	case "tbl":
+		return d.table(w, p.after)
+	case "altChunk":
+		return d.chunk(p.after, core.Attr(e, "id"))
+	case "subDoc":
+		d.warn("a subdocument was skipped: it is not embedded in the file")
+	}
+	if text := d.sign(e, p); text != "" {
+		return d.write(p, text)
+	}
+	return d.inlines(w, p)
+}
+
+// sign is the text of an element that stands for one.
+func (d *docxReader) sign(e xml.StartElement, p *docxParagraph) string {
+	switch e.Name.Local {
+	case "tab", "ptab":
+		if code := strings.Contains(p.format.name, "code"); code || p.text.Len() > 0 && !strings.HasSuffix(p.text.String(), "\t") {
+			return "\t"
+		}
+	case "br", "cr":
+		return "\n"
+	case "noBreakHyphen":
+		return "-"
+	case "sym":
+		if code, err := strconv.ParseUint(core.Attr(e, "char"), 16, 16); err == nil {
+			return officeSymbol(core.Attr(e, "font"), rune(code))
+		}
+	case "footnoteReference", "endnoteReference":
+		if !core.XMLTrue(core.Attr(e, "customMarkFollows")) {
+			return d.mark(strings.TrimSuffix(e.Name.Local, "Reference"), core.Attr(e, "id"))
+		}
+	}
+	return ""
+}
+
+// detail reads what is needed as a whole.
+func (d *docxReader) detail(n *core.XMLNode, p *docxParagraph) error {
+	switch n.LocalName() {
+	case "pPr":
+		p.props, p.format = n, d.styles.resolve(docxFormatOf(n, nil), n.At("pStyle").Val())
+	case "rPr":
+		own := d.styles.resolve(docxFormatOf(nil, n), n.At("rStyle").Val())
+		p.run.bold, p.run.hidden = core.FirstOf(own.bold, p.run.bold), core.FirstOf(own.hidden, p.run.hidden)
+		p.run.position = own.position
+		p.font = n.At("rFonts").Attribute("ascii")
+	case "oMath":
+		return d.write(p, ommlText(n))
+	case "fldChar":
+		return d.field(n, p)
+	}
+	return nil
+}
+
+func (d *docxReader) field(n *core.XMLNode, p *docxParagraph) error {
+	switch kind, open := n.Attribute("fldCharType"), len(d.fields); {
+	case kind == "begin":
+		if open >= d.job.Limits.Depth*100 {
+			return core.TooDeep(d.job.Limits)
+		}
+		err := d.write(p, docxFormValue(n.At("ffData")))
+		d.fields = append(d.fields, docxField{mute: d.muted()})
+		return err
+	case kind == "separate" && open > 0:
+		d.fields[open-1].result = true
+	case kind == "end" && open > 0:
+		d.fields = d.fields[:open-1]
+	}
+	return nil
+}
+
+// docxFormValue is what a check box or a list to choose from shows: these fields have no result.
+func docxFormValue(form *core.XMLNode) string {
+	if box := form.At("checkBox"); box != nil {
+		if core.OrDefault(box.At("checked"), box.At("default")).On() {
+			return "☒"
+		}
+		return "☐"
+	}
+	list := form.At("ddList")
+	entries, chosen := list.All("listEntry"), core.XMLInt(core.OrDefault(list.At("result"), list.At("default")).Val(), 0)
+	if chosen >= 0 && chosen < len(entries) {
+		return entries[chosen].Val()
+	}
+	return ""
+}
+
+// drawing looks for text in shapes of either generation, and in what they refer to.
+func (d *docxReader) drawing(w *core.XMLWalk, p *docxParagraph) error {
+	return w.Children(func(e xml.StartElement) error {
+		text := ""
+		switch e.Name.Local {
+		case "txbxContent":
+			return d.aside(w, p.after)
+		case "AlternateContent":
+			return d.alternatives(w, func() error { return d.drawing(w, p) })
+		case "chart", "relIds", "OLEObject", "objectEmbed":
+			before := d.spent
+			err := d.graphic(p.after, d.rels, e)
+			d.spent = max(d.spent, before+1) // read, even if it is empty: its other form is a notice
+			return err
+		case "docPr":
+			return p.after.Paragraph(officeAltText(core.Attr(e, "descr")))
+		case "textpath": // WordArt and watermarks
+			text = core.Attr(e, "string")
+		case "txBody":
+			n, err := w.Tree(e)
+			if err != nil {
+				return err
+			}
+			text = drawingText(n)
+		default:
+			return d.drawing(w, p)
+		}
+		if err := d.spend(len(text)); err != nil {
+			return err
+		}
+		return p.after.Paragraph(text)
+	})
+}

@@ -1,0 +1,106 @@
+package office
+
+import (
+	"encoding/xml"
+	"strconv"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// docxFormat is what matters of the properties of a paragraph or style. What these leave open is
+// empty, and comes from the style that they are based on.
+type docxFormat struct {
+	name      string // of the style, in lower case
+	basedOn   string
+	outline   string
+	list      string // id of the numbering; "0" takes an inherited one away
+	listLevel string
+	bold      string
+	hidden    string
+	position  string
+	headed    bool // a style of tables that sets the first row apart
+}
+
+func docxFormatOf(paragraph, run *core.XMLNode) docxFormat {
+	state := func(n *core.XMLNode) string {
+		if n == nil {
+			return ""
+		}
+		return strconv.FormatBool(n.On())
+	}
+	return docxFormat{
+		outline: paragraph.At("outlineLvl").Val(),
+		list:    paragraph.At("numPr", "numId").Val(), listLevel: paragraph.At("numPr", "ilvl").Val(),
+		bold: state(run.At("b")), hidden: state(run.At("vanish")), position: run.At("vertAlign").Val(),
+	}
+}
+
+// headingLevel maps Word's 0..8 to heading levels; 9 is body text.
+func (f docxFormat) headingLevel() int {
+	if n := core.XMLInt(f.outline, -1); n >= 0 && n <= 8 {
+		return min(n+1, 6)
+	}
+	return 0
+}
+
+// docxStyles are the styles by id.
+type docxStyles map[string]docxFormat
+
+func (s docxStyles) read(w *core.XMLWalk, _ xml.StartElement) error {
+	return w.Children(func(e xml.StartElement) error {
+		if e.Name.Local != "style" || len(s) >= w.Job.Limits.Blocks {
+			return nil
+		}
+		n, err := w.Tree(e)
+		if err != nil {
+			return err
+		}
+		f := docxFormatOf(n.At("pPr"), n.At("rPr"))
+		f.name, f.basedOn = strings.ToLower(n.At("name").Val()), n.At("basedOn").Val()
+		if len(f.name) > 255 {
+			f.name = "" // longer than Word allows, and looked at for every paragraph
+		}
+		if level := headingName(f.name); level > 0 {
+			f.outline = strconv.Itoa(level - 1)
+		}
+		for _, part := range n.All("tblStylePr") {
+			f.headed = f.headed || part.Attribute("type") == "firstRow" && (part.At("rPr", "b").On() || docxShaded(part.At("tcPr")))
+		}
+		s[n.Attribute("styleId")] = f
+		return nil
+	})
+}
+
+// resolve fills what f leaves open from a style and its ancestors; chains are short, and rings end.
+func (s docxStyles) resolve(f docxFormat, id string) docxFormat {
+	for hop := 0; id != "" && hop < 16; hop++ {
+		base, known := s[id]
+		if level, ok := strings.CutPrefix(id, "Heading"); ok && !known { // Word has these built in
+			base.outline = strconv.Itoa(core.XMLInt(level, 0) - 1)
+		}
+		f.name, f.outline = core.FirstOf(f.name, base.name), core.FirstOf(f.outline, base.outline)
+		f.list, f.listLevel = core.FirstOf(f.list, base.list), core.FirstOf(f.listLevel, base.listLevel)
+		f.bold, f.hidden = core.FirstOf(f.bold, base.bold), core.FirstOf(f.hidden, base.hidden)
+		f.position, f.headed = core.FirstOf(f.position, base.position), f.headed || base.headed
+		id = base.basedOn
+	}
+	return f
+}
+
+// headingName reads the level of a built-in style name; these names are the
+// same in the files of every language version.
+func headingName(name string) int {
+	if name == "title" {
+		return 1
+	}
+	rest, ok := strings.CutPrefix(name, "heading ")
+	if !ok {
+		return 0
+	}
+	n, err := strconv.Atoi(rest)
+	if err != nil || n < 1 || n > 9 {
+		return 0
+	}
+	return min(n, 6)
+}

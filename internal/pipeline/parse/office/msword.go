@@ -1,0 +1,277 @@
+package office
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/richardlehane/mscfb"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// The parts of a Word file, by their place in its header.
+const (
+	docStyles, docFootnoteMarks, docFootnotes, docComments, docSections = 1, 2, 3, 5, 6
+	docMargins, docCharacterPages, docParagraphPages, docFonts          = 11, 12, 13, 15
+	docSettings, docPieces, docAnchors, docEndnoteMarks, docEndnotes    = 31, 33, 40, 46, 47
+	docDrawings, docBoxes, docMarginBoxes, docLists, docListUses        = 50, 56, 58, 73, 74
+)
+
+// docTwoBytes is the flag of a file that has two bytes for each character.
+const docTwoBytes = 0x1000
+
+// The stories, which follow one another in the text.
+const (
+	storyBody = iota
+	storyFootnotes
+	storyMargins
+	_
+	storyComments
+	storyEndnotes
+	storyBoxes
+	storyMarginBoxes
+	stories
+)
+
+// docReader reads Word's binary format, as [MS-DOC] describes it, and that of Word 6 and 95.
+type docReader struct {
+	*officeReader
+	main, table, data core.Octets
+	old               bool        // Word 6 or 95
+	places            core.Octets // offset and size of each part
+	starts            [stories + 1]int
+
+	pieces  core.Ranges
+	changes []core.Octets // of properties, that pieces refer to
+	styles  []docStyle
+	fonts   []docFont
+	ownFont int // of the normal style
+	uses    []*wordListUse
+
+	page                int // of old files
+	oldList, oldOutline wordList
+
+	marks   map[int]string                    // of notes, by their place in the text
+	anchors map[int]int                       // shapes by their place in the text
+	boxes   map[int][2]int                    // the text of shapes that has not been given yet
+	objects map[string]map[string]*mscfb.File // streams of embedded objects
+
+	work int // steps that may still be taken
+
+	pages  pageDecoder
+	passed passedOver
+}
+
+// ParseDOC extracts the body of a Word file, then its notes, comments, headers and footers.
+func ParseDOC(j *core.Job) (*pipeline.Parsed, error) {
+	d := &docReader{officeReader: newOfficeReader(j), marks: map[int]string{}, anchors: map[int]int{}, boxes: map[int][2]int{}}
+	if err := d.open(); err != nil {
+		return nil, err
+	}
+	d.readFonts()
+	d.readStyles()
+	d.readLists()
+	d.findMarks()
+	d.objects = storages(j.OLE, "objectpool/")
+	body := &flow{b: j.NewBuilder()}
+	for _, step := range []func(*flow) error{d.body, d.notes, d.margins} {
+		if err := step(body); err != nil {
+			return nil, err
+		}
+	}
+	if d.work <= 0 {
+		return nil, damagedDOC()
+	}
+	out := body.b.Done(core.TypeDOC)
+	out.Metadata = summary(j.OLE)
+	out.Title = core.FirstOf(out.Metadata["title"], body.title.styled, body.title.heading)
+	out.Warnings = slices.Concat(d.warnings, d.pages.warnings(), d.passed.warnings(out.Text != ""))
+	return out, nil
+}
+
+func damagedDOC() error {
+	return core.Failf(core.ReasonMalformed, "the Word file is corrupt; open it in Word and save it again")
+}
+
+// open reads the header of the file.
+func (d *docReader) open() (err error) {
+	const encrypted, secondTable = 0x100, 0x200
+	c := d.job.OLE
+	if d.main, err = c.Read("worddocument"); err != nil {
+		return err
+	}
+	version, flags, lengths := d.main.U16(2), d.main.U16(10), d.main.From(0x4C)
+	d.old = version <= 105
+	switch {
+	case d.main.U8(1) != 0xA5 && d.main.U8(1) != 0xA6 && d.main.U8(1) != 0x80 || version < 101:
+		return damagedDOC()
+	case flags&encrypted != 0:
+		return core.PasswordNeeded()
+	case d.old:
+		d.table, d.places, lengths = d.main, d.main.Part(0x58, 8*(docPieces+1)), d.main.From(0x34)
+		if d.page = pageOfLanguage(d.main.U16(6)); d.main.U16(0x14) == 0x100 {
+			d.page = 10000
+		}
+		if flags&docTwoBytes != 0 {
+			d.warn("this is an East Asian Word 6 or 95 file, so characters may be wrong; save it as .docx")
+		}
+	default:
+		d.places = d.main.Part(0x9A, 8*d.main.U16(0x98))
+		if d.table, err = c.Read(strconv.Itoa(flags/secondTable&1) + "table"); err != nil {
+			return err
+		}
+	}
+	if f := c.Streams["data"]; f != nil && f.Size > d.job.Limits.WholeBytes { // mostly pictures
+		d.warn("the file's images are too large to scan; form fields and wide tables may be incomplete")
+	} else if f != nil {
+		if d.data, err = c.Read("data"); err != nil {
+			return err
+		}
+	}
+	for i := range stories {
+		d.starts[i+1] = d.starts[i] + max(lengths.I32(4*i), 0)
+	}
+	// Pieces, notes and boxes may all claim the same bytes.
+	d.work = 32*(len(d.main)+len(d.table)) + 1<<16
+	return d.readPieces()
+}
+
+func (d *docReader) part(n int) core.Octets {
+	return d.table.Part(d.places.I32(8*n), d.places.I32(8*n+4))
+}
+
+// readPieces finds where the pieces of the text lie in the file.
+func (d *docReader) readPieces() error {
+	o := d.part(docPieces)
+	if d.old && d.main.U16(10)&4 == 0 { // saved whole: one piece
+		end := d.starts[stories]
+		whole := append(core.Octets{0, 0, 0, 0, byte(end), byte(end >> 8), byte(end >> 16), byte(end >> 24), 0, 0}, d.main.Part(0x18, 4)...)
+		d.pieces = append(whole, 0, 0).Ranges(8)
+		return nil
+	}
+	for ; o.U8(0) == 1 && len(d.changes) < 1<<15; o = o.From(3 + o.U16(1)) {
+		d.changes = append(d.changes, o.Part(3, o.U16(1)))
+	}
+	if d.pieces = o.Part(5, o.I32(1)).Ranges(8); o.U8(0) != 2 || d.pieces.N == 0 {
+		return damagedDOC()
+	}
+	return nil
+}
+
+// findMarks notes the places in the text that stand for notes and text boxes.
+func (d *docReader) findMarks() {
+	for part, format := range map[int]int{docFootnoteMarks: 0, docEndnoteMarks: nfcLowerRoman} {
+		marks := d.part(part).Ranges(2)
+		for i := range min(marks.N, d.job.Limits.Blocks) {
+			d.marks[marks.Start(i)] = "[" + wordNumber(i+1, format) + "]"
+		}
+	}
+	anchors := d.part(docAnchors).Ranges(26)
+	for i := range anchors.N {
+		d.anchors[anchors.Start(i)] = anchors.Record(i).I32(0)
+	}
+	d.eachBox(docBoxes, storyBoxes, func(shape, from, to int) { d.boxes[shape] = [2]int{from, to} })
+}
+
+// eachBox visits the text boxes that are in use; the last of the list never is.
+func (d *docReader) eachBox(part, story int, visit func(shape, from, to int)) {
+	boxes, base := d.part(part).Ranges(22), d.starts[story]
+	for i := range boxes.N - 1 {
+		if box := boxes.Record(i); box.U16(8) == 0 {
+			visit(box.I32(14), base+boxes.Start(i), min(base+boxes.Start(i+1), d.starts[story+1]))
+		}
+	}
+}
+
+// body reads the main text, and then the boxes that have no anchor of their own, as those in groups.
+func (d *docReader) body(f *flow) (err error) {
+	if err = d.story(f, "", 0, d.starts[1]); err != nil {
+		return err
+	}
+	if d.old {
+		return d.whole(f.b, storyBoxes)
+	}
+	d.eachBox(docBoxes, storyBoxes, func(shape, from, to int) {
+		if _, waits := d.boxes[shape]; waits && err == nil {
+			err = d.story(&flow{b: f.b, aside: true}, "", from, to)
+		}
+	})
+	return err
+}
+
+func (d *docReader) whole(b *core.Builder, story int) error {
+	return d.story(&flow{b: b, aside: true}, "", d.starts[story], d.starts[story+1])
+}
+
+func (d *docReader) notes(f *flow) error {
+	for _, kind := range []struct{ story, texts, marks int }{
+		{storyFootnotes, docFootnotes, docFootnoteMarks}, {storyEndnotes, docEndnotes, docEndnoteMarks}, {storyComments, docComments, -1},
+	} {
+		texts, marks, base := d.part(kind.texts).Ranges(0), d.part(kind.marks).Ranges(2), d.starts[kind.story]
+		if texts.N < 2 {
+			if err := d.whole(f.b, kind.story); err != nil {
+				return err
+			}
+		}
+		for i := range texts.N - 1 {
+			note, mark := &flow{b: f.b, aside: true}, d.marks[marks.Start(i)]
+			if kind.story == storyComments {
+				note.intro, mark = officeCommentLabel("Comment", ""), ""
+			}
+			if err := d.story(note, mark, base+texts.Start(i), min(base+texts.Start(i+1), d.starts[kind.story+1])); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// margins reads headers, footers and WordArt, of which most is a watermark.
+func (d *docReader) margins(f *flow) (err error) {
+	b := d.job.NewBuilder()
+	read := func(_, from, to int) {
+		if err == nil {
+			err = d.story(&flow{b: b, aside: true}, "", from, to)
+		}
+	}
+	if d.old {
+		read(0, d.starts[storyMargins], d.starts[storyMargins+1])
+		read(0, d.starts[storyMarginBoxes], d.starts[stories])
+	} else {
+		// After six separators each section has: even and odd header, even and odd footer, those of the first page.
+		even, first := d.part(docSettings).U8(0)&1 != 0, d.hasTitlePage()
+		texts, base := d.part(docMargins).Ranges(0), d.starts[storyMargins]
+		for i := 6; i < texts.N; i++ {
+			if [6]bool{even, true, even, true, first, first}[i%6] {
+				read(0, base+texts.Start(i), min(base+texts.Start(i+1), d.starts[storyMargins+1]))
+			}
+		}
+		d.eachBox(docMarginBoxes, storyMarginBoxes, read)
+	}
+	drawings := d.part(docDrawings)
+	for at := 0; at < len(drawings); at += 9 + len(artRecordAt(drawings, at).body) { // a byte stands between them
+		artRecordAt(drawings, at).below(16, func(r artRecord) {
+			if r.kind == artShape && err == nil {
+				err = b.Paragraph(r.wordArt())
+			}
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return d.margin(f.b, b)
+}
+
+func (d *docReader) hasTitlePage() bool {
+	sections := d.part(docSections).Ranges(12)
+	for i := range sections.N {
+		o := d.main.From(sections.Record(i).I32(2))
+		for code, value := range d.properties(o.Part(2, o.U16(0))) {
+			if code == sprmTitlePage && value.U8(0) != 0 {
+				return true
+			}
+		}
+	}
+	return false
+}

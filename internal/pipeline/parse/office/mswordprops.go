@@ -1,0 +1,364 @@
+package office
+
+import (
+	"iter"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// Codes of the properties that matter for the text.
+const (
+	sprmStyle, sprmListLevel, sprmList, sprmOutline, sprmDropCap = 0x4600, 0x260A, 0x460B, 0x2640, 0x442C
+	sprmInTable, sprmRowEnd, sprmDepth, sprmDeeper               = 0x2416, 0x2417, 0x6649, 0x664A
+	sprmInnerCellEnd, sprmInnerRowEnd, sprmElsewhere             = 0x244B, 0x244C, 0x6646
+	sprmCells, sprmHeadRow, sprmMergeDown, sprmMergeAcross       = 0xD608, 0x3404, 0xD62B, 0x5624
+	sprmDeleted, sprmHidden, sprmSymbol, sprmFont                = 0x0800, 0x083C, 0x6A09, 0x4A4F
+	sprmPlace, sprmTitlePage, sprmTabs, sprmBold                 = 0x6A03, 0x300A, 0xC615, 0x0835
+	sprmOldNumber, sprmOldLevel, sprmOldSymbol                   = 12, 13, 74
+)
+
+type docPara struct {
+	style                 string
+	level, list, listItem int
+	depth                 int
+	inTable, dropCap      bool
+	cellEnd, rowEnd       bool
+	row                   flowRow
+	oldNumber             core.Octets
+	oldLevel              int
+}
+
+type docRun struct {
+	bold, deleted, hidden bool
+	font, place           int
+	symbol                rune
+}
+
+type docStyle struct {
+	name           string
+	level, basedOn int
+	properties     core.Octets
+}
+
+type docFont struct {
+	glyphs glyphs
+	page   int
+}
+
+// properties visits a list of properties: each a code, which tells the size of the value behind it.
+func (d *docReader) properties(o core.Octets) iter.Seq2[int, core.Octets] {
+	return func(yield func(int, core.Octets) bool) {
+		for len(o) > 1 && d.work > 0 {
+			d.work--
+			code, at := o.U16(0), 2
+			size := [8]int{1, 1, 2, 4, 2, 2, -1, 3}[code>>13]
+			if d.old {
+				code, size = oldProperty(o.U8(0))
+				at = 1
+			}
+			switch {
+			case code == sprmCells || size == -2:
+				size, at = max(o.U16(at)-1, 0), at+2
+			case code == sprmTabs && o.U8(at) == 255:
+				size = 2 + 4*o.U8(at+1)
+				size += 1 + 3*o.U8(at+size)
+			case size < 0:
+				size, at = o.U8(at), at+1
+			}
+			if !yield(code, o.Part(at, size)) {
+				return
+			}
+			o = o.From(at + size)
+		}
+	}
+}
+
+// oldProperty gives the later code of a property of Word 6, and its size: -1 or -2 where so many bytes tell it.
+func oldProperty(code int) (later, size int) {
+	const sizes = "002v11111111v11v2222422v11222122222221222222122222110vvvvvvvvvvv" + // from 0
+		"v111v24123v1vvvv2vv0v111111112132212121v1vv2v2222vvvv111v2222" // from 64
+	const tableSizes = "22211cw2wv454242254" // from 182
+	sign := byte('v')
+	if code < len(sizes) {
+		sign = sizes[code]
+	} else if code >= 182 && code-182 < len(tableSizes) {
+		sign = tableSizes[code-182]
+	}
+	switch size = int(sign - '0'); sign {
+	case 'v':
+		size = -1
+	case 'w':
+		size = -2
+	case 'c':
+		size = 12
+	}
+	return core.OrDefault(shortProperty(code), code), size
+}
+
+// shortProperty is the code of a property that Word 6, and pieces of later files, name by one byte.
+func shortProperty(code int) int {
+	switch code {
+	case 2:
+		return sprmStyle
+	case 24:
+		return sprmInTable
+	case 25:
+		return sprmRowEnd
+	case 46:
+		return sprmDropCap
+	case 65:
+		return sprmDeleted
+	case 85:
+		return sprmBold
+	case 92:
+		return sprmHidden
+	case 93:
+		return sprmFont
+	case 68:
+		return sprmPlace
+	case 186:
+		return sprmHeadRow
+	case 190:
+		return sprmCells
+	}
+	return 0
+}
+
+// formatAt finds the properties of the characters or the paragraph at an offset in the file, and where they end.
+func (d *docReader) formatAt(part, offset int) (properties core.Octets, end int) {
+	const pageSize = 512
+	numberSize, entrySize := 4, 13
+	if d.old {
+		numberSize, entrySize = 2, 7
+	}
+	if part == docCharacterPages {
+		entrySize = 1
+	}
+	pages := d.part(part).Ranges(numberSize)
+	number := pages.Record(pages.Find(offset)).I32(0) & 0x3FFFFF
+	if pages.Find(offset) < 0 {
+		if !d.old || pages.N == 0 {
+			return nil, offset + 1
+		}
+		number = d.unlistedPage(pages.Record(pages.N-1).U16(0), offset)
+	}
+	page := d.main.Part(number*pageSize, pageSize)
+	runs := core.Ranges{Data: page, N: page.U8(pageSize - 1), Size: entrySize}
+	i := runs.Find(offset)
+	if i < 0 {
+		return nil, offset + 1
+	}
+	at := 2 * runs.Record(i).U8(0)
+	switch size := page.U8(at); {
+	case at == 0:
+	case part == docCharacterPages:
+		properties = page.Part(at+1, size)
+	case d.old:
+		properties = page.Part(at+1, 2*size)
+	case size == 0:
+		properties = page.Part(at+2, 2*page.U8(at+1))
+	default:
+		properties = page.Part(at+1, 2*size-1)
+	}
+	return properties, runs.Start(i + 1)
+}
+
+// unlistedPage looks behind the last page that is listed: Word 6 may list only the first ones.
+func (d *docReader) unlistedPage(number, offset int) int {
+	for ; d.work > 0; number++ {
+		page := d.main.Part(number*512, 512)
+		if d.work--; page.U8(511) == 0 || page.I32(4*page.U8(511)) > offset {
+			break
+		}
+	}
+	return number
+}
+
+// changesOf are the properties that a quick save has put on a whole piece.
+func (d *docReader) changesOf(piece core.Octets) core.Octets {
+	ref := piece.U16(6)
+	code := ref & 0xFF >> 1
+	switch {
+	case ref&1 != 0 && ref>>1 < len(d.changes):
+		return d.changes[ref>>1]
+	case ref&1 != 0 || ref == 0:
+		return nil
+	case d.old:
+		return core.Octets{byte(code), byte(ref >> 8)}
+	case code == 12:
+		code = sprmListLevel
+	default:
+		code = shortProperty(code)
+	}
+	return core.Octets{byte(code), byte(code >> 8), byte(ref >> 8)}
+}
+
+func (d *docReader) runOf(lists ...core.Octets) docRun {
+	r := docRun{font: d.ownFont}
+	for _, list := range lists {
+		for code, v := range d.properties(list) {
+			switch on := v.U8(0)&1 != 0; code {
+			case sprmDeleted:
+				r.deleted = on
+			case sprmBold:
+				r.bold = on
+			case sprmHidden:
+				r.hidden = on
+			case sprmFont:
+				r.font = v.U16(0)
+			case sprmPlace:
+				r.place = v.I32(0)
+			case sprmSymbol, sprmOldSymbol:
+				r.symbol = d.font(v.U16(0)).glyphs.show(rune(v.U16(2)))
+			}
+		}
+	}
+	return r
+}
+
+func (d *docReader) font(i int) docFont {
+	if i >= len(d.fonts) {
+		return docFont{}
+	}
+	return d.fonts[i]
+}
+
+// paraOf gives the properties of a paragraph: those of its style, its own, and those of its piece.
+func (d *docReader) paraOf(own, changes core.Octets) (p docPara) {
+	style := own.U16(0)
+	for code, v := range d.properties(changes) {
+		if code == sprmStyle {
+			style = v.U16(0)
+		}
+	}
+	d.applyStyle(&p, style, 16)
+	if own = own.From(2); !d.old && (own.U16(0) == sprmElsewhere || own.U16(0) == sprmElsewhere-1) {
+		o := d.data.From(own.I32(2))
+		own = o.Part(2, o.U16(0))
+	}
+	d.apply(&p, own)
+	d.apply(&p, changes)
+	if p.depth = max(p.depth, 0); p.inTable {
+		p.depth = max(p.depth, 1)
+	}
+	return p
+}
+
+func (d *docReader) applyStyle(p *docPara, i, hops int) {
+	if i >= len(d.styles) || hops == 0 {
+		return
+	}
+	s := d.styles[i]
+	d.applyStyle(p, s.basedOn, hops-1)
+	d.apply(p, s.properties)
+	p.style, p.level = s.name, core.OrDefault(s.level, p.level)
+}
+
+func (d *docReader) apply(p *docPara, list core.Octets) {
+	for code, v := range d.properties(list) {
+		switch on := v.U8(0) != 0; code {
+		case sprmListLevel:
+			p.listItem = v.U8(0)
+		case sprmList:
+			p.list = max(v.I16(0), -v.I16(0))
+		case sprmOutline:
+			if p.level = min(v.U8(0)+1, 6); v.U8(0) >= wordListLevels {
+				p.level = 0
+			}
+		case sprmDropCap:
+			p.dropCap = v.U8(0)&7 != 0
+		case sprmInTable:
+			p.inTable = on
+		case sprmRowEnd, sprmInnerRowEnd:
+			p.rowEnd = on
+		case sprmInnerCellEnd:
+			p.cellEnd = on
+		case sprmDepth:
+			p.depth = v.I32(0)
+		case sprmDeeper:
+			p.depth += v.I32(0)
+		case sprmOldNumber:
+			p.oldNumber = v
+		case sprmOldLevel:
+			p.oldLevel = v.U8(0)
+		default:
+			d.applyToRow(&p.row, code, v)
+		}
+	}
+}
+
+func (d *docReader) applyToRow(row *flowRow, code int, v core.Octets) {
+	switch code {
+	case sprmHeadRow:
+		row.head = v.U8(0) != 0
+	case sprmCells:
+		n, size := min(v.U8(0), len(v)/2), 20
+		if d.old {
+			size = 10
+		}
+		d.work -= n
+		row.left, row.cells = v.I16(1), make([]flowCell, n)
+		for i := range n {
+			flags := v.U16(3 + 2*n + size*i)
+			row.cells[i] = flowCell{right: v.I16(3 + 2*i), beside: flags&2 != 0, under: !d.old && flags>>5&3 == 1}
+		}
+	case sprmMergeDown:
+		if i := v.U8(0); i < len(row.cells) {
+			row.cells[i].under = v.U8(1) == 1
+		}
+	case sprmMergeAcross:
+		for i := v.U8(0) + 1; i < min(v.U8(1), len(row.cells)); i++ {
+			row.cells[i].beside = true
+		}
+	}
+}
+
+// readStyles tells headings by the numbers of the built-in styles, whose names differ by language.
+func (d *docReader) readStyles() {
+	const titleStyle, paragraphStyle = 62, 1
+	o := d.part(docStyles)
+	count, fixed := o.U16(2), o.U16(4)
+	for o = o.From(2 + o.U16(0)); len(d.styles) < count && len(o) >= 2; o = o.From(2 + o.U16(0)) {
+		entry := o.Part(2, o.U16(0))
+		name, end := entry.Part(fixed+2, min(2*entry.U16(fixed), 256)).Wide(), fixed+4+2*entry.U16(fixed)
+		if d.old {
+			name, end = string(entry.Part(fixed+1, entry.U8(fixed))), (fixed+3+entry.U8(fixed))&^1
+		}
+		name, _, _ = strings.Cut(strings.ToLower(name), ",")
+		s := docStyle{name: name, basedOn: entry.U16(2) >> 4, level: headingName(name)}
+		if id := entry.U16(0) & 0xFFF; id == titleStyle {
+			s.name, s.level = "title", 1
+		} else if id >= 1 && id <= wordListLevels {
+			s.level = min(id, 6)
+		}
+		if entry.U8(2)&0xF == paragraphStyle {
+			s.properties = entry.Part(end+4, entry.U16(end)-2)
+			if end += (3 + entry.U16(end)) &^ 1; len(d.styles) == 0 {
+				d.ownFont = d.runOf(entry.Part(end+2, entry.U16(end))).font
+			}
+		} else {
+			s = docStyle{basedOn: count}
+		}
+		d.styles = append(d.styles, s)
+	}
+}
+
+func (d *docReader) readFonts() {
+	o := d.part(docFonts).From(4)
+	if d.old {
+		o = d.part(docFonts).From(2)
+	}
+	for ; len(o) > 0 && len(d.fonts) < 1<<16; o = o.From(1 + o.U8(0)) {
+		entry := o.Part(0, 1+o.U8(0))
+		name := entry.From(40).Wide()
+		if d.old {
+			name = string(entry.From(6))
+		}
+		font := docFont{glyphs: glyphsOfFont(core.UntilZero(name)), page: pageOfFontName(core.UntilZero(name))}
+		if charset := entry.U8(4); charset != 0 {
+			font.page = pageOfFont(charset)
+		}
+		d.fonts = append(d.fonts, font)
+	}
+}

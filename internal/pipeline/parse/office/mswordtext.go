@@ -1,0 +1,299 @@
+package office
+
+import (
+	"strconv"
+	"strings"
+	"unicode/utf16"
+
+	"golang.org/x/text/encoding/charmap"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// Characters that are marks in Word's text.
+const (
+	docPicture, docNoteMark, docCellEnd, docShape             = 1, 2, 7, 8
+	docLineEnd, docPageEnd, docParaEnd, docColumnEnd          = 11, 12, 13, 14
+	docFieldStart, docFieldResult, docFieldEnd, docHardHyphen = 19, 20, 21, 30
+)
+
+// docStory is the state of a walk over one text: the body, a note, a header, a text box.
+type docStory struct {
+	*docReader
+	flow   *flow
+	mark   string // of the note that this is
+	text   strings.Builder
+	stress officeStress
+	raw    []byte // of an old file, not yet decoded
+	half   rune   // the first of two surrogates
+	fields []*docField
+	coding int // fields whose code is being read
+
+	run        docRun
+	changes    core.Octets // of the piece
+	at, offset int         // of the character, in the text and in the file
+	width      int
+}
+
+type docField struct {
+	code          strings.Builder
+	form          formField
+	result, shown bool
+}
+
+// story reads the text between two places.
+func (d *docReader) story(f *flow, mark string, from, to int) error {
+	s := &docStory{docReader: d, flow: f, mark: mark, at: from}
+	for s.at < to {
+		i := d.pieces.Find(s.at)
+		if i < 0 {
+			d.passed.cut = true
+			break
+		}
+		if err := s.piece(i, min(to, d.pieces.Start(i+1))); err != nil {
+			return err
+		}
+	}
+	d.passed.cut = d.passed.cut || s.coding > 0
+	if err := f.paragraph(flowPara{text: s.text.String()}); err != nil {
+		return err
+	}
+	return f.end()
+}
+
+func (s *docStory) piece(i, to int) error {
+	const narrow = 1 << 30
+	piece := s.pieces.Record(i)
+	s.offset, s.width, s.changes = piece.I32(2), 2, s.changesOf(piece)
+	if s.old && s.main.U16(10)&docTwoBytes == 0 {
+		s.width = 1
+	} else if s.offset&narrow != 0 {
+		s.offset, s.width = s.offset&^narrow/2, 1
+	}
+	s.offset += (s.at - s.pieces.Start(i)) * s.width
+	defer s.flush()
+	for runEnd := 0; s.at < to; s.at, s.offset = s.at+1, s.offset+s.width {
+		if s.work--; s.work <= 0 {
+			return damagedDOC()
+		}
+		if s.offset < 0 || s.offset+s.width > len(s.main) {
+			s.passed.cut, s.at = true, to
+			break
+		}
+		if s.offset >= runEnd {
+			var own core.Octets
+			own, runEnd = s.formatAt(docCharacterPages, s.offset)
+			if run := s.runOf(own, s.changes); run != s.run {
+				s.flush()
+				s.run = run
+			}
+		}
+		if err := s.character(rune(s.main.Part(s.offset, s.width).U16(0))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *docStory) character(c rune) error {
+	if s.text.Len() > s.job.Limits.TextBytes {
+		return core.TextTooLarge(s.job.Limits)
+	}
+	if s.at&0xFFFF == 0 {
+		if err := s.job.Alive(); err != nil {
+			return err
+		}
+	}
+	if c < ' ' && c != '\t' {
+		s.flush()
+		return s.control(c)
+	}
+	switch glyphs := s.font(s.run.font).glyphs; {
+	case s.run.symbol != 0 && c == '(':
+		s.write(string(s.run.symbol))
+	case isGlyphCode(c) || glyphs != glyphsLetters && s.coding == 0:
+		s.write(string(glyphs.show(c)))
+	case s.old && c > 0xFF && c < 0x3000: // a Western character in an East Asian file
+		s.flush()
+		s.write(string(charmap.Windows1252.DecodeByte(byte(c))))
+	case s.old: // one byte, or the two of an East Asian code page
+		if c >= 0x3000 {
+			s.raw = append(s.raw, byte(c>>8))
+		}
+		s.raw = append(s.raw, byte(c))
+	case s.width == 1:
+		s.write(string(charmap.Windows1252.DecodeByte(byte(c))))
+	case c >= 0xD800 && c < 0xDC00:
+		s.half = c
+	case utf16.IsSurrogate(c):
+		s.write(string(utf16.DecodeRune(s.half, c)))
+	default:
+		s.write(string(c))
+	}
+	return nil
+}
+
+func (s *docStory) flush() {
+	if len(s.raw) > 0 {
+		page := core.OrDefault(s.font(s.run.font).page, s.page)
+		s.pages.guessed(page, s.raw)
+		s.write(s.pages.decode(page, s.raw))
+		s.raw = s.raw[:0]
+	}
+}
+
+func (s *docStory) write(text string) {
+	switch {
+	case s.run.deleted:
+		s.passed.deleted = true
+	case s.coding > 0:
+		if f := s.fields[len(s.fields)-1]; !f.result && f.code.Len() < maxFieldCode {
+			f.code.WriteString(text)
+		}
+	case s.run.hidden:
+		s.passed.hidden = s.passed.hidden || strings.ContainsFunc(text, isWordRune)
+	default:
+		s.stress.count(text, s.run.bold)
+		if s.text.WriteString(text); len(s.fields) > 0 {
+			s.fields[len(s.fields)-1].shown = true
+		}
+	}
+}
+
+func (s *docStory) control(c rune) error {
+	switch c {
+	case docParaEnd, docCellEnd, docPageEnd:
+		return s.endParagraph(c)
+	case docLineEnd, docColumnEnd:
+		s.write("\n")
+	case docHardHyphen:
+		s.write("-")
+	case docNoteMark:
+		s.write(core.FirstOf(s.mark, s.marks[s.at]))
+	case docPicture:
+		s.picture()
+	case docShape:
+		return s.shape()
+	case docFieldStart, docFieldResult, docFieldEnd:
+		return s.field(c)
+	}
+	return nil
+}
+
+// picture meets a picture, which may be WordArt, or in the code of a field the data of a form.
+func (s *docStory) picture() {
+	o := s.data.From(s.run.place)
+	o = o.Part(0, min(o.I32(0), 1<<14)).From(o.U16(4))
+	if n := len(s.fields); n > 0 && !s.fields[n-1].result {
+		if f := s.fields[n-1]; !s.old && strings.Contains(f.code.String(), "FORM") {
+			f.form, s.work = docForm(o), s.work-len(o)
+		}
+		return
+	}
+	s.passed.pictures = true
+	if shape := artRecordAt(o, 0); shape.kind == artShape {
+		s.work -= len(shape.body) / 8
+		s.write(shape.wordArt())
+	}
+}
+
+func docForm(o core.Octets) formField {
+	form := formField{chosen: o.U16(4) >> 2 & 31}
+	o = o.From(14 + 2*o.U16(10)) // behind the name
+	form.preset, o = o.U16(0), o.From(2)
+	for range 5 { // format, two helps, two macros
+		o = o.From(4 + 2*o.U16(0))
+	}
+	count := min(o.U16(2), formUnset)
+	for o = o.From(6); len(form.choices) < count; {
+		var choice string
+		choice, o = o.Counted()
+		form.choices = append(form.choices, choice)
+	}
+	return form
+}
+
+func (s *docStory) shape() error {
+	s.passed.pictures = true
+	shape, anchored := s.anchors[s.at]
+	box, ok := s.boxes[shape]
+	if !anchored || !ok || s.flow.aside {
+		return nil
+	}
+	if delete(s.boxes, shape); s.run.deleted {
+		return nil
+	}
+	return s.story(s.flow.box(), "", box[0], box[1])
+}
+
+func (s *docStory) field(c rune) error {
+	n := len(s.fields)
+	if c == docFieldStart {
+		if n >= 100*s.job.Limits.Depth {
+			return core.TooDeep(s.job.Limits)
+		}
+		s.fields, s.coding = append(s.fields, &docField{}), s.coding+1
+		return nil
+	}
+	if n == 0 {
+		return nil
+	}
+	f := s.fields[n-1]
+	if !f.result {
+		f.result, s.coding = true, s.coding-1
+		if !s.run.deleted && strings.HasPrefix(strings.TrimSpace(f.code.String()), "EMBED") {
+			if err := s.object(); err != nil {
+				return err
+			}
+		}
+	}
+	if c == docFieldEnd {
+		if s.fields = s.fields[:n-1]; n > 1 && f.shown {
+			s.fields[n-2].shown = true
+		}
+		if text := fieldShows(f.code.String(), f.form); !f.shown && text != "" {
+			s.write(text)
+		}
+	}
+	return nil
+}
+
+// object reads the embedded object whose number the mark before a field's result has.
+func (s *docStory) object() error {
+	name := "_" + strconv.Itoa(s.run.place)
+	if !s.first(name) {
+		return nil
+	}
+	p, err := parseObject(s.job, s.objects[name])
+	return s.addObject(s.flow.box().b, p, err)
+}
+
+func (s *docStory) endParagraph(c rune) error {
+	own, end := s.formatAt(docParagraphPages, s.offset)
+	if c == docPageEnd && (end != s.offset+s.width || s.text.Len() == 0) { // else it ends a section
+		s.write("\n")
+		return nil
+	}
+	p := s.paraOf(own, s.changes)
+	if p.rowEnd && (c == docCellEnd || p.depth > 1) {
+		return s.flow.endRow(p.depth, p.row)
+	}
+	cellEnd := c == docCellEnd || p.cellEnd && p.depth > 1
+	if !cellEnd && (s.run.deleted || s.coding > 0 || p.dropCap || s.run.hidden && s.text.Len() == 0) {
+		return nil // the text goes on in the next paragraph
+	}
+	out := flowPara{text: s.text.String(), style: p.style, level: p.level, depth: p.depth, stress: s.stress}
+	if !s.run.deleted {
+		out.label = s.label(p)
+	}
+	s.text.Reset()
+	s.stress = officeStress{}
+	if s.spent += len(out.text) + len(out.label) + 1; s.spent > s.job.Limits.TextBytes {
+		return core.TextTooLarge(s.job.Limits)
+	}
+	if cellEnd {
+		s.spent += flowCellCost
+		return s.flow.endCell(out)
+	}
+	return s.flow.paragraph(out)
+}

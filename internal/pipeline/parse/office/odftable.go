@@ -1,0 +1,68 @@
+package office
+
+import (
+	"encoding/xml"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// table reads a table of a text, slide or chart.
+func (r *odfReader) table(w *core.XMLWalk, e xml.StartElement, b *core.Builder) error {
+	t := officeTable{styled: core.Attr(e, "use-first-row-styles") == "true"}
+	err := odfRows(w, false, func(_ xml.StartElement, header bool) error {
+		if err := r.tableRow(w, &t); err != nil {
+			return err
+		}
+		t.finishRow(header)
+		return r.spend(2 * officeCellCost)
+	})
+	if err != nil {
+		return err
+	}
+	return t.addTo(b)
+}
+
+// odfRows calls row for each row of a table, in whichever groups they stand.
+func odfRows(w *core.XMLWalk, header bool, row func(e xml.StartElement, header bool) error) error {
+	return w.Children(func(e xml.StartElement) error {
+		switch e.Name.Local {
+		case "table-row", "shapes":
+			return row(e, header)
+		case "table-header-rows", "table-rows", "table-row-group":
+			return odfRows(w, header || e.Name.Local == "table-header-rows", row)
+		}
+		return nil
+	})
+}
+
+func (r *odfReader) tableRow(w *core.XMLWalk, t *officeTable) error {
+	column := 0
+	return w.Children(func(e xml.StartElement) error {
+		if !strings.HasSuffix(e.Name.Local, "table-cell") {
+			return nil
+		}
+		times := min(odfCount(e, "number-columns-repeated"), core.MaxAcross)
+		c := officeCell{body: r.job.NewBuilder(), across: odfCount(e, "number-columns-spanned"), down: odfCount(e, "number-rows-spanned")}
+		if before := r.stress; e.Name.Local == "table-cell" {
+			if err := r.blocks(w, c.body, odfPlace{}); err != nil {
+				return err
+			}
+			c.stress = r.stress.since(before)
+			if strings.EqualFold(core.Attr(e, "value"), "nan") { // a gap in the data of a chart
+				c.body = r.job.NewBuilder()
+			}
+			if err := r.spend((times - 1) * c.body.Text.Len()); err != nil {
+				return err
+			}
+			for c.column = column; c.column < column+times; c.column++ {
+				t.add(c)
+			}
+		}
+		column += times
+		return r.spend(times * officeCellCost)
+	})
+}
+
+// odfCount reads how often something is repeated, or how far it goes.
+func odfCount(e xml.StartElement, name string) int { return max(core.XMLInt(core.Attr(e, name), 1), 1) }

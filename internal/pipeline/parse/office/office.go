@@ -1,0 +1,196 @@
+package office
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// officeReader is what the readers of Office Open XML and OpenDocument have in common.
+type officeReader struct {
+	job      *core.Job
+	warnings []string
+	spent    int             // bytes of text so far, also of what waits in cells, boxes and notes
+	visited  map[string]bool // parts and repeating texts that were read
+}
+
+func newOfficeReader(j *core.Job) *officeReader {
+	return &officeReader{job: j, visited: map[string]bool{}}
+}
+
+const (
+	maxOfficeWarnings = 20
+
+	warnOfficeHidden  = "hidden text was skipped"
+	warnOfficeRuby    = "phonetic guides (ruby text) were skipped"
+	warnOfficeChanges = "tracked changes were read as if all were accepted"
+)
+
+func (o *officeReader) warn(warning string) {
+	switch {
+	case slices.Contains(o.warnings, warning):
+	case len(o.warnings) < maxOfficeWarnings:
+		o.warnings = append(o.warnings, warning)
+	case len(o.warnings) == maxOfficeWarnings:
+		o.warnings = append(o.warnings, "more content was skipped than is listed here")
+	}
+}
+
+// spend counts text against the limit when it is made, long before it may reach the result.
+func (o *officeReader) spend(bytes int) error {
+	if o.spent += bytes; o.spent > o.job.Limits.TextBytes {
+		return core.TextTooLarge(o.job.Limits)
+	}
+	return nil
+}
+
+// first tells whether key is met for the first time.
+func (o *officeReader) first(key string) bool {
+	was := o.visited[key]
+	o.visited[key] = true
+	return !was
+}
+
+// excuse makes a warning of the failure of something that the document can do without. Limits
+// that hold for the whole source stay errors.
+func (o *officeReader) excuse(what string, err error) error {
+	e, ok := errors.AsType[*pipeline.Error](err)
+	if !ok || slices.Contains([]string{core.ReasonTimeout, core.ReasonTextTooLarge, core.ReasonArchiveTooLarge}, e.Reason) {
+		return err
+	}
+	o.warn(fmt.Sprintf("%s was skipped: %s", what, e.Message))
+	return nil
+}
+
+// includeAside adds blocks whose headings are not those of the text that follows them.
+func includeAside(b *core.Builder, p *pipeline.Parsed) error {
+	for i := range p.Blocks {
+		if block := &p.Blocks[i]; block.Kind == pipeline.BlockHeading {
+			block.Kind, block.Level = pipeline.BlockParagraph, 0
+		}
+	}
+	return b.Include(p, 0)
+}
+
+// gathered is what a builder has, for a cell, box or note that another builder takes in.
+func gathered(b *core.Builder) *pipeline.Parsed {
+	return &pipeline.Parsed{Text: b.Text.String(), Blocks: b.Blocks}
+}
+
+// note adds what was gathered of a note or comment as one paragraph.
+func note(b *core.Builder, label string, body *core.Builder) error {
+	if len(body.Blocks) == 0 {
+		return nil
+	}
+	return b.Paragraph(label + " " + strings.ReplaceAll(body.Text.String(), "\n\n", "\n"))
+}
+
+func officeCommentLabel(label, author string) string {
+	if author = core.Collapse(author); author == "" {
+		return label + ":"
+	}
+	return label + " (" + author + "):"
+}
+
+// officeAltText is the description of a picture, unless a program made it up or put the name of
+// the file there.
+func officeAltText(text string) string {
+	text = core.Collapse(text)
+	lower := strings.ToLower(text)
+	made := strings.Contains(lower, "automatically generated") || strings.Contains(lower, "ai-generated")
+	file := slices.Contains(strings.Fields(".png .jpg .jpeg .gif .bmp .tif .tiff .wmf .emf .svg .pdf .eps"), path.Ext(lower))
+	if made || file || strings.Contains(text, `\`) || strings.Contains(text, "://") || !strings.Contains(text, " ") && len(text) == len([]rune(text)) {
+		return ""
+	}
+	return text
+}
+
+// officeBlockKind tells quotations and code by the name of their style, in lower case.
+func officeBlockKind(style string) pipeline.BlockKind {
+	for word := range strings.FieldsSeq(style) {
+		switch word {
+		case "quote", "quotation", "quotations", "blockquote":
+			return pipeline.BlockQuote
+		case "code", "sourcecode", "codeblock", "preformatted":
+			return pipeline.BlockCode
+		}
+	}
+	return pipeline.BlockParagraph
+}
+
+// officeParagraph is a paragraph of a text document, with what its styles say.
+type officeParagraph struct {
+	text  string
+	label string // its number, as in "2.1"
+	style string // name of the style in lower case
+	level int    // of a heading
+	list  bool
+}
+
+// officeTitle is the best title that the paragraphs of a document offer.
+type officeTitle struct{ styled, heading string }
+
+func (t *officeTitle) offer(p officeParagraph) {
+	switch {
+	case p.style == "title" && t.styled == "":
+		t.styled = core.Collapse(core.StripControl(p.text))
+	case p.level == 1 && t.heading == "":
+		t.heading = core.Collapse(core.StripControl(p.text))
+	}
+}
+
+func (p officeParagraph) addTo(b *core.Builder) error {
+	text := p.text
+	if strings.TrimSpace(text) == "" {
+		return nil
+	}
+	if p.label != "" {
+		text = p.label + " " + strings.TrimSpace(text)
+	}
+	kind := officeBlockKind(p.style)
+	switch {
+	case p.level > 0:
+		return b.Heading(p.level, text)
+	case p.list:
+		kind = pipeline.BlockListItem
+	case kind == pipeline.BlockCode:
+		return b.CodeLine(text)
+	}
+	return b.Add(kind, 0, text)
+}
+
+// margin adds what is new in a header or footer. The number of a page alone says nothing.
+func (o *officeReader) margin(b, body *core.Builder) error {
+	p := gathered(body)
+	p.Blocks = slices.DeleteFunc(p.Blocks, func(block pipeline.Block) bool {
+		text := p.Text[block.Start:block.End]
+		number := strings.Trim(text, " \t-–—/|.")
+		return len(number) <= 3 && strings.Trim(number, "0123456789") == "" || !o.first("margin "+text)
+	})
+	return includeAside(b, p)
+}
+
+// officeLine is the text of a paragraph while it is read.
+type officeLine struct {
+	strings.Builder
+	raised bool // its end is
+}
+
+// add keeps a raised number apart from one before it: ten to the sixth is not 106.
+func (l *officeLine) add(text string, raised bool) {
+	if text == "" {
+		return
+	}
+	digit := func(c byte) bool { return c >= '0' && c <= '9' }
+	before, number := l.String(), strings.TrimLeft(text, "-−–+")
+	if raised && !l.raised && before != "" && digit(before[len(before)-1]) && (number == "" || digit(number[0])) {
+		l.WriteByte('^')
+	}
+	l.WriteString(text)
+	l.raised = raised
+}

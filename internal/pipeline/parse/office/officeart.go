@@ -1,0 +1,83 @@
+package office
+
+import (
+	"iter"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// artRecord is a record of Office's drawings, or of PowerPoint, whose records have the same form.
+type artRecord struct {
+	kind, instance int
+	container      bool
+	body           core.Octets
+}
+
+const (
+	artGroup, artShape, artShapeHead, artOptions       = 0xF003, 0xF004, 0xF00A, 0xF00B
+	artTextBox, artChildAnchor, artClient, artOptions3 = 0xF00D, 0xF00F, 0xF011, 0xF122
+
+	artWordArt, artTable = 0xC0, 0x39F // options
+)
+
+func artRecordAt(o core.Octets, at int) artRecord {
+	size := o.I32(at + 4)
+	return artRecord{kind: o.U16(at + 2), instance: o.U16(at) >> 4, container: o.U8(at)&0xF == 0xF, body: o.Part(at+8, size)}
+}
+
+func (r artRecord) children() iter.Seq[artRecord] {
+	return func(yield func(artRecord) bool) {
+		for at := 0; at+8 <= len(r.body); {
+			child := artRecordAt(r.body, at)
+			if !yield(child) {
+				return
+			}
+			at += 8 + len(child.body)
+		}
+	}
+}
+
+// child follows the first records of these kinds; it is empty where there is none.
+func (r artRecord) child(kinds ...int) artRecord {
+	if len(kinds) == 0 {
+		return r
+	}
+	for c := range r.children() {
+		if c.kind == kinds[0] {
+			return c.child(kinds[1:]...)
+		}
+	}
+	return artRecord{}
+}
+
+// below visits the records in containers of any kind, down to a depth.
+func (r artRecord) below(depth int, visit func(artRecord)) {
+	for c := range r.children() {
+		if visit(c); c.container && depth > 1 {
+			c.below(depth-1, visit)
+		}
+	}
+}
+
+// option reads from a table of options: a number, and the bytes of one that has more than a number.
+func (r artRecord) option(id int) (int, core.Octets) {
+	const complexOption = 0x8000
+	more := r.body.From(6 * r.instance)
+	for i := range min(r.instance, len(r.body)/6) {
+		key, value := r.body.U16(6*i), r.body.I32(6*i+2)
+		var data core.Octets
+		if key&complexOption != 0 {
+			data, more = more.Part(0, value), more.From(value)
+		}
+		if key&0x3FFF == id {
+			return value, data
+		}
+	}
+	return 0, nil
+}
+
+// wordArt is the text that a shape is drawn from.
+func (r artRecord) wordArt() string {
+	_, text := r.child(artOptions).option(artWordArt)
+	return core.UntilZero(text.Wide())
+}

@@ -1,0 +1,55 @@
+package office
+
+import (
+	"strings"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// symbolArea is where Office keeps the characters of fonts that have no Unicode of their own.
+const symbolArea = 0xF000
+
+// officeSymbolsIn gives the real characters of a text in such a font.
+func officeSymbolsIn(text, font string) string {
+	if font != "Symbol" && !strings.HasPrefix(font, "Wingdings") {
+		return text
+	}
+	var out strings.Builder
+	for _, r := range text {
+		if r&^0xFF == symbolArea {
+			out.WriteString(officeSymbol(font, r))
+		} else {
+			out.WriteRune(r)
+		}
+	}
+	return out.String()
+}
+
+// officeSymbol is what a code shows in a font. Ornaments give a space.
+func officeSymbol(font string, code rune) string {
+	low := code &^ symbolArea
+	switch {
+	case low > 0xFF:
+		return string(code)
+	case font == "Symbol":
+		const from0x20 = " !∀#∃%&∋()∗+,−./0123456789:;<=>?≅ΑΒΧΔΕΦΓΗΙϑΚΛΜΝΟΠΘΡΣΤΥςΩΞΨΖ[∴]⊥_‾αβχδεφγηιϕκλμνοπθρστυϖωξψζ{|}∼"
+		const from0xA0 = "€ϒ′≤⁄∞ƒ♣♦♥♠↔←↑→↓°±″≥×∝∂•÷≠≡≈…|—↵ℵℑℜ℘⊗⊕∅∩∪⊃⊇⊄⊂⊆∈∉∠∇®©™∏√⋅¬∧∨⇔⇐⇑⇒⇓◊〈®©™∑"
+		signs, at := []rune(from0x20), int(low)-0x20
+		if low >= 0xA0 {
+			signs, at = []rune(from0xA0), int(low)-0xA0
+		}
+		if at >= 0 && at < len(signs) {
+			return string(signs[at])
+		}
+	case font == "Wingdings":
+		return core.FirstOf(map[rune]string{
+			0x4A: "☺", 0x4C: "☹", 0x6F: "☐", 0x71: "☐", 0x72: "☐", 0xA8: "☐", 0x78: "☒", 0xFD: "☒", 0xFE: "☑", 0xFB: "✗", 0xFC: "✓",
+			0xDF: "←", 0xE0: "→", 0xE7: "←", 0xE8: "→",
+		}[low], " ")
+	case font == "Wingdings 2":
+		return core.FirstOf(map[rune]string{0x4F: "✗", 0x50: "✓", 0x52: "☑", 0x53: "☒", 0x54: "☒", 0xA3: "☐"}[low], " ")
+	case !strings.Contains(font, "dings"):
+		return string(low)
+	}
+	return " "
+}

@@ -1,0 +1,314 @@
+package office
+
+import (
+	"bytes"
+	"compress/zlib"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// Kinds of PowerPoint's records.
+const (
+	pptDocument, pptSlide, pptSlideAtom, pptNotes, pptEnvironment, pptSlideEntry = 1000, 1006, 1007, 1008, 1010, 1011
+	pptObjects, pptDrawing, pptInfoList, pptFonts, pptObjectRef, pptPlaceholder  = 1033, 1036, 2000, 2005, 3009, 3011
+	pptTextRef, pptTextHead, pptTextWide, pptTextStyles, pptTextBytes            = 3998, 3999, 4000, 4001, 4008
+	pptNumbering, pptNumberingOf, pptString, pptFooters, pptFootersAtom          = 4012, 4015, 4026, 4057, 4058
+	pptSlideList, pptEdit, pptObjectAtom, pptTags, pptTagData                    = 4080, 4085, 4035, 5000, 5003
+	pptDirectory, pptComment, pptDrawn                                           = 6002, 12000, 0xF002
+)
+
+// pptReader reads PowerPoint's binary format, as [MS-PPT] describes it.
+type pptReader struct {
+	*officeReader
+	b        *core.Builder
+	stream   core.Octets
+	places   map[int]int // of the objects that are current, by their number
+	document artRecord
+	fonts    []glyphs
+	numbers  map[[2]int]core.Octets // of the texts in the lists of slides, by slide and place
+	objects  map[int]int            // numbers in places of embedded objects, by their own
+
+	title  string
+	work   int // bytes that may still be read: all slides may claim the same ones
+	passed passedOver
+}
+
+// pptPage is a slide, master or page of notes, with its texts that the outline shows.
+type pptPage struct {
+	id, object int
+	texts      []pptText
+}
+
+// ParsePPT extracts the slides in the order of the show, each followed by its notes. A slide is a page.
+func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
+	p := &pptReader{officeReader: newOfficeReader(j), b: j.NewBuilder(), places: map[int]int{}}
+	if err := p.open(); err != nil {
+		return nil, err
+	}
+	p.readShared()
+	const slides, masters, notes = 0, 1, 2
+	others := map[int]pptPage{}
+	for _, page := range p.pages(masters) {
+		others[page.id] = page
+	}
+	for _, page := range p.pages(notes) {
+		others[page.id] = page
+	}
+	for _, page := range p.pages(slides) {
+		if err := p.slide(page, others); err != nil {
+			return nil, err
+		}
+	}
+	out := p.b.Done(core.TypePPT)
+	out.Metadata, out.Title, out.Warnings = summary(j.OLE), p.title, slices.Concat(p.warnings, p.passed.warnings(out.Text != ""))
+	// These are what the program writes when nobody did.
+	if t := out.Metadata["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" && t != "No Slide Title" {
+		out.Title = t
+	}
+	return out, nil
+}
+
+// open finds the current version of each object. A save appends what changed, so the file also
+// holds slides that were deleted or rewritten.
+func (p *pptReader) open() (err error) {
+	c, prefix := p.job.OLE, ""
+	if c.Has("pp97_dualstorage/powerpoint document") {
+		prefix = "pp97_dualstorage/"
+	} else if c.Has("persistentstorage directory") || c.Has("header") && c.Has("text_content") {
+		return core.Failf(core.ReasonUnsupported, "PowerPoint 95 presentations are not supported; save it as .pptx")
+	}
+	if p.stream, err = c.Read(prefix + "powerpoint document"); err != nil {
+		return err
+	}
+	p.work = 16*len(p.stream) + 1<<16
+	at := p.lastEdit(prefix)
+	last := artRecordAt(p.stream, at)
+	if last.kind == pptEdit && last.body.I32(28) != 0 || c.Has("encryptedsummary") {
+		return core.PasswordNeeded()
+	}
+	for edit := last; edit.kind == pptEdit && p.work > 0; edit = artRecordAt(p.stream, at) {
+		p.readDirectory(artRecordAt(p.stream, edit.body.I32(12)))
+		before := edit.body.I32(8)
+		if before == 0 || before >= at {
+			break
+		}
+		at = before
+	}
+	if p.document = p.object(last.body.I32(16)); p.document.kind != pptDocument {
+		return damagedPPT()
+	}
+	return nil
+}
+
+func damagedPPT() error {
+	return core.Failf(core.ReasonMalformed, "the presentation is corrupt; open it in PowerPoint and save it again")
+}
+
+// lastEdit is where the last save ended; it is looked for if the file does not tell.
+func (p *pptReader) lastEdit(prefix string) int {
+	if user, err := p.job.OLE.Read(prefix + "current user"); err == nil {
+		if at := core.Octets(user).I32(16); artRecordAt(p.stream, at).kind == pptEdit {
+			return at
+		}
+	}
+	last, at := 0, 0
+	for r := range (artRecord{body: p.stream}).children() {
+		if r.kind == pptEdit {
+			last = at
+		}
+		at += 8 + len(r.body)
+	}
+	return last
+}
+
+func (p *pptReader) readDirectory(r artRecord) {
+	p.work -= len(r.body)
+	for o := r.body; r.kind == pptDirectory && len(o) >= 4; o = o.From(4 + 4*(o.U16(2)>>4)) {
+		for i := range min(o.U16(2)>>4, len(o)/4-1) {
+			number := o.I32(0)&0xFFFFF + i
+			if _, newer := p.places[number]; !newer {
+				p.places[number] = o.I32(4 + 4*i)
+			}
+		}
+	}
+}
+
+func (p *pptReader) object(number int) artRecord {
+	at, ok := p.places[number]
+	if !ok {
+		return artRecord{}
+	}
+	r := artRecordAt(p.stream, at)
+	p.work -= len(r.body)
+	p.passed.cut = p.passed.cut || len(r.body) != p.stream.I32(at+4)
+	return r
+}
+
+// readShared reads what the document holds for all slides.
+func (p *pptReader) readShared() {
+	for font := range p.document.child(pptEnvironment, pptFonts).children() {
+		if font.instance == len(p.fonts) {
+			p.fonts = append(p.fonts, glyphsOfFont(core.UntilZero(font.body.Part(0, 64).Wide())))
+		}
+	}
+	p.numbers, p.objects = map[[2]int]core.Octets{}, map[int]int{}
+	var text [2]int
+	pptTagged(p.document.child(pptInfoList), func(r artRecord) {
+		switch r.kind {
+		case pptNumberingOf:
+			text = [2]int{r.body.I32(0), r.instance}
+		case pptNumbering:
+			p.numbers[text] = r.body
+		}
+	})
+	p.document.child(pptObjects).below(2, func(r artRecord) {
+		if r.kind == pptObjectAtom && r.body.I32(4) == 0 { // embedded, and no link or control
+			p.objects[r.body.I32(8)] = r.body.I32(16)
+		}
+	})
+}
+
+// pptTagged visits what later versions keep in tags, where the first cannot stumble over it.
+func pptTagged(holder artRecord, visit func(artRecord)) {
+	for tag := range holder.child(pptTags).children() {
+		tag.child(pptTagData).below(2, visit)
+	}
+}
+
+func (p *pptReader) pages(which int) (pages []pptPage) {
+	for list := range p.document.children() {
+		if list.kind != pptSlideList || list.instance != which {
+			continue
+		}
+		for r := range list.children() {
+			n := len(pages)
+			switch {
+			case n > p.job.Limits.Pages: // enough to be refused
+				return pages
+			case r.kind == pptSlideEntry:
+				pages = append(pages, pptPage{id: r.body.I32(12), object: r.body.I32(0)})
+			case n > 0 && r.kind == pptTextHead:
+				page := &pages[n-1]
+				if p.work -= 64; p.work > 0 {
+					page.texts = append(page.texts, pptText{role: r.body.I32(0), numbers: p.numbers[[2]int{page.id, len(page.texts)}]})
+				}
+			case n > 0 && len(pages[n-1].texts) > 0:
+				pages[n-1].texts[len(pages[n-1].texts)-1].take(r)
+			}
+		}
+	}
+	return pages
+}
+
+func (p *pptReader) slide(page pptPage, others map[int]pptPage) error {
+	if err := p.b.NextPage(); err != nil {
+		return err
+	}
+	slide := p.object(page.object)
+	p.passed.cut = p.passed.cut || slide.kind != pptSlide
+	if err := (&pptSheet{pptReader: p, texts: page.texts}).read(slide); err != nil {
+		return err
+	}
+	atom := slide.child(pptSlideAtom).body
+	if master, ok := others[atom.I32(12)]; ok && atom.U8(20)&1 != 0 { // the slide shows the master's shapes
+		delete(others, master.id)
+		if err := (&pptSheet{pptReader: p, master: true}).read(p.object(master.object)); err != nil {
+			return err
+		}
+	}
+	if err := p.footers(slide.child(pptFooters)); err != nil {
+		return err
+	}
+	if p.b.Page == 1 {
+		if err := p.sharedFooters(); err != nil {
+			return err
+		}
+	}
+	if notes, ok := others[atom.I32(16)]; ok && notes.id != 0 {
+		if err := (&pptSheet{pptReader: p, texts: notes.texts, notes: true}).read(p.object(notes.object)); err != nil {
+			return err
+		}
+	}
+	if p.work <= 0 {
+		return damagedPPT()
+	}
+	return p.comments(slide)
+}
+
+// footers gives a header and a footer where they are met first.
+func (p *pptReader) footers(r artRecord) error {
+	const header, footer = 1, 2
+	for _, which := range []int{header, footer} {
+		if r.child(pptFootersAtom).body.U16(2)>>(3+which)&1 != 0 { // it is shown
+			if err := p.once(pptStringOf(r, which)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// sharedFooters gives those of all slides and of the handouts, on the first slide.
+func (p *pptReader) sharedFooters() error {
+	for r := range p.document.children() {
+		if r.kind == pptFooters {
+			if err := p.footers(r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (p *pptReader) once(text string) error {
+	if text = strings.TrimSpace(text); text == "" || !p.first("margin "+text) {
+		return nil
+	}
+	return p.b.Paragraph(text)
+}
+
+func pptStringOf(holder artRecord, instance int) string {
+	for r := range holder.children() {
+		if r.kind == pptString && r.instance == instance {
+			return strings.ReplaceAll(r.body.Wide(), "\r", "\n")
+		}
+	}
+	return ""
+}
+
+// embedded adds the text of an object, which is a compound file and mostly deflated.
+func (p *pptReader) embedded(id int) error {
+	number, ok := p.objects[id]
+	if !ok || !p.first("object "+strconv.Itoa(number)) {
+		return nil
+	}
+	r := p.object(number)
+	data := r.body
+	if r.instance == 1 {
+		z, err := zlib.NewReader(bytes.NewReader(r.body.From(4)))
+		if err != nil {
+			return p.addObject(p.b, nil, core.Failf(core.ReasonMalformed, "it is corrupt"))
+		}
+		// PowerPoint does not always end the stream; damage shows when the file in it is opened.
+		data, _ = io.ReadAll(io.LimitReader(z, min(int64(r.body.I32(0)), p.job.Limits.ArchiveEntryBytes)))
+		if err := p.job.CountInside(int64(len(data))); err != nil {
+			return err
+		}
+	}
+	inner, err := parseObjectFile(p.job, data)
+	return p.addObject(p.b, inner, err)
+}
+
+func (p *pptReader) comments(slide artRecord) (err error) {
+	pptTagged(slide, func(r artRecord) {
+		if r.kind == pptComment && err == nil && pptStringOf(r, 1) != "" {
+			err = p.b.Paragraph(officeCommentLabel("Comment", pptStringOf(r, 0)) + " " + pptStringOf(r, 1))
+		}
+	})
+	return err
+}

@@ -1,0 +1,221 @@
+package office
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// What a text is for.
+const pptTitle, pptBody, pptNote, pptOther, pptSubtitle, pptCentredTitle = 0, 1, 2, 4, 5, 6
+
+// pptSheet is the state of a walk over the shapes of one slide, master or page of notes.
+type pptSheet struct {
+	*pptReader
+	texts         []pptText
+	master, notes bool
+	titles        bool // this pass gives the titles, which come first wherever they are drawn
+}
+
+func (s *pptSheet) read(page artRecord) error {
+	for _, s.titles = range []bool{true, false} {
+		if err := s.group(page.child(pptDrawing, pptDrawn), 0); err != nil {
+			return err
+		}
+		for _, t := range s.texts {
+			if !t.placed && !s.titles { // no shape refers to it
+				if err := s.emit(t); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (s *pptSheet) group(g artRecord, depth int) error {
+	if depth > s.job.Limits.Depth {
+		return core.TooDeep(s.job.Limits)
+	}
+	if flags, _ := g.child(artShape, artOptions3).option(artTable); g.kind == artGroup && flags&1 != 0 {
+		if s.titles {
+			return nil
+		}
+		if cells := pptCells(g); cells != nil {
+			return s.table(cells)
+		}
+	}
+	for r := range g.children() {
+		var err error
+		switch r.kind {
+		case artGroup:
+			err = s.group(r, depth+1)
+		case artShape:
+			err = s.shape(r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *pptSheet) shape(shape artRecord) error {
+	const deleted, picture = 8, 75
+	const date, number, footer, header = 7, 8, 9, 10
+	head, client := shape.child(artShapeHead), shape.child(artClient)
+	holder := client.child(pptPlaceholder).body.U8(4)
+	t := s.textOf(shape)
+	switch {
+	case head.body.U8(4)&deleted != 0, s.titles != (t.role == pptTitle || t.role == pptCentredTitle):
+		return nil
+	case holder == date, holder == number:
+		return nil
+	case s.master && (holder != 0 || t.role != pptOther):
+		return nil // it asks to be clicked
+	case s.master, holder == footer, holder == header:
+		return s.once(s.plain(t))
+	case head.instance == picture:
+		s.passed.pictures = true
+	}
+	if err := s.emit(t); err != nil {
+		return err
+	}
+	if ref := client.child(pptObjectRef); ref.kind != 0 {
+		if err := s.embedded(ref.body.I32(0)); err != nil {
+			return err
+		}
+	}
+	return s.b.Paragraph(shape.wordArt())
+}
+
+// textOf finds the text of a shape: in it, or in the list of slides.
+func (s *pptSheet) textOf(shape artRecord) pptText {
+	t := pptText{role: pptOther}
+	for r := range shape.child(artTextBox).children() {
+		switch i := r.body.I32(0); {
+		case r.kind == pptTextRef && i >= 0 && i < len(s.texts):
+			s.texts[i].placed = true
+			t = s.texts[i]
+		case r.kind == pptTextHead:
+			t.role = i
+		default:
+			t.take(r)
+		}
+	}
+	pptTagged(shape.child(artClient), func(r artRecord) {
+		if r.kind == pptNumbering {
+			t.numbers = r.body
+		}
+	})
+	return t
+}
+
+func (s *pptSheet) plain(t pptText) string {
+	var lines []string
+	for p := range s.paragraphs(t) {
+		lines = append(lines, p.text)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (s *pptSheet) emit(t pptText) error {
+	if !s.notes && (t.role == pptTitle || t.role == pptCentredTitle) {
+		text := core.Collapse(core.StripControl(s.plain(t)))
+		s.title = core.FirstOf(s.title, text)
+		return s.b.Heading(1, text)
+	}
+	for p := range s.paragraphs(t) {
+		var err error
+		switch {
+		case s.notes:
+			err = s.b.Paragraph(p.text)
+		case t.role == pptSubtitle:
+			err = s.b.Heading(2, p.text)
+		case p.bullet:
+			err = s.b.Add(pipeline.BlockListItem, 0, p.text)
+		default:
+			err = s.b.Paragraph(p.text)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pptCell is a cell with the columns and rows that it begins at and ends before.
+type pptCell struct {
+	shape               artRecord
+	x, y, right, bottom int
+}
+
+// pptCells finds the cells of a table, which is a group of shapes and of lines between them, in
+// the order of reading. It is nil for a group that is no grid.
+func pptCells(g artRecord) (cells []pptCell) {
+	const line = 20
+	var lefts, tops []int
+	for r := range g.children() {
+		box := r.child(artChildAnchor).body
+		c := pptCell{r, box.I32(0), box.I32(4), box.I32(8), box.I32(12)}
+		if r.kind == artShape && r.child(artShapeHead).instance != line && c.right > c.x && c.bottom > c.y {
+			cells, lefts, tops = append(cells, c), append(lefts, c.x), append(tops, c.y)
+		} else if r.kind == artGroup || len(r.child(artTextBox, pptTextWide).body)+len(r.child(artTextBox, pptTextBytes).body) > 0 {
+			return nil
+		}
+	}
+	lefts, tops = pptEdges(lefts), pptEdges(tops)
+	if len(lefts) > core.MaxAcross || len(lefts)*len(tops) > 16*len(cells) {
+		return nil
+	}
+	for i := range cells {
+		c := &cells[i]
+		c.x, c.right = pptSpan(lefts, c.x, c.right)
+		c.y, c.bottom = pptSpan(tops, c.y, c.bottom)
+	}
+	slices.SortStableFunc(cells, func(a, b pptCell) int { return cmp.Or(a.y-b.y, a.x-b.x) })
+	return cells
+}
+
+func (s *pptSheet) table(cells []pptCell) error {
+	var t officeTable
+	for i, c := range cells {
+		cell := officeCell{body: s.job.NewBuilder(), column: c.x, across: c.right - c.x, down: c.bottom - c.y}
+		for p := range s.paragraphs(s.textOf(c.shape)) {
+			cell.stress.count(p.text, p.bold)
+			if err := cmp.Or(s.spend(len(p.text)+flowCellCost), cell.body.Paragraph(p.text)); err != nil {
+				return err
+			}
+		}
+		if t.Pad(c.x); len(t.Row) == c.x || len(cell.body.Blocks) > 0 { // else it lies under a merged one
+			t.add(cell)
+		}
+		if i+1 == len(cells) || cells[i+1].y != c.y {
+			t.finishRow(false)
+		}
+	}
+	return t.addTo(s.b)
+}
+
+// pptSlack is by how much edges that are meant as one may differ, in 576ths of an inch.
+const pptSlack = 4
+
+func pptEdges(all []int) (edges []int) {
+	slices.Sort(all)
+	for _, e := range all {
+		if len(edges) == 0 || e > edges[len(edges)-1]+pptSlack {
+			edges = append(edges, e)
+		}
+	}
+	return edges
+}
+
+// pptSpan tells which columns or rows lie between two edges.
+func pptSpan(edges []int, from, to int) (first, end int) {
+	first, _ = slices.BinarySearch(edges, from-pptSlack)
+	end, _ = slices.BinarySearch(edges, to-pptSlack)
+	return first, max(end, first+1)
+}

@@ -1,0 +1,114 @@
+package office
+
+import (
+	"strconv"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// pptxBullet is how a paragraph is marked. Without a scheme it has no number.
+type pptxBullet struct {
+	said   bool // else it is inherited
+	sign   bool
+	scheme string // such as "arabicPeriod"
+	start  int
+}
+
+func pptxBulletOf(props *core.XMLNode) pptxBullet {
+	if auto := props.At("buAutoNum"); auto != nil {
+		return pptxBullet{said: true, scheme: core.FirstOf(auto.Attribute("type"), "arabicPeriod"), start: core.XMLInt(auto.Attribute("startAt"), 1)}
+	}
+	sign := props.At("buChar") != nil || props.At("buBlip") != nil
+	return pptxBullet{said: sign || props.At("buNone") != nil, sign: sign}
+}
+
+func (b pptxBullet) label(n int) string {
+	format := "decimal"
+	if len(b.scheme) > len("alphaLc") {
+		format = map[string]string{"alphaLc": "lowerLetter", "alphaUc": "upperLetter", "romanLc": "lowerRoman", "romanUc": "upperRoman"}[b.scheme[:len("alphaLc")]]
+	}
+	number := core.ListNumeral(n, format)
+	switch {
+	case strings.HasSuffix(b.scheme, "ParenBoth"):
+		return "(" + number + ")"
+	case strings.HasSuffix(b.scheme, "ParenR"):
+		return number + ")"
+	case strings.HasSuffix(b.scheme, "Plain"):
+		return number
+	}
+	return number + "."
+}
+
+// pptxNumbers are the bullets that a shape gives its paragraphs on each level.
+type pptxNumbers [core.ListLevels]pptxBullet
+
+// under takes what a list style says, and keeps the rest.
+func (n pptxNumbers) under(style *core.XMLNode) pptxNumbers {
+	for level := range n {
+		if len(style.Children()) > 0 {
+			n[level] = core.OrDefault(pptxBulletOf(style.At("lvl"+strconv.Itoa(level+1)+"pPr")), n[level])
+		}
+	}
+	return n
+}
+
+// pptxLayout has the bullets of the placeholders of a layout, by their index.
+type pptxLayout map[string]pptxNumbers
+
+func (l pptxLayout) numbersOf(shape *core.XMLNode) pptxNumbers {
+	var inherited pptxNumbers
+	if ph := shape.At("nvSpPr", "nvPr", "ph"); ph != nil {
+		inherited = l[ph.Attribute("idx")]
+	}
+	return inherited.under(shape.At("txBody", "lstStyle"))
+}
+
+func (p *pptxReader) layoutOf(rels map[string]core.Relation) (pptxLayout, error) {
+	const mostPlaceholders = 100
+	part := p.job.Zip.RelatedOr(rels, "slideLayout", "")
+	if layout, ok := p.layouts[part]; ok {
+		return layout, nil
+	}
+	layout := pptxLayout{}
+	p.layouts[part] = layout
+	root, err := p.job.Zip.PartTree(part)
+	for _, shape := range root.All("sp") {
+		if ph := shape.At("nvSpPr", "nvPr", "ph"); ph != nil && len(layout) < mostPlaceholders {
+			layout[ph.Attribute("idx")] = pptxNumbers{}.under(shape.At("txBody", "lstStyle"))
+		}
+	}
+	return layout, p.excuse("list numbering from a slide layout", err)
+}
+
+// pptxParagraphs adds the text of a shape or cell. A count goes on as long as the paragraphs of a
+// level are marked alike.
+func pptxParagraphs(b *core.Builder, body *core.XMLNode, usual pipeline.BlockKind, inherited pptxNumbers) error {
+	var counter core.ListCounter
+	var last pptxNumbers
+	for _, p := range body.All("p") {
+		text, kind := strings.TrimSpace(drawingLine(p)), usual
+		if text == "" {
+			continue
+		}
+		level := core.ListLevelIndex(p.At("pPr").Attribute("lvl"))
+		bullet := core.OrDefault(pptxBulletOf(p.At("pPr")), inherited[level])
+		if bullet != last[level] {
+			counter.Running[level] = false
+		}
+		last[level] = bullet
+		counter.Step(level, func(int) int { return bullet.start })
+		counter.RestartBelow(level)
+		if bullet.scheme != "" {
+			text = bullet.label(counter.Value[level]) + " " + text
+		}
+		if bullet.sign || bullet.scheme != "" {
+			kind = pipeline.BlockListItem
+		}
+		if err := b.Add(kind, 0, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}

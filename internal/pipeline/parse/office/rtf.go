@@ -1,0 +1,325 @@
+package office
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/htmldoc"
+	"granary.dev/granary/internal/pipeline/parse/textdoc"
+)
+
+// rtfReader is the state of a walk over an RTF document.
+type rtfReader struct {
+	*officeReader
+	rtfScanner
+	rtfState
+	rtfTables
+	outer []rtfState
+
+	body      *rtfStory
+	notes     [3]*core.Builder // footnotes, endnotes, comments
+	margins   *core.Builder
+	noted     [2]int           // foot- and endnotes so far
+	noteMark  string           // of the last of them
+	wrapped   *strings.Builder // the HTML or plain text of a mail that Outlook wrapped
+	commenter string
+	wrapsHTML bool
+
+	raw       []byte // text in the code page of the font
+	fallback  int    // characters still to come that stand in for a \u
+	surrogate rune
+	optional  bool // the next word follows \*
+	pages     pageDecoder
+	passed    passedOver
+}
+
+// rtfState is what a group inherits, and what its end restores.
+type rtfState struct {
+	story *rtfStory
+	sink  *strings.Builder // takes the text instead of the story
+	table rtfTable         // the table of the header that is being read
+	field *rtfField
+	atEnd func() error // of this group only
+
+	font, wideFont, language, standIns int
+	wide                               bool // characters of two bytes, which have a font of their own
+	bold, deleted, hidden, notWrapped  bool
+	para                               rtfPara
+}
+
+// rtfPara is what a paragraph or its style says. level is one more than the outline level.
+type rtfPara struct {
+	style, level, list, listLevel, depth int
+	inTable                              bool
+}
+
+// rtfStory is a text of its own: the body, a note, a header, a text box.
+type rtfStory struct {
+	*flow
+	text, label strings.Builder
+	stress      officeStress
+	labelled    bool
+	rows        [2]flowRow // layouts of the outermost table and of one inside of it
+	nested      int        // which of them is being given
+	cell        flowCell
+}
+
+// ParseRTF extracts the body of an RTF document, then its notes and comments, then headers and footers.
+func ParseRTF(j *core.Job) (*pipeline.Parsed, error) {
+	r := &rtfReader{
+		officeReader: newOfficeReader(j),
+		rtfScanner:   rtfScanner{source: j, window: make([]byte, 64<<10)},
+		rtfTables:    newRTFTables(),
+		body:         &rtfStory{flow: &flow{b: j.NewBuilder()}},
+		notes:        [3]*core.Builder{j.NewBuilder(), j.NewBuilder(), j.NewBuilder()},
+		margins:      j.NewBuilder(),
+	}
+	r.rtfState = rtfState{story: r.body, font: -1, wideFont: -1, standIns: 1}
+	if err := r.walk(); err != nil {
+		return nil, err
+	}
+	out, err := r.result()
+	if err != nil {
+		return nil, err
+	}
+	out.MediaType, out.Charset, out.Metadata = core.TypeRTF, "", r.meta
+	out.Title = core.FirstOf(r.meta["title"], r.body.title.styled, r.body.title.heading)
+	out.Warnings = slices.Concat(out.Warnings, r.warnings, r.pages.warnings(), r.passed.warnings(out.Text != ""))
+	return out, nil
+}
+
+func (r *rtfReader) result() (*pipeline.Parsed, error) {
+	if r.wrapped != nil {
+		return r.unwrapped()
+	}
+	if err := r.endStory(); err != nil {
+		return nil, err
+	}
+	for _, notes := range r.notes {
+		if err := r.body.b.Include(gathered(notes), 0); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.margin(r.body.b, r.margins); err != nil {
+		return nil, err
+	}
+	return r.body.b.Done(core.TypeRTF), nil
+}
+
+// unwrapped reads all of the mail's body: what looks like the navigation of a page is text in a mail.
+func (r *rtfReader) unwrapped() (*pipeline.Parsed, error) {
+	text := core.StripControl(r.wrapped.String())
+	if !r.wrapsHTML {
+		return textdoc.ParsePlain(r.job, core.Decoded{Text: text, Charset: core.CharsetUTF8})
+	}
+	b := r.job.NewBuilder()
+	if _, err := htmldoc.Page(b, text, false); err != nil {
+		return nil, err
+	}
+	return b.Done(core.TypeRTF), nil
+}
+
+func (r *rtfReader) walk() error {
+	for r.more(1) && r.buf[0] != '{' {
+		r.take()
+	}
+	for r.more(1) {
+		c := r.take()
+		if err := r.token(c); err != nil {
+			return err
+		}
+		if r.spent > r.job.Limits.TextBytes {
+			return core.TextTooLarge(r.job.Limits)
+		}
+		if len(r.outer) == 0 {
+			if !r.goesOn() {
+				break
+			}
+			r.outer = append(r.outer, r.rtfState)
+		}
+	}
+	for len(r.outer) > 0 {
+		r.passed.cut = true
+		if err := r.closeGroup(); err != nil {
+			return err
+		}
+	}
+	return r.err
+}
+
+func (r *rtfReader) token(c byte) error {
+	switch c {
+	case '{':
+		if len(r.outer) >= r.job.Limits.Depth {
+			return core.TooDeep(r.job.Limits)
+		}
+		r.flush()
+		r.outer = append(r.outer, r.rtfState)
+		r.atEnd, r.fallback = nil, 0
+	case '}':
+		return r.closeGroup()
+	case '\\':
+		return r.control(r.word())
+	case '\r', '\n', 0:
+	default:
+		r.addByte(c)
+	}
+	return nil
+}
+
+func (r *rtfReader) closeGroup() error {
+	r.flush()
+	if r.atEnd != nil {
+		if err := r.atEnd(); err != nil {
+			return err
+		}
+	}
+	last := len(r.outer) - 1
+	if last > 0 { // the last paragraph may lack its mark, and needs its properties
+		r.rtfState = r.outer[last]
+	}
+	r.outer, r.fallback, r.optional = r.outer[:last], 0, false
+	if last == 0 {
+		r.story, r.sink, r.table, r.atEnd = r.body, nil, rtfNoTable, nil
+	}
+	return nil
+}
+
+func (r *rtfReader) addByte(c byte) {
+	if r.fallback > 0 {
+		r.fallback--
+		return
+	}
+	r.raw = append(r.raw, c)
+	r.spent++
+}
+
+// flush decodes the bytes that were met since the font could last change.
+func (r *rtfReader) flush() {
+	if len(r.raw) == 0 {
+		return
+	}
+	raw, font := r.raw, r.currentFont()
+	r.raw, r.spent = r.raw[:0], r.spent-len(raw)
+	if font.glyphs == glyphsLetters || r.table != rtfNoTable || r.wrapped != nil || r.inFieldCode() {
+		r.write(r.pages.decode(r.pageOf(font, raw), raw))
+		return
+	}
+	for _, c := range raw {
+		r.write(string(font.glyphs.show(rune(c))))
+	}
+}
+
+func (r *rtfReader) currentFont() rtfFont {
+	if f, ok := r.fonts[r.wideFont]; ok && r.wide && f.page != pageWestern {
+		return f
+	}
+	if r.font < 0 {
+		return r.fonts[r.defaultFont]
+	}
+	return r.fonts[r.font]
+}
+
+// pageOf chooses the code page. Programs that write RTF by hand call every font Western and
+// write UTF-8, or words of the document's script, which no Western language has in a row.
+func (r *rtfReader) pageOf(font rtfFont, raw []byte) int {
+	page, run := core.OrDefault(font.page, r.page), highRun(raw)
+	switch {
+	case run == 0:
+	case r.table != rtfNoTable || r.wrapped != nil && r.sink != nil:
+		page = r.page
+	case page != pageWestern && page != 0:
+	case utf8.Valid(raw):
+		page = 65001
+	case r.page != 0 && run > 2:
+		page = r.page
+	case page == 0:
+		page = pageOfLanguage(core.OrDefault(r.language, r.defaultLanguage))
+		r.pages.guessed(page, raw)
+	}
+	return core.OrDefault(page, pageWestern)
+}
+
+// unicode writes the character of a \u, which is half of one beyond the basic plane.
+func (r *rtfReader) unicode(n int) {
+	c := rune(n)
+	if n < 0 {
+		c = rune(uint16(n))
+	}
+	r.fallback = r.standIns
+	switch {
+	case c >= 0xD800 && c < 0xDC00:
+		r.surrogate = c
+		return
+	case utf16.IsSurrogate(c):
+		c = utf16.DecodeRune(r.surrogate, c)
+	case r.table == rtfNoTable:
+		c = r.currentFont().glyphs.show(c)
+	}
+	r.surrogate = 0
+	r.write(string(c))
+}
+
+// write sends text to where the open group's text goes.
+func (r *rtfReader) write(text string) {
+	to := r.sink
+	switch {
+	case r.wrapped != nil && r.notWrapped:
+		return
+	case r.table == rtfFonts && to == nil:
+		r.fontName(text)
+	case to != nil || r.table != rtfNoTable:
+	case r.wrapped != nil:
+		to = r.wrapped
+	case r.deleted:
+		r.passed.deleted = true
+	case r.hidden:
+		r.passed.hidden = r.passed.hidden || strings.ContainsFunc(text, isWordRune)
+	default:
+		to = &r.story.text
+		r.story.stress.count(text, r.bold)
+		if r.field != nil && text != "" {
+			r.field.shown = true
+		}
+	}
+	if to != nil {
+		to.WriteString(text)
+		r.spent += len(text)
+	}
+}
+
+// takeParagraph ends the open paragraph.
+func (r *rtfReader) takeParagraph() flowPara {
+	s, own := r.story, r.para
+	style := r.styleOf(own.style)
+	p := flowPara{text: s.text.String(), label: s.label.String(), style: style.name, depth: max(own.depth, 0), stress: s.stress}
+	if level := core.OrDefault(own.level, style.level); level > 0 && level <= wordListLevels {
+		p.level = min(level, 6)
+	}
+	if own.inTable {
+		p.depth = max(p.depth, 1)
+	}
+	if counted := r.uses[own.list].next(own.listLevel); !s.labelled {
+		p.label = counted
+		r.spent += len(counted)
+	} else if strings.TrimSpace(p.label) == "o" && !strings.ContainsFunc(counted, isWordRune) {
+		p.label = "•" // Word's hollow bullet is a letter
+	}
+	s.text.Reset()
+	s.label.Reset()
+	s.labelled, s.stress = false, officeStress{}
+	return p
+}
+
+func (r *rtfReader) endStory() error {
+	if r.story.text.Len() > 0 {
+		if err := r.story.paragraph(r.takeParagraph()); err != nil {
+			return err
+		}
+	}
+	return r.story.end()
+}

@@ -1,0 +1,301 @@
+package office
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/textdoc"
+)
+
+// workbook is what the readers of Excel's formats have in common. Every visible sheet
+// is a page: its name as a heading, its cells as a table, then what is written beside them.
+type workbook struct {
+	*officeReader
+	b        *core.Builder
+	date1904 bool
+	shared   []string             // texts that cells have by number
+	codes    map[int]string       // number formats by their id
+	styles   []uint16             // ids of number formats by style
+	formats  map[int]numberFormat // those in use
+	slots    int                  // cells laid out so far, empty ones too
+	margins  *regexp.Regexp
+
+	cells  []sheetCell // of the open sheet
+	merges []cellRange
+	asides []string // notes, text boxes
+	listed bool     // the sheet has a filter, so it has a header
+}
+
+type sheetCell struct {
+	row, column int32
+	text        string
+}
+
+// cellRange includes its last row and column.
+type cellRange struct{ top, left, bottom, right int32 }
+
+const (
+	maxSlots     = 1 << 26 // a few cells that lie far apart make many empty ones
+	maxSheetList = 1 << 22 // shared texts, styles, merged ranges, notes
+	maxCodes     = 1 << 16
+)
+
+func newWorkbook(j *core.Job) *workbook {
+	return &workbook{officeReader: newOfficeReader(j), b: j.NewBuilder(), codes: map[int]string{}, formats: map[int]numberFormat{}}
+}
+
+func damagedWorkbook(what string) error {
+	return core.Failf(core.ReasonMalformed, "the workbook is corrupt (%s); open it in Excel or LibreOffice and save it again", what)
+}
+
+// appendBounded keeps the lists of a workbook, whose entries take few bytes in a file, from
+// taking all memory.
+func appendBounded[T any](list *[]T, entry T) error {
+	if len(*list) >= maxSheetList {
+		return core.Failf(core.ReasonTooLarge, "the workbook has more than %d strings, styles or merged ranges; split it", maxSheetList)
+	}
+	*list = append(*list, entry)
+	return nil
+}
+
+func (w *workbook) defineFormat(id int, code string) {
+	if id >= 0 && id < maxCodes && len(code) <= maxFormatBytes {
+		w.codes[id] = code
+	}
+}
+
+func (w *workbook) format(style int) numberFormat {
+	if style < 0 || style >= len(w.styles) {
+		return nil
+	}
+	id := int(w.styles[style])
+	f, known := w.formats[id]
+	if !known {
+		f = parseNumberFormat(core.OrDefault(w.codes[id], builtinFormat(id)))
+		if len(w.formats) < 1024 {
+			w.formats[id] = f
+		}
+	}
+	return f
+}
+
+func (w *workbook) number(v float64, style int) string {
+	return w.format(style).show(v, plainNumber(v), w.date1904)
+}
+
+// writtenNumber is for a number that the file has as text, which may have more digits than
+// a float.
+func (w *workbook) writtenNumber(text string, f numberFormat) string {
+	text = strings.TrimSpace(text)
+	v, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return text
+	}
+	if len(text) <= 15 || strings.Trim(strings.TrimPrefix(text, "-"), "0123456789") != "" {
+		text = plainNumber(v)
+	}
+	return f.show(v, text, w.date1904)
+}
+
+func (w *workbook) sharedText(i int) string {
+	if i < 0 || i >= len(w.shared) {
+		w.warn("cells whose text is missing from the file were skipped")
+		return ""
+	}
+	return w.shared[i]
+}
+
+func truthCell(v bool) string { return strings.ToUpper(strconv.FormatBool(v)) }
+
+// errorCell names an error by its number in the binary formats.
+func errorCell(code byte) string {
+	return core.OrDefault(map[byte]string{0: "#NULL!", 7: "#DIV/0!", 15: "#VALUE!", 23: "#REF!", 29: "#NAME?", 36: "#NUM!"}[code], "#N/A")
+}
+
+// put sets a cell of the open sheet. Rows and columns count from 0.
+func (w *workbook) put(row, column int, text string) error {
+	if !core.HasText(text) {
+		return nil
+	}
+	w.cells = append(w.cells, sheetCell{int32(row), int32(column), text})
+	return w.spend(len(text) + len(" | "))
+}
+
+// aside keeps a text for below the table.
+func (w *workbook) aside(text string) error {
+	if !core.HasText(text) {
+		return nil
+	}
+	if w.asides = append(w.asides, text); len(w.asides) > w.job.Limits.Blocks {
+		return core.TextTooLarge(w.job.Limits)
+	}
+	return w.spend(len(text))
+}
+
+// comment keeps the note on a cell.
+func (w *workbook) comment(row, column int, author, text string) error {
+	if text = strings.TrimSpace(text); text == "" {
+		return nil
+	}
+	label := "Comment on " + cellName(row, column)
+	if author = core.Collapse(author); author != "" && !strings.HasPrefix(text, author) {
+		label += " (" + author + ")"
+	}
+	return w.aside(label + ": " + text)
+}
+
+// printed keeps a header or footer of printed pages, without its codes for fonts and fields.
+func (w *workbook) printed(code string) error {
+	if w.margins == nil {
+		w.margins = regexp.MustCompile(`&("[^"]*"|K[0-9A-Fa-f+-]{6}|[0-9]+|[A-Za-z&+])`)
+	}
+	text := core.Collapse(w.margins.ReplaceAllStringFunc(code, func(c string) string {
+		return map[string]string{"&&": "&", "&L": " ", "&C": " ", "&R": " "}[c]
+	}))
+	if strings.Contains(code, "&P") && len(text) < 16 || !w.first("margin "+text) {
+		return nil // "Page of"
+	}
+	return w.aside(text)
+}
+
+func cellName(row, column int) string {
+	name := strconv.Itoa(row + 1)
+	for column++; column > 0; column = (column - 1) / 26 {
+		name = string(rune('A'+(column-1)%26)) + name
+	}
+	return name
+}
+
+// sheet adds a sheet, whose cells read puts.
+func (w *workbook) sheet(name string, hidden bool, read func() error) error {
+	defer func() { w.cells, w.merges, w.asides, w.listed = w.cells[:0], nil, nil, false }()
+	if hidden {
+		w.warn(fmt.Sprintf("the hidden sheet %.40q was skipped", name))
+		return nil
+	}
+	if err := w.b.NextPage(); err != nil {
+		return err
+	}
+	if err := w.b.Heading(1, name); err != nil {
+		return err
+	}
+	if err := read(); err != nil {
+		return err
+	}
+	if err := w.table(); err != nil {
+		return err
+	}
+	for _, text := range w.asides {
+		if err := w.b.Paragraph(text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// table lays out the cells of the open sheet, in those columns that have any.
+func (w *workbook) table() error {
+	slices.SortStableFunc(w.cells, func(a, b sheetCell) int { return cmp.Compare(a.row, b.row) })
+	slices.SortStableFunc(w.merges, func(a, b cellRange) int { return cmp.Compare(a.top, b.top) })
+	seen := map[int32]bool{}
+	for _, c := range w.cells {
+		seen[c.column] = true
+	}
+	l := sheetLayout{columns: slices.Sorted(maps.Keys(seen)), waiting: w.merges}
+	t := core.TableText{List: true}
+	for from, to, n := 0, 0, 0; from < len(w.cells); from, n = to, n+1 {
+		row := w.cells[from].row
+		for to < len(w.cells) && w.cells[to].row == row {
+			to++
+		}
+		if from > 0 && w.cells[from-1].row < row-1 {
+			if err := t.Add(w.job.Limits, nil); err != nil {
+				return err
+			}
+		}
+		if err := t.Add(w.job.Limits, l.row(w.cells[from:to])); err != nil {
+			return err
+		}
+		if w.slots+l.slots > maxSlots {
+			return core.Failf(core.ReasonTooLarge, "the workbook's tables have more than %d cells, including empty ones; split it", maxSlots)
+		}
+		if n%core.AliveEvery == 0 {
+			if err := w.job.Alive(); err != nil {
+				return err
+			}
+		}
+	}
+	w.slots += l.slots
+	err := w.b.TableOf(&t)
+	if t.Guessed && !w.listed {
+		w.warn(textdoc.GuessedHeader)
+	}
+	return err
+}
+
+// sheetLayout makes rows of cells, from the top down.
+type sheetLayout struct {
+	columns []int32     // that have cells, in order
+	waiting []cellRange // merged ranges that begin further down
+	open    []openRange
+	slots   int
+}
+
+// openRange is a merged range with its text, over the columns [from, to) of the layout.
+type openRange struct {
+	from, to int
+	bottom   int32
+	text     string
+}
+
+func (l *sheetLayout) place(column int32) int {
+	i, _ := slices.BinarySearch(l.columns, column)
+	return i
+}
+
+// row lays out the cells of one row. A short text of cells merged downwards stands in each row.
+func (l *sheetLayout) row(cells []sheetCell) []string {
+	var row []string
+	reach := func(n int) { row = append(row, make([]string, max(0, n-len(row)))...) }
+	for _, c := range cells {
+		i := l.place(c.column)
+		reach(i + 1)
+		row[i] = c.text
+	}
+	at := cells[0].row
+	for ; len(l.waiting) > 0 && l.waiting[0].top <= at; l.waiting = l.waiting[1:] {
+		m := l.waiting[0]
+		if from, to := l.place(m.left), l.place(m.right+1); m.top == at && from < min(to, len(row)) && row[from] != "" {
+			l.open = append(l.open, openRange{from, to, m.bottom, row[from]})
+		}
+	}
+	l.open = slices.DeleteFunc(l.open, func(m openRange) bool { return m.bottom < at })
+	for _, m := range l.open {
+		if l.slots += m.to - m.from; l.slots > maxSlots {
+			break
+		}
+		reach(m.to)
+		if row[m.from] == "" && len(m.text) <= 3*core.RepeatBytes {
+			row[m.from] = m.text
+		}
+		for i := m.from + 1; i < m.to && row[i] == "" && row[m.from] != ""; i++ {
+			row[i] = core.Spanned
+		}
+	}
+	l.slots += len(row)
+	return row
+}
+
+func (w *workbook) done(mediaType string, meta map[string]string) *pipeline.Parsed {
+	out := w.b.Done(mediaType)
+	maps.Copy(out.Metadata, meta)
+	out.Title, out.Warnings = meta["title"], w.warnings
+	return out
+}

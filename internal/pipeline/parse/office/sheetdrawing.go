@@ -1,0 +1,51 @@
+package office
+
+import (
+	"encoding/xml"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// drawings adds what lies on a sheet of an archive: text boxes, charts, diagrams and embedded files.
+func (w *workbook) drawings(rels map[string]core.Relation) error {
+	a := w.job.Zip
+	for _, part := range a.Related(rels, "drawing") {
+		if !w.first(part) {
+			continue
+		}
+		if err := w.excuse("a drawing", w.drawing(part)); err != nil {
+			return err
+		}
+	}
+	for _, part := range append(a.Related(rels, "package"), a.Related(rels, "oleObject")...) {
+		if err := w.object(w.b, part, ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *workbook) drawing(part string) error {
+	rels, err := w.job.Zip.Relations(part)
+	if err != nil {
+		return err
+	}
+	return w.job.Zip.EachToken(part, func(walk *core.XMLWalk, t xml.Token) error {
+		e, _ := t.(xml.StartElement)
+		switch e.Name.Local {
+		case "Fallback": // a notice to older programs
+			return walk.Skip()
+		case "chart", "relIds":
+			return w.graphic(w.b, rels, e)
+		case "cNvPr":
+			return w.b.Paragraph(officeAltText(core.Attr(e, "descr")))
+		case "p":
+			p, err := walk.Tree(e)
+			if err != nil {
+				return err
+			}
+			return w.b.Paragraph(drawingLine(p))
+		}
+		return nil
+	})
+}

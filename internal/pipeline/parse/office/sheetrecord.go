@@ -1,0 +1,121 @@
+package office
+
+import (
+	"encoding/binary"
+	"math"
+	"unicode/utf16"
+)
+
+// sheetRecord is a record of Excel's binary formats, read from its front. Beyond its end it
+// gives zeros, and notes that it was short.
+type sheetRecord struct {
+	kind  int
+	data  []byte
+	more  [][]byte // records that continue it
+	short bool
+}
+
+// atBorder moves on to the next record that continues this one, if this one is used up.
+func (r *sheetRecord) atBorder() bool {
+	if len(r.data) > 0 || len(r.more) == 0 {
+		return false
+	}
+	r.data, r.more = r.more[0], r.more[1:]
+	return true
+}
+
+func (r *sheetRecord) empty() bool { return len(r.data) == 0 && len(r.more) == 0 }
+
+// take gives the next n bytes, or as many as there are.
+func (r *sheetRecord) take(n int) []byte {
+	if n >= 0 && n <= len(r.data) {
+		out := r.data[:n]
+		r.data = r.data[n:]
+		return out
+	}
+	var out []byte
+	for len(out) < n && !r.empty() {
+		r.atBorder()
+		part := min(n-len(out), len(r.data))
+		out, r.data = append(out, r.data[:part]...), r.data[part:]
+	}
+	r.short = r.short || len(out) != n
+	return out
+}
+
+func (r *sheetRecord) unsigned(size int) uint64 {
+	var b [8]byte
+	copy(b[:], r.take(size))
+	return binary.LittleEndian.Uint64(b[:])
+}
+
+func (r *sheetRecord) u8() int        { return int(r.unsigned(1)) }
+func (r *sheetRecord) u16() int       { return int(r.unsigned(2)) }
+func (r *sheetRecord) i32() int       { return int(int32(r.unsigned(4))) }
+func (r *sheetRecord) float() float64 { return math.Float64frombits(r.unsigned(8)) }
+
+// rk reads a number that was packed into 30 bits: whole or the top of a float, perhaps times 100.
+func (r *sheetRecord) rk() float64 {
+	bits := r.unsigned(4)
+	v := math.Float64frombits(bits &^ 3 << 32)
+	if bits&2 != 0 {
+		v = float64(int32(bits) >> 2)
+	}
+	if bits&1 != 0 {
+		v /= 100
+	}
+	return v
+}
+
+// wide reads a text of XLSB: a count, -1 for none, and UTF-16.
+func (r *sheetRecord) wide() string {
+	return string(utf16.Decode(appendUnits(nil, r.take(2*max(r.i32(), 0)))))
+}
+
+func appendUnits(units []uint16, data []byte) []uint16 {
+	for ; len(data) > 1; data = data[2:] {
+		units = append(units, binary.LittleEndian.Uint16(data))
+	}
+	return units
+}
+
+// chars reads n characters of BIFF8, which have one byte or two. Each record that
+// continues them says anew which.
+func (r *sheetRecord) chars(n int, wide bool) string {
+	var units []uint16
+	for len(units) < n {
+		if r.atBorder() {
+			wide = r.u8()&1 != 0
+		}
+		before := len(units)
+		if wide {
+			units = appendUnits(units, r.take(2*min(n-before, len(r.data)/2)))
+		} else {
+			for _, c := range r.take(min(n-before, len(r.data))) {
+				units = append(units, uint16(c))
+			}
+		}
+		if len(units) == before && (len(r.data) > 0 || r.empty()) {
+			r.short = true
+			break
+		}
+	}
+	return string(utf16.Decode(units))
+}
+
+// unicode reads a text of BIFF8 from behind its count, with what follows it of fonts and phonetics.
+func (r *sheetRecord) unicode(n int) string {
+	if n == 0 && r.empty() {
+		return ""
+	}
+	flags, after := r.u8(), 0
+	if flags&8 != 0 {
+		after = 4 * r.u16()
+	}
+	if flags&4 != 0 {
+		after += max(r.i32(), 0)
+	}
+	text := r.chars(n, flags&1 != 0)
+	r.take(after)
+	return text
+}

@@ -1,0 +1,65 @@
+package office
+
+import (
+	"strconv"
+	"strings"
+)
+
+// maxFieldCode is how much of a field's code is kept.
+const maxFieldCode = 1024
+
+// formField is a check box or a list to choose from.
+type formField struct {
+	chosen, preset int
+	choices        []string
+}
+
+// formUnset is what a form field holds until somebody changes it.
+const formUnset = 25
+
+// fieldShows is the text of a field that has no result in the file, because Word draws it from the code.
+func fieldShows(code string, form formField) string {
+	name, rest, _ := strings.Cut(strings.TrimSpace(code), " ")
+	first, after, _ := strings.Cut(strings.TrimSpace(rest), " ")
+	if form.chosen == formUnset {
+		form.chosen = form.preset
+	}
+	switch strings.ToUpper(name) {
+	case "FORMCHECKBOX":
+		if form.chosen == 1 {
+			return "☒"
+		}
+		return "☐"
+	case "FORMDROPDOWN":
+		if form.chosen >= 0 && form.chosen < len(form.choices) {
+			return form.choices[form.chosen]
+		}
+	case "SYMBOL":
+		if n, err := strconv.ParseUint(first, 0, 16); err == nil {
+			_, font, _ := strings.Cut(after, `"`)
+			font, _, _ = strings.Cut(font, `"`)
+			return string(glyphsOfFont(font).show(rune(n)))
+		}
+	case "MACROBUTTON", "GOTOBUTTON":
+		return after
+	case "EQ":
+		return equationShows(rest)
+	}
+	return ""
+}
+
+// equationShows gives the arguments of an EQ field. Of a word with its reading above it, the word.
+func equationShows(code string) string {
+	open := strings.IndexByte(code, '(')
+	if open < 0 {
+		return ""
+	}
+	args := strings.TrimSuffix(strings.TrimSpace(code[open+1:]), ")")
+	if _, word, ok := strings.Cut(args, ")"); ok && strings.HasPrefix(args, `\s\up`) {
+		return strings.TrimLeft(word, ",;")
+	}
+	if strings.HasSuffix(strings.ToLower(strings.TrimSpace(code[:open])), `\f`) {
+		return strings.NewReplacer(",", "/", ";", "/").Replace(args)
+	}
+	return args
+}

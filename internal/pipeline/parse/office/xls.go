@@ -1,0 +1,330 @@
+package office
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// Records of [MS-XLS].
+const (
+	biffFormula    = 0x06
+	biffEOF        = 0x0A
+	biffHeader     = 0x14
+	biffFooter     = 0x15
+	biffNote       = 0x1C
+	biffDate1904   = 0x22
+	biffPassword   = 0x2F
+	biffContinue   = 0x3C
+	biffCodePage   = 0x42
+	biffObject     = 0x5D
+	biffSheet      = 0x85
+	biffFilter     = 0x9D
+	biffRks        = 0xBD
+	biffRichLabel  = 0xD6
+	biffStyle      = 0xE0
+	biffMerges     = 0xE5
+	biffShared     = 0xFC
+	biffSharedCell = 0xFD
+	biffObjectText = 0x1B6
+	biffNumber     = 0x203
+	biffLabel      = 0x204
+	biffBoolError  = 0x205
+	biffResult     = 0x207
+	biffRk         = 0x27E
+	biffOldFormula = 0x406
+	biffFormat     = 0x41E
+	biffBOF        = 0x809
+	biffChartText  = 0x100D
+)
+
+// xlsReader reads the workbooks of Excel 97 to 2003 (BIFF8), and of Excel 5 and 95 (BIFF5).
+type xlsReader struct {
+	*workbook
+	stream   []byte
+	left     int // bytes that may still be read: sheets may claim to begin at one place
+	old      bool
+	opened   bool // deciphered
+	codePage int
+	pages    pageDecoder
+	sheets   []xlsSheet
+
+	resultAt sheetCell      // the formula whose text follows
+	noteID   int            // of the comment whose text follows, -1 for other objects
+	notes    map[int]string // texts of comments by id
+}
+
+type xlsSheet struct {
+	name   string
+	at     int
+	hidden bool
+}
+
+// ParseXLS reads a workbook of Excel 95 to 2003.
+func ParseXLS(j *core.Job) (*pipeline.Parsed, error) {
+	name := "workbook"
+	if !j.OLE.Has(name) {
+		name = "book"
+	}
+	stream, err := j.OLE.Read(name)
+	if err != nil {
+		return nil, err
+	}
+	w, err := readBIFF(j, stream)
+	if err != nil {
+		return nil, err
+	}
+	objects := storages(j.OLE, "mbd")
+	for _, id := range slices.Sorted(maps.Keys(objects)) {
+		p, err := parseObject(j, objects[id])
+		if err := w.addObject(w.b, p, err); err != nil {
+			return nil, err
+		}
+	}
+	return w.done(core.TypeXLS, summary(j.OLE)), nil
+}
+
+func readBIFF(j *core.Job, stream []byte) (*workbook, error) {
+	x := &xlsReader{workbook: newWorkbook(j), stream: stream, left: 2 * len(stream), codePage: pageWestern}
+	if err := x.substream(0, x.global); err != nil {
+		return nil, err
+	}
+	if len(x.sheets) == 0 {
+		return nil, damagedWorkbook("it lists no sheets")
+	}
+	for _, s := range x.sheets {
+		x.noteID, x.notes = -1, map[int]string{}
+		if err := x.sheet(s.name, s.hidden, func() error { return x.substream(s.at, x.inSheet) }); err != nil {
+			return nil, err
+		}
+	}
+	x.warnings = append(x.warnings, x.pages.warnings()...)
+	return x.workbook, nil
+}
+
+// next reads the record at a place with those that continue it, and tells where they end.
+func (x *xlsReader) next(at int) (r sheetRecord, end int, ok bool) {
+	for at >= 0 && at+4 <= len(x.stream) {
+		kind, size := int(binary.LittleEndian.Uint16(x.stream[at:])), int(binary.LittleEndian.Uint16(x.stream[at+2:]))
+		if ok && kind != biffContinue || at+4+size > len(x.stream) || len(r.more) > maxCodes {
+			break
+		}
+		data := x.stream[at+4 : at+4+size]
+		if at += 4 + size; ok {
+			r.more = append(r.more, data)
+		} else {
+			r, ok = sheetRecord{kind: kind, data: data}, true
+		}
+	}
+	return r, at, ok
+}
+
+// substream calls f for the records of the workbook's own part or of a sheet. Of the charts
+// that lie in it, only titles and names count: their numbers are copies of cells.
+func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
+	depth, chart := 0, false
+	for n := 1; ; n++ {
+		r, end, ok := x.next(at)
+		if x.left -= end - at; !ok || x.left < 0 || depth == 0 && r.kind != biffBOF {
+			return damagedWorkbook("a sheet is truncated or misplaced")
+		}
+		var err error
+		switch {
+		case r.kind == biffBOF:
+			version, kind := r.u16(), r.u16()
+			if at == 0 {
+				x.old = version < 0x600
+			}
+			chart = chart || depth == 0 && kind == 0x20
+			depth++
+		case r.kind == biffEOF:
+			if depth--; depth == 0 {
+				return nil
+			}
+		case depth == 1 && !chart, r.kind == biffChartText, r.kind == biffObjectText:
+			if err = f(&r); r.short {
+				x.warn("parts of the workbook are corrupt, so text may be missing")
+			}
+		}
+		if at = end; err == nil && n%4096 == 0 {
+			err = x.job.Alive()
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// text reads a text from behind its count.
+func (x *xlsReader) text(r *sheetRecord, n int) string {
+	if !x.old {
+		return r.unicode(n)
+	}
+	return x.pages.decode(x.codePage, r.take(n))
+}
+
+func (x *xlsReader) global(r *sheetRecord) error {
+	switch r.kind {
+	case biffPassword:
+		keys := openKeys(r)
+		if keys == nil || x.opened {
+			return core.PasswordNeeded()
+		}
+		keys.open(x.stream)
+		x.opened = true
+	case biffCodePage:
+		page := r.u16()
+		x.codePage = core.OrDefault(map[int]int{0x8000: 10000, 0x8001: pageWestern, 367: pageWestern, 1200: pageWestern}[page], page)
+	case biffDate1904:
+		x.date1904 = r.u16() != 0
+	case biffFormat:
+		if id := r.u16(); x.old {
+			x.defineFormat(id, x.text(r, r.u8()))
+		} else {
+			x.defineFormat(id, x.text(r, r.u16()))
+		}
+	case biffStyle:
+		r.take(2)
+		return appendBounded(&x.styles, uint16(r.u16()))
+	case biffSheet:
+		const macros = 6
+		if at, state, kind := r.i32(), r.u8(), r.u8(); kind != macros {
+			x.sheets = append(x.sheets, xlsSheet{x.text(r, r.u8()), at, state&3 != 0})
+		}
+		if len(x.sheets) > maxCodes {
+			return core.TooManyPages(x.job.Limits)
+		}
+	case biffShared:
+		for r.take(8); !r.empty() && !r.short; { // some programs write wrong counts
+			if err := appendBounded(&x.shared, r.unicode(r.u16())); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (x *xlsReader) inSheet(r *sheetRecord) error {
+	switch r.kind {
+	case biffSharedCell, biffLabel, biffRichLabel, biffNumber, biffRk, biffBoolError, biffFormula, biffOldFormula:
+		row, column := r.u16(), r.u16()
+		x.resultAt = sheetCell{row: int32(row), column: int32(column)}
+		return x.put(row, column, x.cell(r))
+	case biffResult:
+		return x.put(int(x.resultAt.row), int(x.resultAt.column), x.text(r, r.u16()))
+	case biffRks:
+		for row, column := r.u16(), r.u16(); len(r.data) >= 6; column++ {
+			style := r.u16()
+			if err := x.put(row, column, x.number(r.rk(), style)); err != nil {
+				return err
+			}
+		}
+	case biffMerges:
+		for r.take(2); len(r.data) >= 8; {
+			if err := appendBounded(&x.merges, cellRange{top: int32(r.u16()), bottom: int32(r.u16()), left: int32(r.u16()), right: int32(r.u16())}); err != nil {
+				return err
+			}
+		}
+	case biffFilter:
+		x.listed = true
+	default:
+		return x.besideCells(r)
+	}
+	return nil
+}
+
+// cell reads a cell from behind its address.
+func (x *xlsReader) cell(r *sheetRecord) string {
+	style := r.u16()
+	switch r.kind {
+	case biffSharedCell:
+		return x.sharedText(r.i32())
+	case biffLabel, biffRichLabel:
+		return x.text(r, r.u16())
+	case biffNumber:
+		return x.number(r.float(), style)
+	case biffRk:
+		return x.number(r.rk(), style)
+	case biffBoolError:
+		value := r.u8()
+		if r.u8() != 0 {
+			return errorCell(byte(value))
+		}
+		return truthCell(value != 0)
+	}
+	// The result of a formula is a float, or else a kind and a value where no float can be.
+	switch result := r.unsigned(8); {
+	case result>>48 != 0xFFFF:
+		return x.number(math.Float64frombits(result), style)
+	case byte(result) == 1:
+		return truthCell(byte(result>>16) != 0)
+	case byte(result) == 2:
+		return errorCell(byte(result >> 16))
+	}
+	return ""
+}
+
+// besideCells reads comments, text boxes, the words of charts, and headers and footers.
+func (x *xlsReader) besideCells(r *sheetRecord) error {
+	switch {
+	case r.empty():
+	case r.kind == biffHeader, r.kind == biffFooter:
+		if x.old {
+			return x.printed(x.text(r, r.u8()))
+		}
+		return x.printed(x.text(r, r.u16()))
+	case r.kind == biffChartText:
+		r.take(2)
+		if text := x.text(r, r.u8()); x.first(fmt.Sprint("chart ", x.b.Page, " ", text)) {
+			return x.aside(text)
+		}
+	case x.old:
+		return x.oldObject(r)
+	case r.kind == biffObject:
+		const comment = 0x19
+		r.take(4)
+		if x.noteID = -1; r.u16() == comment {
+			x.noteID = r.u16()
+		}
+	case r.kind == biffObjectText:
+		r.take(10)
+		n := r.u16()
+		r.data = nil // the text begins a record of its own
+		text := r.chars(n, false)
+		if x.noteID < 0 {
+			return x.aside(text)
+		}
+		x.notes[x.noteID], x.noteID = text, -1
+	case r.kind == biffNote:
+		row, column, _, id := r.u16(), r.u16(), r.u16(), r.u16()
+		return x.comment(row, column, x.text(r, r.u16()), x.notes[id])
+	}
+	return nil
+}
+
+// oldObject reads the comments and text boxes of BIFF5, which hold their text themselves.
+func (x *xlsReader) oldObject(r *sheetRecord) error {
+	const textBox, continued, fixedBytes = 6, 0xFFFF, 70
+	field := func(at int) int { return int(binary.LittleEndian.Uint16(r.data[at:])) }
+	switch {
+	case r.kind == biffNote:
+		row, column, _ := r.u16(), r.u16(), r.u16()
+		if row == continued {
+			return x.aside(x.text(r, len(r.data)))
+		}
+		return x.comment(row, column, "", x.text(r, len(r.data)))
+	case r.kind == biffObject && len(r.data) > fixedBytes && field(4) == textBox:
+		macro, named, n := field(26), field(30) > 0, field(44)
+		if r.take(fixedBytes); named {
+			r.take(r.u8() | 1) // up to an even place
+		}
+		r.take(macro + macro%2)
+		return x.aside(x.text(r, n))
+	}
+	return nil
+}

@@ -1,0 +1,306 @@
+package office
+
+import (
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// packedSheet is a sheet as the main part of an XLSX or XLSB file lists it.
+type packedSheet struct {
+	name, id string
+	hidden   bool
+}
+
+// packedParts read the parts that XLSX has in XML and XLSB in records.
+type packedParts struct {
+	book                            func(part string) ([]packedSheet, error)
+	styles, shared, cells, comments func(part string) error
+}
+
+// ParseXLSX reads an Excel workbook.
+func ParseXLSX(j *core.Job) (*pipeline.Parsed, error) {
+	x := xlsxReader{newWorkbook(j)}
+	return x.readPacked(core.TypeXLSX, packedParts{x.book, x.cellStyles, x.sharedTexts, x.sheetCells, x.comments})
+}
+
+// readPacked reads a workbook that is an archive.
+func (w *workbook) readPacked(mediaType string, read packedParts) (*pipeline.Parsed, error) {
+	a := w.job.Zip
+	sheets, err := read.book(a.Main)
+	if err != nil {
+		return nil, err
+	}
+	if len(sheets) == 0 {
+		return nil, damagedWorkbook("it lists no sheets")
+	}
+	rels, err := a.Relations(a.Main)
+	if err != nil {
+		return nil, err
+	}
+	for i, kind := range []string{"styles", "sharedStrings"} {
+		if part := a.RelatedOr(rels, kind, path.Join(path.Dir(a.Main), kind+path.Ext(a.Main))); part != "" {
+			if err := []func(string) error{read.styles, read.shared}[i](part); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, s := range sheets {
+		if err := w.packedSheet(s, rels[s.id], read); err != nil {
+			return nil, err
+		}
+	}
+	meta, err := a.Properties()
+	if err := w.excuse("the title", err); err != nil {
+		return nil, err
+	}
+	return w.done(mediaType, meta), nil
+}
+
+func (w *workbook) packedSheet(s packedSheet, to core.Relation, read packedParts) error {
+	a := w.job.Zip
+	if !s.hidden && (!a.Has(to.Target) || !w.first(to.Target)) {
+		w.warn(fmt.Sprintf("the sheet %.40q was skipped: it is missing from the file", s.name))
+		return nil
+	}
+	var rels map[string]core.Relation
+	err := w.sheet(s.name, s.hidden, func() (err error) {
+		if rels, err = a.Relations(to.Target); err != nil {
+			return err
+		}
+		if err := read.cells(to.Target); err != nil {
+			return err
+		}
+		w.listed = w.listed || len(a.Related(rels, "table")) > 0
+		for _, part := range a.Related(rels, "comments") {
+			if err := w.excuse("a list of comments", read.comments(part)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return w.drawings(rels)
+}
+
+// xlsxReader goes by local names alone, which strict files share with the others.
+type xlsxReader struct{ *workbook }
+
+// elements calls f for the start of each element of a part. It may read the rest of the element.
+func (x xlsxReader) elements(part string, f func(*core.XMLWalk, xml.StartElement) error) error {
+	return x.job.Zip.EachToken(part, func(w *core.XMLWalk, t xml.Token) error {
+		if e, ok := t.(xml.StartElement); ok {
+			return f(w, e)
+		}
+		return nil
+	})
+}
+
+func (x xlsxReader) book(part string) (sheets []packedSheet, err error) {
+	err = x.elements(part, func(_ *core.XMLWalk, e xml.StartElement) error {
+		switch e.Name.Local {
+		case "workbookPr":
+			x.date1904 = x.date1904 || core.XMLTrue(core.Attr(e, "date1904"))
+		case "sheet":
+			if len(sheets) > x.job.Limits.ArchiveEntries {
+				return core.TooManyPages(x.job.Limits)
+			}
+			state := core.Attr(e, "state")
+			sheets = append(sheets, packedSheet{unescapeCell(core.Attr(e, "name")), core.Attr(e, "id"), state == "hidden" || state == "veryHidden"})
+		}
+		return nil
+	})
+	return sheets, err
+}
+
+func (x xlsxReader) cellStyles(part string) error {
+	return x.elements(part, func(w *core.XMLWalk, list xml.StartElement) error {
+		if list.Name.Local != "numFmts" && list.Name.Local != "cellXfs" {
+			return nil
+		}
+		return w.Children(func(e xml.StartElement) error {
+			id := core.XMLInt(core.Attr(e, "numFmtId"), 0)
+			if e.Name.Local == "numFmt" {
+				x.defineFormat(id, core.Attr(e, "formatCode"))
+				return nil
+			}
+			return appendBounded(&x.styles, uint16(id))
+		})
+	})
+}
+
+func (x xlsxReader) sharedTexts(part string) error {
+	return x.elements(part, func(w *core.XMLWalk, e xml.StartElement) error {
+		if e.Name.Local != "si" {
+			return nil
+		}
+		text, err := cellRuns(w)
+		return errors.Join(err, appendBounded(&x.shared, text))
+	})
+}
+
+// cellRuns reads a text of runs, without the hints at how it is spoken.
+func cellRuns(w *core.XMLWalk) (string, error) {
+	var all strings.Builder
+	var child func(xml.StartElement) error
+	child = func(e xml.StartElement) error {
+		switch e.Name.Local {
+		case "r":
+			return w.Children(child)
+		case "t":
+			return w.Mixed(child, func(t xml.CharData) error {
+				all.Write(t)
+				return nil
+			})
+		}
+		return nil
+	}
+	err := w.Children(child)
+	return unescapeCell(all.String()), err
+}
+
+// unescapeCell reads _x000D_, which is how a character is written that XML cannot hold.
+func unescapeCell(text string) string {
+	if !strings.Contains(text, "_x") {
+		return text
+	}
+	var units []uint16
+	var out strings.Builder
+	for text != "" {
+		if len(text) >= 7 && text[:2] == "_x" && text[6] == '_' {
+			if unit, err := strconv.ParseUint(text[2:6], 16, 16); err == nil {
+				units, text = append(units, uint16(unit)), text[7:]
+				continue
+			}
+		}
+		out.WriteString(string(utf16.Decode(units)))
+		out.WriteByte(text[0])
+		units, text = units[:0], text[1:]
+	}
+	return out.String() + string(utf16.Decode(units))
+}
+
+func (x xlsxReader) sheetCells(part string) error {
+	row, column := -1, -1
+	return x.elements(part, func(w *core.XMLWalk, e xml.StartElement) error {
+		switch e.Name.Local {
+		case "row":
+			row, column = core.XMLInt(core.Attr(e, "r"), row+2)-1, -1
+		case "c":
+			column++
+			if r, c, ok := cellAddress(core.Attr(e, "r")); ok {
+				row, column = r, c
+			}
+			text, err := x.cell(w, e)
+			if err != nil {
+				return err
+			}
+			return x.put(row, column, text)
+		case "mergeCell":
+			first, last, _ := strings.Cut(core.Attr(e, "ref"), ":")
+			top, left, _ := cellAddress(first)
+			if bottom, right, ok := cellAddress(last); ok {
+				return appendBounded(&x.merges, cellRange{int32(top), int32(left), int32(bottom), int32(right)})
+			}
+		case "autoFilter":
+			x.listed = true
+		case "oddHeader", "oddFooter", "evenHeader", "evenFooter", "firstHeader", "firstFooter":
+			code, err := w.InnerText()
+			return errors.Join(err, x.printed(unescapeCell(code)))
+		case "extLst", "AlternateContent": // their anchors have elements named row
+			return w.Skip()
+		}
+		return nil
+	})
+}
+
+// cell reads the rest of a cell.
+func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (string, error) {
+	var value, inline string
+	formula := false
+	err := w.Children(func(e xml.StartElement) (err error) {
+		switch e.Name.Local {
+		case "v":
+			value, err = w.InnerText()
+		case "is":
+			inline, err = cellRuns(w)
+		case "f":
+			formula = true
+		}
+		return err
+	})
+	switch kind := core.Attr(c, "t"); {
+	case err != nil || inline != "":
+		return inline, err
+	case value == "":
+		if formula && kind != "str" {
+			x.warn(warnNoResults)
+		}
+		return "", nil
+	case kind == "s":
+		return x.sharedText(core.XMLInt(value, -1)), nil
+	case kind == "b":
+		return truthCell(core.XMLTrue(value)), nil
+	case kind == "d":
+		return isoCell(value), nil
+	case kind == "" || kind == "n":
+		return x.writtenNumber(value, x.format(core.XMLInt(core.Attr(c, "s"), 0))), nil
+	}
+	return unescapeCell(value), nil
+}
+
+const warnNoResults = "formulas without cached results were skipped; open the file in Excel or LibreOffice and save it again"
+
+// cellAddress reads "B7".
+func cellAddress(ref string) (row, column int, ok bool) {
+	i := 0
+	for ; i < min(len(ref), 4) && ref[i]|0x20 >= 'a' && ref[i]|0x20 <= 'z'; i++ {
+		column = column*26 + int(ref[i]|0x20-'a') + 1
+	}
+	row = core.XMLInt(ref[i:], 0)
+	return row - 1, column - 1, row > 0 && column > 0
+}
+
+func (x xlsxReader) comments(part string) error {
+	var authors []string
+	return x.elements(part, func(w *core.XMLWalk, e xml.StartElement) error {
+		switch e.Name.Local {
+		case "author":
+			name, err := w.InnerText()
+			return errors.Join(err, appendBounded(&authors, name))
+		case "comment":
+			row, column, _ := cellAddress(core.Attr(e, "ref"))
+			return w.Children(func(xml.StartElement) error {
+				text, err := cellRuns(w)
+				return errors.Join(err, x.listedComment(row, column, authors, core.XMLInt(core.Attr(e, "authorId"), -1), text))
+			})
+		}
+		return nil
+	})
+}
+
+// listedComment keeps a comment whose author is one of a list. A thread of comments has a
+// copy among these, by an author that is an id, behind a notice to older versions of Excel.
+func (w *workbook) listedComment(row, column int, authors []string, by int, text string) error {
+	author := ""
+	if by >= 0 && by < len(authors) {
+		author = authors[by]
+	}
+	if strings.HasPrefix(author, "tc={") {
+		author = ""
+		if _, thread, ok := strings.Cut(text, "linkid=870924"); ok {
+			_, text, _ = strings.Cut(thread, ":")
+			text = core.Collapse(core.OrDefault(text, thread))
+		}
+	}
+	return w.comment(row, column, author, text)
+}

@@ -1,0 +1,129 @@
+package pdf
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+const needsOCR = "OCR is required: ask an operator to install tesseract (Debian: tesseract-ocr) or set ocr.url, then reprocess the document"
+
+// scans has the pictures of a source recognised, and keeps the numbers of their pages by the outcome.
+type scans struct {
+	job                                 *core.Job
+	done, doubtful, empty, failed, late []int
+	cause                               error // of the first that failed
+}
+
+// read gives the lines of count pages from first on; none, if they are left out.
+func (s *scans) read(first, count int, picture func() ([]byte, error)) ([][]pdfLine, error) {
+	numbers := make([]int, count)
+	for i := range numbers {
+		numbers[i] = first + i
+	}
+	if len(s.late) > 0 {
+		s.late = append(s.late, numbers...)
+		return nil, nil
+	}
+	data, err := picture()
+	if err != nil {
+		return nil, err
+	}
+	texts, err := s.job.In.OCR.Recognize(s.job.Ctx, core.Picture{Data: data, Pages: count})
+	if err != nil {
+		return nil, s.leaveOut(numbers, err)
+	}
+	pages := make([][]pdfLine, min(len(texts), count))
+	for i := range pages {
+		pages[i] = recognizedLines(texts[i].Text)
+		switch {
+		case len(pages[i]) == 0:
+			s.empty = append(s.empty, first+i)
+			continue
+		case texts[i].Doubtful:
+			s.doubtful = append(s.doubtful, first+i)
+		}
+		s.done = append(s.done, first+i)
+	}
+	s.failed = append(s.failed, numbers[len(pages):]...)
+	return pages, nil
+}
+
+// leaveOut notes pages that were not recognised, or returns what fails the source.
+func (s *scans) leaveOut(numbers []int, err error) error {
+	e, ok := errors.AsType[*pipeline.Error](err)
+	switch {
+	case !ok:
+		return &pipeline.Error{Stage: "parse", Reason: "OCR_UNAVAILABLE", Message: "OCR failed", Retryable: true, Err: err}
+	case e.Retryable:
+		return err
+	case e.Reason == core.OCRTimeUsedUp:
+		s.late = append(s.late, numbers...)
+	default:
+		s.failed = append(s.failed, numbers...)
+	}
+	if s.cause == nil {
+		s.cause = err
+	}
+	return nil
+}
+
+func recognizedLines(text string) []pdfLine {
+	var lines []pdfLine
+	apart := true
+	for line := range strings.Lines(text) {
+		if line = core.Collapse(line); line != "" {
+			lines = append(lines, pdfLine{text: line, apart: apart})
+		}
+		apart = line == ""
+	}
+	return lines
+}
+
+// tell says which pages were recognised, and which were not.
+func (s *scans) tell(out *pipeline.Parsed) {
+	if len(s.done) > 0 {
+		out.Metadata["ocr"] = pageNumbers(s.done)
+	}
+	why := ""
+	if e, ok := errors.AsType[*pipeline.Error](s.cause); ok && e.Reason != core.OCRTimeUsedUp {
+		why = ": " + e.Message
+	}
+	say := func(pages []int, before, after string) {
+		if len(pages) > 0 {
+			out.Warnings = append(out.Warnings, before+pageNumbers(pages)+after)
+		}
+	}
+	say(s.doubtful, "OCR confidence is low on ", ": the image quality is poor, or its language is not in ocr.languages")
+	say(s.empty, "OCR found no text on ", "")
+	say(s.failed, "OCR failed on ", why)
+	say(s.late, "the OCR time limit (ocr.document_time) was reached before ", "; split the file")
+}
+
+// pageNumbers writes ascending numbers as "page 3" or "pages 1-4, 7".
+func pageNumbers(pages []int) string {
+	if len(pages) == 1 {
+		return "page " + strconv.Itoa(pages[0])
+	}
+	const most = 30
+	var runs []string
+	for i := 0; i < len(pages); i++ {
+		if len(runs) == most {
+			return fmt.Sprintf("pages %s and %d more", strings.Join(runs, ", "), len(pages)-i)
+		}
+		from := i
+		for i+1 < len(pages) && pages[i+1] == pages[i]+1 {
+			i++
+		}
+		run := strconv.Itoa(pages[from])
+		if i > from {
+			run += "-" + strconv.Itoa(pages[i])
+		}
+		runs = append(runs, run)
+	}
+	return "pages " + strings.Join(runs, ", ")
+}

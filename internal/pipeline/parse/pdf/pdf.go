@@ -1,0 +1,224 @@
+package pdf
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/klippa-app/go-pdfium"
+	"github.com/klippa-app/go-pdfium/enums"
+	pdfiumerrors "github.com/klippa-app/go-pdfium/errors"
+	"github.com/klippa-app/go-pdfium/references"
+	"github.com/klippa-app/go-pdfium/requests"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// maxBadPages is how many pages in a row may fail before the rest is given up:
+// a module that has trapped fails on every page.
+const maxBadPages = 10
+
+// maxPDFParts bounds the lines and cells of a document, which take more memory than their text.
+const maxPDFParts = 2_000_000
+
+// Parse extracts the text of every page. Lines are put together to
+// paragraphs, and told from headings, by their place and size.
+func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
+	inst, err := e.instance(j.Ctx, j.Limits.PDFMemoryPages)
+	if err != nil {
+		return nil, fmt.Errorf("parse: start PDF module: %w", err)
+	}
+	// Close reports what a trapped module has left open, which is all thrown
+	// away with it.
+	defer func() { _ = inst.Close() }()
+	d := &pdfDoc{job: j, inst: inst, scans: scans{job: j}, source: &pieces{SectionReader: io.NewSectionReader(j.In.Data, 0, j.In.Size)}}
+	if err := d.open(); err != nil {
+		return nil, err
+	}
+	defer d.closeForm()
+	if err := d.readPages(); err != nil {
+		return nil, err
+	}
+	d.markBookmarks()
+	b := j.NewBuilder()
+	if err := layoutPages(b, d.pages); err != nil {
+		return nil, err
+	}
+	b.Page = len(d.pages)
+	out := b.Done(core.TypePDF)
+	out.Metadata = d.metadata()
+	out.Title = out.Metadata["title"]
+	out.Warnings = append(d.pageWarnings(len(out.Blocks) == 0), d.leftOut()...)
+	d.scans.tell(out)
+	return out, nil
+}
+
+// pdfOpenError maps the error codes of pdfium.
+func pdfOpenError(err error) error {
+	if errors.Is(err, pdfiumerrors.ErrPassword) || errors.Is(err, pdfiumerrors.ErrSecurity) {
+		return core.Fail(core.ReasonEncryptedPDF, "the PDF is password-protected; save a copy without a password", err)
+	}
+	return core.Fail(core.ReasonMalformed, "the PDF is corrupt", err)
+}
+
+// pieces is a source that is read here and there; what is read is counted.
+type pieces struct {
+	*io.SectionReader
+	read int64
+}
+
+// Read implements io.Reader.
+func (p *pieces) Read(b []byte) (int, error) {
+	n, err := p.SectionReader.Read(b)
+	p.read += int64(n)
+	return n, err
+}
+
+// pdfDoc is an open document.
+type pdfDoc struct {
+	job    *core.Job
+	inst   pdfium.Pdfium
+	source *pieces
+	ref    references.FPDF_DOCUMENT
+	form   references.FPDF_FORMHANDLE // "" without a form
+	pages  [][]pdfLine
+	scans  scans
+
+	// Numbers of the pages whose text is missing, by the cause.
+	damaged, pictures, mostlyPictures, drawings, garbled, crowded []int
+}
+
+// open opens the document. pdfium copies a source that it is given as bytes, and is faster with it.
+func (d *pdfDoc) open() error {
+	from := &requests.OpenDocument{FileReader: d.source, FileReaderSize: d.source.Size()}
+	if d.source.Size() <= d.job.Limits.WholeBytes/4 {
+		raw, err := d.job.ReadAll()
+		if err != nil {
+			return err
+		}
+		from = &requests.OpenDocument{File: &raw}
+	}
+	doc, err := d.inst.OpenDocument(from)
+	if err != nil {
+		return pdfOpenError(err)
+	}
+	d.ref, d.source.read = doc.Document, 0
+	d.openForm()
+	return nil
+}
+
+// forget opens the document again when much of it has been read: pdfium keeps the pictures
+// of all pages until then.
+func (d *pdfDoc) forget() error {
+	if d.source.read <= d.job.Limits.WholeBytes {
+		return nil
+	}
+	d.closeForm()
+	if _, err := d.inst.FPDF_CloseDocument(&requests.FPDF_CloseDocument{Document: d.ref}); err != nil {
+		return pdfOpenError(err)
+	}
+	return d.open()
+}
+
+// readPages reads the lines of all pages.
+func (d *pdfDoc) readPages() error {
+	count, err := d.inst.FPDF_GetPageCount(&requests.FPDF_GetPageCount{Document: d.ref})
+	if err != nil {
+		return core.Fail(core.ReasonMalformed, "the PDF is corrupt", err)
+	}
+	if count.PageCount > d.job.Limits.Pages {
+		return core.TooManyPages(d.job.Limits)
+	}
+	total, parts, row := 0, 0, 0
+	for i := range count.PageCount {
+		if err := d.job.Alive(); err != nil {
+			return err
+		}
+		lines, err := d.page(i)
+		if _, ok := errors.AsType[*pipeline.Error](err); ok {
+			return err
+		}
+		if err != nil {
+			d.damaged = append(d.damaged, i+1)
+			row++
+			if row == maxBadPages {
+				break
+			}
+			lines = nil
+		} else {
+			row = 0
+			if err := d.forget(); err != nil {
+				return err
+			}
+		}
+		for _, l := range lines {
+			total, parts = total+len(l.text), parts+1+len(l.cells)
+		}
+		if total > d.job.Limits.TextBytes || parts > maxPDFParts {
+			return core.TextTooLarge(d.job.Limits)
+		}
+		d.pages = append(d.pages, lines)
+	}
+	if len(d.damaged) > 0 && total == 0 {
+		return core.Failf(core.ReasonMalformed, "none of the pages could be read")
+	}
+	if row == maxBadPages {
+		return core.Failf(core.ReasonMalformed, "the PDF is corrupt from page %d onwards", len(d.pages)+1-(maxBadPages-1))
+	}
+	return nil
+}
+
+// metadata reads the information dictionary. pdfium reports a missing entry as
+// an error, which it is not.
+func (d *pdfDoc) metadata() map[string]string {
+	meta := map[string]string{}
+	for tag, key := range map[string]string{
+		"Title": "title", "Author": "author", "Subject": "subject", "Keywords": "keywords",
+		"CreationDate": "created", "ModDate": "modified",
+	} {
+		res, err := d.inst.GetMetaData(&requests.GetMetaData{Document: d.ref, Tags: &[]string{tag}})
+		if err != nil {
+			continue
+		}
+		for _, t := range res.Tags {
+			core.SetMeta(meta, key, t.Value)
+		}
+	}
+	return meta
+}
+
+// pageWarnings tells of the pages whose text is missing.
+func (d *pdfDoc) pageWarnings(noText bool) []string {
+	var out []string
+	say := func(pages []int, format, more string) {
+		if len(pages) > 0 {
+			out = append(out, fmt.Sprintf(format, pageNumbers(pages))+more)
+		}
+	}
+	advice := ""
+	if d.job.In.OCR == nil {
+		advice = "; " + needsOCR
+	}
+	say(d.damaged, "%s could not be read", "")
+	say(d.pictures, "no text layer: only images on %s", advice)
+	say(d.mostlyPictures, "an image covers %s, and its text was not extracted", advice)
+	say(d.garbled, "the fonts on %s have no Unicode mapping, so text is missing or garbled", advice)
+	say(d.crowded, "some annotations and form fields on %s were skipped: there are too many", "")
+	if noText || d.job.In.OCR == nil {
+		say(d.drawings, "no text layer: only vector graphics on %s, which may be outlined text", advice)
+	}
+	return out
+}
+
+// leftOut tells of what a document has beside its pages.
+func (d *pdfDoc) leftOut() []string {
+	var out []string
+	if t, err := d.inst.FPDF_GetFormType(&requests.FPDF_GetFormType{Document: d.ref}); err == nil && t.FormType == enums.FPDF_FORMTYPE_XFA_FULL {
+		out = append(out, "XFA form content is not supported; print the form to a new PDF")
+	}
+	if n, err := d.inst.FPDFDoc_GetAttachmentCount(&requests.FPDFDoc_GetAttachmentCount{Document: d.ref}); err == nil && n.AttachmentCount > 0 {
+		out = append(out, fmt.Sprintf("the PDF's attachments (%d) were skipped; add them as separate files", n.AttachmentCount))
+	}
+	return out
+}

@@ -1,0 +1,215 @@
+package pdf
+
+import (
+	"bytes"
+	"errors"
+	"image"
+	"image/png"
+	"math"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/klippa-app/go-pdfium/enums"
+	"github.com/klippa-app/go-pdfium/references"
+	"github.com/klippa-app/go-pdfium/requests"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+const (
+	stampChars   = 200 // a scanned page may have so many of its own: a stamp, a number
+	letterShapes = 20  // so many drawings may be a text
+	scanDPI      = 300
+	scanPixels   = 18_000_000 // A3 at that resolution; larger pages get less
+)
+
+// Shares of a page's characters that are not what it shows.
+const (
+	someGarbage   = 0.05 // is told
+	muchGarbage   = 0.2  // the page is recognised as a picture
+	mostlyGarbage = 0.5  // with more, its text is of no use
+)
+
+// completed has a page recognised whose text is not all in lines, or notes that it is missing.
+func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
+	missing, garbage := &d.garbled, p.garbage()
+	if garbage > mostlyGarbage {
+		lines = nil
+	}
+	if garbage < someGarbage {
+		if len(p.chars) > stampChars {
+			return lines, nil
+		}
+		switch c := p.content(); {
+		case len(lines) == 0 && c.pictures > 0:
+			missing = &d.pictures
+		case c.covered > 0.5:
+			missing = &d.mostlyPictures
+		case len(lines) == 0 && c.drawings > 0:
+			if missing = &d.drawings; c.drawings < letterShapes && number > 1 {
+				return nil, nil // an empty page with a rule or a background
+			}
+		default:
+			return lines, nil
+		}
+	}
+	// Where a few signs are unknown, the rest is better than what recognition would make of it.
+	if d.job.In.OCR == nil || garbage >= someGarbage && garbage < muchGarbage {
+		*missing = append(*missing, number)
+		return lines, nil
+	}
+	pages, err := d.scans.read(number, 1, p.picture)
+	if err != nil || len(pages) == 0 {
+		return lines, err
+	}
+	if garbage >= muchGarbage {
+		if len(pages[0]) > 0 {
+			return pages[0], nil
+		}
+		d.garbled = append(d.garbled, number)
+	}
+	known := ""
+	for _, l := range lines {
+		known += onlyLetters(l.text)
+	}
+	return append(lines, slices.DeleteFunc(pages[0], func(l pdfLine) bool {
+		return hasLetter(l.text) && strings.Contains(known, onlyLetters(l.text))
+	})...), nil
+}
+
+// garbage is the share of the page's characters that are not what it shows.
+func (p *pdfPage) garbage() float64 {
+	var all, unknown, accented, signs float64
+	for i, r := range p.chars {
+		if core.IsSpace(r) || r == 0 && i > 0 && p.chars[i-1] > 0xFFFF {
+			continue
+		}
+		all++
+		bullet := (i == 0 || core.IsSpace(p.chars[i-1])) && (i+1 == len(p.chars) || core.IsSpace(p.chars[i+1]))
+		switch {
+		case unicode.IsControl(r) || r == unicode.ReplacementChar || unicode.Is(unicode.Co, r):
+			if !bullet {
+				unknown++
+			}
+		case r >= 0xA1 && r <= 0xFF && r != '·':
+			accented++ // another alphabet under the codes of the Latin one
+		case strings.ContainsRune(`!"#$%&'`, r):
+			signs++ // the first codes, given to glyphs as they came
+		}
+	}
+	const enough = 20
+	share := unknown / max(all, 1)
+	if p.odd*2 > p.unmapped && p.odd > 1 {
+		share = max(share, float64(p.unmapped)/float64(p.words))
+	}
+	switch {
+	case all >= 2*enough && (accented > all*0.6 || signs > all*0.3):
+		return max(share, mostlyGarbage)
+	case p.lost || unknown >= enough || p.odd >= enough && p.odd*2 > p.unmapped:
+		return max(share, someGarbage)
+	}
+	return share
+}
+
+// looksLikeWord tells whether codes that a font does not explain are those of ASCII after all.
+func looksLikeWord(w string) bool {
+	w = strings.Trim(w, `.,;:!?()"'-`+string(pdfDivided))
+	return w != "" && (strings.Trim(w, "0123456789.,") == "" ||
+		strings.ContainsAny(w, "aeiouy") && strings.Trim(w[1:], "abcdefghijklmnopqrstuvwxyz") == "")
+}
+
+// pdfContent is what a page has beside text.
+type pdfContent struct {
+	pictures, drawings, seen int
+	covered                  float32 // share of the page under pictures
+}
+
+func (p *pdfPage) content() (c pdfContent) {
+	n, err := p.inst.FPDFPage_CountObjects(&requests.FPDFPage_CountObjects{Page: p.page})
+	if err != nil {
+		return c
+	}
+	width, height := p.size()
+	for i := 0; i < n.Count && c.seen < maxAnnotations; i++ {
+		o, err := p.inst.FPDFPage_GetObject(&requests.FPDFPage_GetObject{Page: p.page, Index: i})
+		if err != nil {
+			break
+		}
+		before := c.pictures
+		if p.countObject(o.PageObject, &c, 0); c.pictures == before {
+			continue
+		}
+		if b, err := p.inst.FPDFPageObj_GetBounds(&requests.FPDFPageObj_GetBounds{PageObject: o.PageObject}); err == nil {
+			c.covered += (b.Right - b.Left) * (b.Top - b.Bottom) / float32(width*height)
+		}
+	}
+	return c
+}
+
+func (p *pdfPage) countObject(o references.FPDF_PAGEOBJECT, c *pdfContent, depth int) {
+	const deepest = 16
+	c.seen++
+	t, err := p.inst.FPDFPageObj_GetType(&requests.FPDFPageObj_GetType{PageObject: o})
+	switch {
+	case err != nil || depth > deepest:
+	case t.Type == enums.FPDF_PAGEOBJ_IMAGE:
+		c.pictures++
+	case t.Type == enums.FPDF_PAGEOBJ_PATH:
+		c.drawings++
+		if n, err := p.inst.FPDFPath_CountSegments(&requests.FPDFPath_CountSegments{PageObject: o}); err == nil {
+			c.drawings += n.Count / 10 // one path may be a whole line of letters
+		}
+	case t.Type == enums.FPDF_PAGEOBJ_FORM:
+		n, err := p.inst.FPDFFormObj_CountObjects(&requests.FPDFFormObj_CountObjects{PageObject: o})
+		for i := 0; err == nil && i < n.Count && c.seen < maxAnnotations; i++ {
+			if inner, err := p.inst.FPDFFormObj_GetObject(&requests.FPDFFormObj_GetObject{PageObject: o, Index: uint64(i)}); err == nil {
+				p.countObject(inner.PageObject, c, depth+1)
+			}
+		}
+	}
+}
+
+// size is that of the page in points, at least 1.
+func (p *pdfPage) size() (width, height float64) {
+	s, err := p.inst.GetPageSize(&requests.GetPageSize{Page: p.page})
+	if err != nil || !(s.Width >= 1 && s.Height >= 1) {
+		return 1, 1
+	}
+	return s.Width, s.Height
+}
+
+// picture draws the page in grey.
+func (p *pdfPage) picture() (data []byte, err error) {
+	const longest = 30_000 // pixels that tesseract takes
+	w, h := p.size()
+	scale := min(scanDPI/72.0, math.Sqrt(scanPixels/(w*h)), longest/max(w, h))
+	width, height := max(int(w*scale), 1), max(int(h*scale), 1)
+	made, err := p.inst.FPDFBitmap_CreateEx(&requests.FPDFBitmap_CreateEx{Width: width, Height: height, Format: enums.FPDF_BITMAP_FORMAT_GRAY, Pointer: uint64(0)})
+	if err != nil {
+		return nil, err
+	}
+	bitmap := made.Bitmap
+	defer func() {
+		_, derr := p.inst.FPDFBitmap_Destroy(&requests.FPDFBitmap_Destroy{Bitmap: bitmap})
+		err = errors.Join(err, derr)
+	}()
+	if _, err := p.inst.FPDFBitmap_FillRect(&requests.FPDFBitmap_FillRect{Bitmap: bitmap, Width: width, Height: height, Color: 0xFFFFFFFF}); err != nil {
+		return nil, err
+	}
+	if _, err := p.inst.FPDF_RenderPageBitmap(&requests.FPDF_RenderPageBitmap{Bitmap: bitmap, Page: p.page, SizeX: width, SizeY: height,
+		Flags: enums.FPDF_RENDER_FLAG_RENDER_LIMITEDIMAGECACHE}); err != nil {
+		return nil, err
+	}
+	pixels, err := p.inst.FPDFBitmap_GetBuffer(&requests.FPDFBitmap_GetBuffer{Bitmap: bitmap})
+	if err != nil {
+		return nil, err
+	}
+	if len(pixels.Buffer) < width*height {
+		return nil, errors.New("not enough memory to render the page")
+	}
+	var out bytes.Buffer
+	grey := &image.Gray{Pix: pixels.Buffer, Stride: len(pixels.Buffer) / height, Rect: image.Rect(0, 0, width, height)}
+	err = (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&out, grey)
+	return out.Bytes(), err
+}

@@ -1,0 +1,3 @@
+// Package textdoc reads text formats: plain text, code, Markdown and other markup, CSV, JSON, XML,
+// feeds, notebooks and subtitles.
+package textdoc

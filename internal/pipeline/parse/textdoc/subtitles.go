@@ -1,0 +1,220 @@
+package textdoc
+
+import (
+	"html"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+const (
+	subtitlePause     = 2 * time.Second        // ends a paragraph after a sentence
+	subtitleSeam      = 500 * time.Millisecond // captions that roll follow one another without a gap
+	subtitleParagraph = 600                    // bytes, after which the end of a sentence is that of a paragraph
+	subtitleRows      = 4                      // that captions roll over, at most
+)
+
+// subtitleCue is what is on the screen for a time.
+type subtitleCue struct {
+	start, end time.Duration
+	lines      []string
+	voice      string
+}
+
+// subtitleReader reads WebVTT and SubRip. It goes by the lines with times: numbers and empty lines are
+// often missing or too many.
+type subtitleReader struct {
+	job         *core.Job
+	vtt         bool
+	timing, tag *regexp.Regexp
+	cues        []subtitleCue
+	notes       bool
+}
+
+// ParseSubtitles gives what is spoken, in paragraphs that end at pauses and when the speaker changes.
+func ParseSubtitles(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
+	const clock = `(-?\d+(?:[:.,] ?\d+){1,3})`
+	r := &subtitleReader{
+		job: j, vtt: strings.HasPrefix(strings.TrimSpace(t.Text), "WEBVTT"),
+		timing: regexp.MustCompile(`^(?:\d+\s+)?` + clock + `\s*(?:-+ ?>|[–—]>|→)\s*` + clock),
+		tag:    regexp.MustCompile(`(?i)</?(?:[biuscv]|font|lang|ruby|rt|span|em|strong|br)(?:[ .\t][^<>]*)?/?>|<[\d:.]+>|\{\\[^{}]*\}|\{/?[biu]\}|\\[Nh]\b`),
+	}
+	if err := r.read(t.Text); err != nil {
+		return nil, err
+	}
+	if !r.vtt && !slices.ContainsFunc(r.cues, func(c subtitleCue) bool { return c.end > 0 }) {
+		t.Warnings = append(t.Warnings, "the file has no subtitle timestamps and was read as plain text")
+		return ParsePlain(j, t)
+	}
+	b := j.NewBuilder()
+	if err := spoken(b, unrolledCues(r.cues)); err != nil {
+		return nil, err
+	}
+	if r.notes {
+		t.Warnings = append(t.Warnings, "notes in the subtitles were skipped")
+	}
+	if r.vtt {
+		return b.DoneText(core.TypeVTT, t, ""), nil
+	}
+	return b.DoneText(core.TypeSRT, t, ""), nil
+}
+
+func (r *subtitleReader) read(text string) error {
+	r.cues = []subtitleCue{{}} // for what stands before the first
+	skipping, styled, first, count := false, false, true, 0
+	for pos, raw := range Lines(text) {
+		if count++; count%4096 == 0 {
+			if err := r.job.Alive(); err != nil {
+				return err
+			}
+		}
+		line := strings.TrimSpace(strings.TrimPrefix(raw, "\uFEFF")) // of files that were joined
+		word, _, _ := strings.Cut(strings.ReplaceAll(line, "\t", " "), " ")
+		switch times := r.times(line); {
+		case line == "":
+			skipping, first = false, first || strings.Trim(raw, "\r") == "" || len(r.cues[len(r.cues)-1].lines) > 0
+			continue
+		case times != nil:
+			r.cues, skipping = append(r.cues, subtitleCue{start: subtitleTime(times[1]), end: subtitleTime(times[2])}), false
+		case skipping, styled && len(r.cues) == 1 && word != "NOTE": // a style may have empty lines
+		case r.vtt && first && slices.Contains([]string{"WEBVTT", "NOTE", "STYLE", "REGION", "Region:"}, word):
+			skipping, styled, r.notes = true, styled || word == "STYLE", r.notes || word == "NOTE"
+		case r.vtt && strings.Contains(line, " --> ") && strings.ContainsAny(line[:1], "0123456789") && strings.Count(line, ":") > 1: // times that cannot be read
+		case (r.vtt && first || strings.Trim(line, "0123456789") == "") && r.namesCue(text[pos+len(raw):], first):
+		default:
+			r.say(line)
+		}
+		if first = false; len(r.cues) > r.job.Limits.Blocks {
+			return core.TextTooLarge(r.job.Limits)
+		}
+	}
+	return nil
+}
+
+func (r *subtitleReader) times(line string) []string {
+	if !strings.Contains(line, ">") && !strings.Contains(line, "→") {
+		return nil
+	}
+	return r.timing.FindStringSubmatch(line)
+}
+
+// namesCue tells whether times come after the line that ends before rest. A number that is the text of a
+// cue has an empty line behind it, and none before it.
+func (r *subtitleReader) namesCue(rest string, first bool) bool {
+	if rest = strings.TrimPrefix(rest, "\n"); first && !r.vtt {
+		rest = strings.TrimLeftFunc(rest, core.IsSpace)
+	}
+	next, _, _ := strings.Cut(rest, "\n")
+	return r.times(strings.TrimSpace(next)) != nil
+}
+
+// say adds a line to the last cue, without its tags. Another voice begins a cue of its own.
+func (r *subtitleReader) say(line string) {
+	said := 0
+	var text strings.Builder
+	flush := func() {
+		if s := core.Collapse(html.UnescapeString(text.String())); s != "" {
+			cue := &r.cues[len(r.cues)-1]
+			cue.lines = append(cue.lines, s)
+		}
+		text.Reset()
+	}
+	for len(r.cues) <= r.job.Limits.Blocks && strings.ContainsAny(line[said:], `<{\`) {
+		at := r.tag.FindStringIndex(line[said:])
+		if at == nil {
+			break
+		}
+		text.WriteString(line[said : said+at[0]])
+		tag := line[said+at[0] : said+at[1]]
+		said += at[1]
+		switch _, name, named := strings.Cut(strings.TrimSuffix(tag, ">"), " "); {
+		case named && strings.HasPrefix(tag, "<v"):
+			flush()
+			r.speaks(core.Collapse(html.UnescapeString(name)))
+		case tag[0] == '\\' || tag == "<rt>" || tag == "</rt>" || strings.HasPrefix(strings.ToLower(tag), "<br"):
+			text.WriteByte(' ')
+		}
+	}
+	text.WriteString(line[said:])
+	flush()
+}
+
+func (r *subtitleReader) speaks(voice string) {
+	if last := r.cues[len(r.cues)-1]; len(last.lines) > 0 && last.voice != voice {
+		r.cues = append(r.cues, subtitleCue{start: last.start, end: last.end})
+	}
+	r.cues[len(r.cues)-1].voice = voice
+}
+
+// subtitleTime reads "01:02:03,456" and "02:03.456".
+func subtitleTime(s string) time.Duration {
+	seconds := 0.0
+	for i, part := range strings.SplitN(strings.ReplaceAll(s, " ", ""), ":", 4) {
+		if n, err := strconv.ParseFloat(strings.Replace(part, ",", ".", 1), 64); err == nil && i < 3 {
+			seconds = seconds*60 + n
+		}
+	}
+	return time.Duration(seconds * float64(time.Second))
+}
+
+// unrolledCues takes from captions that roll up, or grow word by word, what the cue before has shown.
+// Where few cues repeat anything, it is the speaker who does.
+func unrolledCues(cues []subtitleCue) []subtitleCue {
+	cues = slices.DeleteFunc(cues, func(c subtitleCue) bool { return len(c.lines) == 0 })
+	fresh, rolled := slices.Clone(cues), 0
+	for i := 1; i < len(cues); i++ {
+		before, text := cues[i-1], strings.Join(cues[i].lines, " ")
+		if cues[i].start-before.end > subtitleSeam || cues[i].voice != before.voice {
+			continue
+		}
+		for from := max(0, len(before.lines)-subtitleRows); from < len(before.lines); from++ {
+			if rest, ok := strings.CutPrefix(text+" ", strings.Join(before.lines[from:], " ")+" "); ok {
+				fresh[i].lines = []string{strings.TrimSpace(rest)}
+				if from > 0 || rest != "" {
+					rolled++
+				}
+				break
+			}
+		}
+	}
+	if rolled*4 < len(cues) {
+		return cues
+	}
+	return fresh
+}
+
+// spoken joins cues to paragraphs.
+func spoken(b *core.Builder, cues []subtitleCue) error {
+	var para strings.Builder
+	var before subtitleCue
+	for _, cue := range cues {
+		last, _ := utf8.DecodeLastRuneInString(para.String())
+		ended, pause := strings.ContainsRune(`.!?…。!?"”)]♪`, last), cue.start-before.end
+		if cue.voice != before.voice || pause > 3*subtitlePause || para.Len() > 2*subtitleParagraph ||
+			ended && (pause > subtitlePause || para.Len() > subtitleParagraph) {
+			if err := b.Paragraph(para.String()); err != nil {
+				return err
+			}
+			para.Reset()
+		}
+		for _, line := range cue.lines {
+			switch {
+			case line == "":
+			case para.Len() > 0:
+				para.WriteString(" " + line)
+			case cue.voice != "":
+				para.WriteString(cue.voice + ": " + line)
+			default:
+				para.WriteString(line)
+			}
+		}
+		before = cue
+	}
+	return b.Paragraph(para.String())
+}

@@ -1,0 +1,30 @@
+package textdoc
+
+import (
+	"testing"
+
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
+)
+
+const (
+	sampleSRT = "1\n00:00:01,000 --> 00:00:02,000\n{\\an8}<i>The wheel</i>\nturns since\n\n2\n00:00:02,000 --> 00:00:03,000\n1850\n\n" +
+		"3\n00:00:20,000 --> 00:00:21,000\nNo.\n4\n00:00:21,000 --> 00:00:22,000\nNo.\n\n5\n00:00:22,000 --> 00:00:23,000\n<inaudible> 1 < 2\n"
+	sampleVTT = "WEBVTT\nKind: captions\n\nSTYLE\n::cue { color: red }\n\nintro\n00:01.000 --> 00:02.000 align:start\n<v Miller>Salt &amp; rye</v>\n\n" +
+		"00:02.000 --> 00:03.000\n<v Miller>are in.\n\n00:03.000 --> 00:04.000\n<v.loud Baker>Good.\n"
+	sampleRollingVTT = "WEBVTT\n\n00:00.000 --> 00:02.000\n \nthe<00:00.500><c> wheel</c>\n\n00:02.000 --> 00:02.010\nthe wheel\n \n\n" +
+		"00:02.010 --> 00:04.000\nthe wheel\nturns<00:03.000><c> slowly</c>\n\n00:04.000 --> 00:04.010\nturns slowly\n \n\n00:04.010 --> 00:06.000\nturns slowly\nall day\n"
+)
+
+func TestSubtitlesGiveWhatIsSpoken_K4(t *testing.T) {
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.srt", "", []byte(sampleSRT)), "p The wheel turns since 1850\np No. No. <inaudible> 1 < 2")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.vtt", "", []byte(sampleVTT)), "p Miller: Salt & rye are in.\np Baker: Good.")
+	if p := parsetest.MustParse(t, "a.srt", "", []byte("no times")); p.Text != "no times" || len(p.Warnings) != 1 {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestRollingCaptionsAreNotRepeated_K4(t *testing.T) {
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.vtt", "", []byte(sampleRollingVTT)), "p the wheel turns slowly all day")
+}
+
+func FuzzSubtitles(f *testing.F) { fuzzTextFormat(f, "a.vtt", sampleSRT, sampleVTT, sampleRollingVTT) }

@@ -1,0 +1,165 @@
+package textdoc
+
+import (
+	"encoding/xml"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// ParseAnyXML reads XML of no known vocabulary: every element that holds text of its own becomes a
+// paragraph together with the elements inside of that text. Attributes that say something follow the
+// text of their element, or are a paragraph.
+func ParseAnyXML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
+	walk, err := j.WalkXMLText(t.Text)
+	if err != nil {
+		return nil, err
+	}
+	// A document whose definition lies in another file uses entities that are not known here.
+	walk.Dec.Strict = !strings.Contains(t.Text[:min(len(t.Text), core.SniffBytes)], "<!DOCTYPE")
+	w := &xmlText{b: j.NewBuilder(), walk: walk}
+	if err := walk.Each(w.token); err != nil {
+		return nil, err
+	}
+	if err := w.flush(); err != nil {
+		return nil, err
+	}
+	if w.encoded {
+		t.Warnings = append(t.Warnings, "base64 data was skipped")
+	}
+	return w.b.DoneText(core.TypeXML, t, w.title), nil
+}
+
+// xmlText gathers the paragraphs of a document.
+type xmlText struct {
+	b       *core.Builder
+	walk    *core.XMLWalk
+	para    strings.Builder
+	owner   int    // depth of the element whose text the paragraph is, 0 between paragraphs
+	element string // the last one that began between paragraphs
+	attrs   string // what its attributes say, until that is written
+	drawing bool   // SVG, whose attributes are geometry
+	encoded bool
+	title   string
+}
+
+func (w *xmlText) token(tok xml.Token) error {
+	switch tok := tok.(type) {
+	case xml.StartElement:
+		return w.start(tok)
+	case xml.EndElement:
+		switch {
+		case w.owner > 0 && w.walk.Depth < w.owner && w.walk.Depth > 0 && isInlineXML(tok.Name.Local):
+			w.owner = w.walk.Depth // the paragraph began with a word in bold
+		case w.owner == 0 || w.walk.Depth < w.owner:
+			return w.flush()
+		case !isInlineXML(tok.Name.Local):
+			w.para.WriteByte(' ')
+		}
+	case xml.CharData:
+		return w.text(string(tok))
+	}
+	return nil
+}
+
+func (w *xmlText) start(e xml.StartElement) error {
+	name := e.Name.Local
+	if w.drawing = w.drawing || name == "svg" && w.walk.Depth == 1; w.drawing && (name == "style" || name == "script" || name == "metadata") {
+		return w.walk.Skip()
+	}
+	if w.owner > 0 {
+		if !isInlineXML(name) {
+			w.para.WriteByte(' ')
+		}
+		if said := w.attributes(e); strings.Count(said, " ") > 2*strings.Count(said, ": ") { // words, not settings
+			w.para.WriteString(" (" + said + ") ")
+		}
+		return nil
+	}
+	if isInlineXML(name) && w.attributes(e) == "" {
+		return nil
+	}
+	err := w.flush()
+	w.element, w.attrs = name, w.attributes(e)
+	return err
+}
+
+func (w *xmlText) text(s string) error {
+	if isBase64Text(s) {
+		w.encoded = true
+		return nil
+	}
+	if w.owner == 0 {
+		if strings.TrimSpace(s) == "" {
+			return nil
+		}
+		w.owner = w.walk.Depth
+	}
+	w.para.WriteString(s)
+	if w.para.Len() > w.b.Job.Limits.TextBytes {
+		return core.TextTooLarge(w.b.Job.Limits)
+	}
+	return nil
+}
+
+// attributes gives "name: value; …" of those that are not there for programs.
+func (w *xmlText) attributes(e xml.StartElement) string {
+	var said []string
+	for _, a := range e.Attr {
+		switch name, value := a.Name.Local, core.Collapse(a.Value); {
+		case value == "", a.Name.Space == "xmlns", isXMLMachinery(a.Name.Space), w.drawing && name != "aria-label":
+		case isBase64Text(value) || strings.HasPrefix(value, "data:") && strings.Contains(value, ";base64,"):
+			w.encoded = true
+		case name != "xmlns" && name != "style" && (name != "version" || w.walk.Depth > 1):
+			said = append(said, name+": "+value)
+		}
+	}
+	return strings.Join(said, "; ")
+}
+
+func (w *xmlText) flush() error {
+	text := core.Collapse(w.para.String())
+	if w.element == "title" && w.title == "" {
+		w.title = text
+	}
+	switch {
+	case w.attrs == "":
+	case text == "":
+		text = w.element + " (" + w.attrs + ")"
+	default:
+		text += " (" + w.attrs + ")"
+	}
+	w.para.Reset()
+	w.owner, w.element, w.attrs = 0, "", ""
+	return w.b.Paragraph(text)
+}
+
+func isXMLMachinery(space string) bool {
+	return space == "http://www.w3.org/XML/1998/namespace" || strings.HasSuffix(space, "/XMLSchema-instance")
+}
+
+// isInlineXML tells the elements that mark words in the common vocabularies.
+func isInlineXML(name string) bool {
+	switch name {
+	case "em", "strong", "emphasis", "emph", "italic", "bold", "underline", "hi", "sub", "sup", "subscript", "superscript", "span", "literal":
+		return true
+	}
+	return name == "b" || name == "i" || name == "u"
+}
+
+// isBase64Text tells encoded data: long lines of its alphabet, with digits and both cases.
+func isBase64Text(s string) bool {
+	const minBytes, minLine = 200, 40
+	if len(s) < minBytes {
+		return false
+	}
+	size, words := 0, 0
+	for word := range strings.FieldsSeq(s) {
+		size, words = size+len(word), words+1
+		if size < (words-1)*minLine || strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=") != "" {
+			return false
+		}
+	}
+	return size >= minBytes && strings.ContainsAny(s, "0123456789") && strings.ToLower(s) != s && strings.ToUpper(s) != s
+}
