@@ -147,6 +147,13 @@ linters:
           files: ["**/internal/{domain,pipeline,search,breaker,cache,tracing}/**", "!$test"]
           deny:
             - {pkg: granary.dev/granary/actors, desc: "plain packages know no actor"}
+        connector:
+          files: ["**/internal/connector/**", "!**/connectortest/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/connector, granary.dev/granary/client/sources]
+          deny:
+            - {pkg: granary.dev/granary, desc: "a connector knows only its source"}
+            - {pkg: os, desc: "a connector uses neither the server's environment nor its files"}
         ratelimit:
           files: ["**/actors/ratelimit/*.go", "!$test"]
           list-mode: strict
@@ -306,6 +313,9 @@ linters:
       # Links and doors of tests live as long as the test does.
       - path: ^cmd/internal/nodetest/
         linters: [noctx]
+      # The conformance suite of connectors is test code.
+      - path: ^internal/connector/connectortest/
+        linters: [noctx, bodyclose]
       # main exits; tools of the build print.
       - path: ^tools/release/
         linters: [forbidigo]

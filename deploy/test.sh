@@ -80,6 +80,20 @@ if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
 	fi
 fi
 
+# The S3 and WebDAV connectors are also tested against rclone, a real server of both protocols.
+# Debian's is too old to serve S3.
+if [ -z "${GRANARY_TEST_RCLONE:-}" ]; then
+	if [ ! -x build/rclone/bin/rclone ] && command -v micromamba >/dev/null 2>&1; then
+		echo "test: no rclone, installing it from conda-forge into build/"
+		micromamba create -y -q -p "$PWD/build/rclone" -c conda-forge rclone >/dev/null || true
+	fi
+	if [ -x build/rclone/bin/rclone ]; then
+		export GRANARY_TEST_RCLONE=$PWD/build/rclone/bin/rclone
+	else
+		echo "test: no rclone; the S3 and WebDAV connectors are tested against in-process servers only"
+	fi
+fi
+
 # Tests of clients run real packages out of the registries of npm and PyPI. Where these answer,
 # such tests must not be skipped.
 registries() {

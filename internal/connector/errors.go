@@ -20,6 +20,7 @@ const (
 	CursorExpired    Kind = "CONNECTOR_CURSOR_EXPIRED"
 	Gone             Kind = "CONNECTOR_ITEM_GONE"
 	TooLarge         Kind = "CONNECTOR_TOO_LARGE"
+	Unsupported      Kind = "CONNECTOR_ITEM_UNSUPPORTED" // the source cannot deliver this item, such as an archived object
 )
 
 // Error is a failure of a source.

@@ -3,13 +3,17 @@ package registry
 
 import (
 	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/git"
+	"granary.dev/granary/internal/connector/s3"
 	"granary.dev/granary/internal/connector/webdav"
 )
 
 // Types returns all types, in the order in which they are offered.
 func Types() []connector.Type {
 	return []connector.Type{
+		s3.Type(),
 		webdav.Type(),
+		git.Type(),
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/html/charset"
 
 	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/internal/filepaths"
 	"granary.dev/granary/internal/connector/internal/httpapi"
 )
 
@@ -50,7 +51,7 @@ type response struct {
 
 // readFolder returns the members of a folder, or none for depth 0.
 func (s *source) readFolder(ctx context.Context, folder, depth string) ([]entry, error) {
-	resp, err := s.api.Do(ctx, httpapi.Request{Method: "PROPFIND", URL: strings.TrimSuffix(escape(folder), "/") + "/", Body: []byte(propfind),
+	resp, err := s.api.Do(ctx, httpapi.Request{Method: "PROPFIND", URL: strings.TrimSuffix(filepaths.Escape(folder), "/") + "/", Body: []byte(propfind),
 		Header: http.Header{"Depth": {depth}, "Content-Type": {"application/xml; charset=utf-8"}}})
 	if err != nil {
 		return nil, err

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
 	"path"
 	"strings"
 
@@ -99,7 +98,7 @@ func (s *source) walk(ctx context.Context, folder string, yield func(connector.I
 			err = s.walk(ctx, name, yield)
 		case !e.isFolder && !filepaths.Skips(e.name):
 			err = yield(connector.Item{ID: filepaths.ID(name), Path: filepaths.Display(name), Ref: name,
-				Fingerprint: e.fingerprint, Modified: e.modified, Size: e.size, Link: s.api.Base.String() + escape(name)})
+				Fingerprint: e.fingerprint, Modified: e.modified, Size: e.size, Link: s.api.Base.String() + filepaths.Escape(name)})
 		}
 		if err != nil {
 			return err
@@ -110,15 +109,6 @@ func (s *source) walk(ctx context.Context, folder string, yield func(connector.I
 
 // Fetch implements connector.Connector.
 func (s *source) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser, error) {
-	body, err := s.api.Open(ctx, httpapi.Request{URL: escape(item.Ref)})
+	body, err := s.api.Open(ctx, httpapi.Request{URL: filepaths.Escape(item.Ref)})
 	return body, httpapi.GoneIfNotFound(err)
-}
-
-// escape converts a relative path to an escaped one with a leading slash.
-func escape(name string) string {
-	var b strings.Builder
-	for segment := range strings.SplitSeq(name, "/") {
-		b.WriteString("/" + url.PathEscape(segment))
-	}
-	return b.String()
 }

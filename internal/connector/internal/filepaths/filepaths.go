@@ -2,6 +2,7 @@
 package filepaths
 
 import (
+	"net/url"
 	"strings"
 
 	"granary.dev/granary/client/sources"
@@ -28,3 +29,17 @@ func ID(path string) string { return sources.EscapePath(path) }
 
 // Display returns a path as people type it.
 func Display(path string) string { return sources.Normalize(path) }
+
+// Escape converts a relative path to that of a URL, with a leading slash.
+func Escape(path string) string {
+	var b strings.Builder
+	for segment := range strings.SplitSeq(path, "/") {
+		b.WriteString("/" + url.PathEscape(segment))
+	}
+	return b.String()
+}
+
+// Join appends a name to a displayed path. Services with ids allow slashes in names, which become U+2215.
+func Join(folder, name string) string {
+	return strings.TrimPrefix(folder+"/"+Display(strings.ReplaceAll(name, "/", "\u2215")), "/")
+}

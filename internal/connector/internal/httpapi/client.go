@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"io"
 	"maps"
@@ -20,7 +21,7 @@ import (
 const (
 	attempts     = 4
 	maxWait      = time.Minute
-	maxJSONBytes = 32 << 20
+	maxReadBytes = 32 << 20
 )
 
 // Client calls one service.
@@ -29,6 +30,8 @@ type Client struct {
 	Base *url.URL
 	// Authorize returns the Authorization header for requests to Base's origin. It may be nil.
 	Authorize func(context.Context) (string, error)
+	// Sign adds a signature instead. It holds for one address, so redirects are then not followed.
+	Sign func(*http.Request)
 	// Classify may correct the kind and message of an error from the start of its response's body.
 	Classify func(e *connector.Error, resp *http.Response, body []byte)
 
@@ -72,16 +75,30 @@ func (c *Client) Open(ctx context.Context, r Request) (io.ReadCloser, error) {
 	return resp.Body, nil
 }
 
+// Read returns the whole body of a response. Unlike Open, it also retries if the body is cut short.
+func (c *Client) Read(ctx context.Context, r Request) (data []byte, err error) {
+	err = Retry(ctx, c.cfg, func() error {
+		resp, err := c.send(ctx, r)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = resp.Body.Close() }()
+		if data, err = io.ReadAll(io.LimitReader(resp.Body, maxReadBytes+1)); err != nil {
+			return TransportError(ctx, err)
+		}
+		if len(data) > maxReadBytes {
+			return connector.Errorf(connector.TooLarge, "the server's response exceeds %d MiB", maxReadBytes>>20)
+		}
+		return nil
+	})
+	return data, err
+}
+
 // JSON decodes the body of a response into out.
 func (c *Client) JSON(ctx context.Context, r Request, out any) error {
-	body, err := c.Open(ctx, r)
+	data, err := c.Read(ctx, r)
 	if err != nil {
 		return err
-	}
-	defer func() { _ = body.Close() }()
-	data, err := io.ReadAll(io.LimitReader(body, maxJSONBytes))
-	if err != nil {
-		return TransportError(ctx, err)
 	}
 	if err := json.Unmarshal(data, out); err != nil {
 		return Malformed(err)
@@ -109,6 +126,9 @@ func (c *Client) send(ctx context.Context, r Request) (*http.Response, error) {
 		}
 		req.Header.Set("Authorization", value)
 	}
+	if c.Sign != nil {
+		c.Sign(req)
+	}
 	client := *c.cfg.Client
 	client.CheckRedirect = c.checkRedirect
 	resp, err := client.Do(req)
@@ -131,7 +151,7 @@ func (c *Client) send(ctx context.Context, r Request) (*http.Response, error) {
 // a body anywhere, and turns other methods into GET.
 func (c *Client) checkRedirect(req *http.Request, via []*http.Request) error {
 	foreign := !SameOrigin(req.URL, c.Base)
-	if first := via[0].Method; len(via) > 5 || first != http.MethodGet && (foreign || req.Method != first) {
+	if first := via[0].Method; len(via) > 5 || c.Sign != nil || first != http.MethodGet && (foreign || req.Method != first) {
 		return http.ErrUseLastResponse
 	}
 	if foreign {
@@ -150,4 +170,17 @@ func SameOrigin(a, b *url.URL) bool {
 		return cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	}
 	return a.Scheme == b.Scheme && strings.EqualFold(a.Hostname(), b.Hostname()) && port(a) == port(b)
+}
+
+// Pages detects a server whose next-page links lead in a circle.
+type Pages map[[sha256.Size]byte]bool
+
+// Visit records a page's link or token, and fails if it came before.
+func (p Pages) Visit(next string) error {
+	key := sha256.Sum256([]byte(next))
+	if p[key] {
+		return connector.Errorf(connector.Unavailable, "the server sent the same page of a listing twice")
+	}
+	p[key] = true
+	return nil
 }

@@ -1,0 +1,284 @@
+// Package connectortest is the conformance suite for connectors, and a model of a source for their servers.
+//
+// GRANARY_TEST_CONNECTOR_SEEDS sets how many seeds the property test runs.
+package connectortest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"granary.dev/granary/internal/connector"
+)
+
+// Suite describes how to test one connector against one kind of server.
+type Suite struct {
+	Type connector.Type
+	// Start starts a server with the tree's content, until the test ends.
+	Start func(t *testing.T, tree *Tree) Server
+	// Inheritance is needed if the type has permissions.
+	Inheritance Inheritance
+	// Wiki means that folders are documents too, that no name is skipped, and that paths start with [Synced].
+	Wiki bool
+	// Rounds of changes for each seed. The default is 30; servers that start a process for each request get fewer.
+	Rounds int
+}
+
+// Server is a running source.
+type Server struct {
+	// Values make a connector sync the folder [Synced].
+	Values connector.Values
+	// Publish copies the tree to the server. It is nil if the server reads the tree itself.
+	Publish func()
+	// Mistakes are settings with which Check must fail.
+	Mistakes []Mistake
+}
+
+// Mistake is one wrong setting.
+type Mistake struct {
+	Setting, Value string
+	Want           connector.Kind
+	Mentions       string // what the message must say
+}
+
+// Run runs the suite.
+func (s Suite) Run(t *testing.T) {
+	tree := NewTree()
+	server := s.start(t, tree)
+	t.Run("CheckSaysWhatToFix", func(t *testing.T) { s.testCheck(t, server) })
+	t.Run("RetryAfterIsObeyed", func(t *testing.T) { s.testThrottling(t, server) })
+	t.Run("CredentialsStayWithTheirHost", func(t *testing.T) { s.testRedirects(t, server) })
+	t.Run("OnlyChangedItemsAreFetched", func(t *testing.T) { s.testFetches(t, tree, server) })
+	t.Run("AFailedRequestNeverShortensAListing", func(t *testing.T) { s.testEveryFault(t, server) })
+	seeds, _ := strconv.Atoi(os.Getenv("GRANARY_TEST_CONNECTOR_SEEDS"))
+	for seed := range max(seeds, 1) {
+		t.Run(fmt.Sprint("TheNextCompleteRunMirrorsTheSource/seed", seed), func(t *testing.T) {
+			if seed > 0 {
+				tree = NewTree()
+				server = s.start(t, tree)
+			}
+			s.testConvergence(t, tree, server, rand.New(rand.NewPCG(uint64(seed), 1)))
+		})
+	}
+}
+
+func (s Suite) start(t *testing.T, tree *Tree) Server {
+	server := s.Start(t, tree)
+	if server.Publish == nil {
+		server.Publish = func() {}
+	}
+	server.Publish()
+	return server
+}
+
+func (s Suite) testCheck(t *testing.T, server Server) {
+	network := Loopback(t)
+	if err := Open(t, s.Type, server.Values, network).Check(t.Context()); err != nil {
+		t.Fatalf("the right settings: %v", err)
+	}
+	for _, m := range server.Mistakes {
+		values := With(server.Values, m.Setting, m.Value)
+		err := Open(t, s.Type, values, network).Check(t.Context())
+		if connector.KindOf(err) != m.Want || !strings.Contains(err.Error(), m.Mentions) {
+			t.Errorf("wrong %s: got %s %q, want %s that mentions %q", m.Setting, connector.KindOf(err), err, m.Want, m.Mentions)
+		}
+		s.checkNoSecret(t, values, fmt.Sprintf("%+v", err))
+	}
+	refused := errors.New("refused by the address guard")
+	if err := Open(t, s.Type, server.Values, func(*http.Request) (*http.Response, error) { return nil, refused }).Check(t.Context()); !errors.Is(err, refused) {
+		t.Errorf("the client's error is lost: %v", err)
+	}
+}
+
+func (s Suite) checkNoSecret(t *testing.T, values connector.Values, text string) {
+	t.Helper()
+	for _, setting := range s.Type.Settings {
+		if value := values[setting.Name]; setting.Secret && value != "" && strings.Contains(text, value) {
+			t.Errorf("%s appears in %.200q", setting.Name, text)
+		}
+	}
+}
+
+func (s Suite) testThrottling(t *testing.T, server Server) {
+	network, retryAfter, waited := Loopback(t), "", time.Duration(0)
+	c, err := s.Type.Open(connector.Config{Values: server.Values,
+		Sleep: func(_ context.Context, d time.Duration) error { waited, retryAfter = waited+d, ""; return nil },
+		Client: &http.Client{Transport: Transport(func(req *http.Request) (*http.Response, error) {
+			if retryAfter != "" {
+				return Respond(req, http.StatusTooManyRequests, "", "Retry-After", retryAfter)
+			}
+			return network(req)
+		})}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	retryAfter = "7"
+	if items := List(t, c); len(items) != 1 || waited != 7*time.Second {
+		t.Errorf("listed %d items after waiting %v", len(items), waited)
+	}
+	retryAfter = "3600"
+	_, err = c.List(t.Context(), func(connector.Item) error { return nil })
+	if e, ok := errors.AsType[*connector.Error](err); !ok || e.Kind != connector.Throttled || e.RetryAfter != time.Hour {
+		t.Errorf("a long wait is not left to the caller: %#v", err)
+	}
+}
+
+// testRedirects redirects each request of a run in turn to another port, which net/http takes for the same host.
+func (s Suite) testRedirects(t *testing.T, server Server) {
+	const elsewhere = "127.0.0.1:1"
+	network := Loopback(t)
+	for target, reached := 1, true; reached; target++ {
+		requests := 0
+		c := Open(t, s.Type, server.Values, func(req *http.Request) (*http.Response, error) {
+			if req.URL.Host == elsewhere {
+				if req.Header.Get("Authorization") != "" || req.ContentLength != 0 {
+					t.Errorf("request %d took its credentials or its body to another host", target)
+				}
+				s.checkNoSecret(t, server.Values, fmt.Sprint(req.URL, req.Header))
+				return Respond(req, http.StatusBadRequest, "")
+			}
+			if requests++; requests == target {
+				return Respond(req, http.StatusTemporaryRedirect, "", "Location", "http://"+elsewhere+"/")
+			}
+			return network(req)
+		})
+		_ = (&mirror{items: map[string]stored{}}).sync(t.Context(), c, true) // it may fail
+		reached = requests >= target
+	}
+}
+
+func (s Suite) testFetches(t *testing.T, tree *Tree, server Server) {
+	folder := tree.Put(Node{Parent: SyncedID, Name: "folder", IsFolder: true})
+	var last string
+	for i := range 4 {
+		last = tree.Put(Node{Parent: folder, Name: fmt.Sprintf("file%d.txt", i)})
+	}
+	network, m := Loopback(t), &mirror{items: map[string]stored{}}
+	for i, want := range []int{len(s.expected(tree)), 0, 1, 0} {
+		if i == 2 {
+			tree.Edit(last)
+		}
+		server.Publish()
+		m.fetches = 0
+		if err := m.sync(t.Context(), Open(t, s.Type, server.Values, network), i == 3); err != nil || m.fetches != want {
+			t.Fatalf("run %d fetched %d items, want %d: %v", i, m.fetches, want, err)
+		}
+	}
+	s.checkNoSecret(t, server.Values, fmt.Sprint(*m))
+	c, stop := Open(t, s.Type, server.Values, network), errors.New("stop")
+	if _, err := c.List(t.Context(), func(connector.Item) error { return stop }); !errors.Is(err, stop) {
+		t.Errorf("the error of yield is lost: %v", err)
+	}
+	items := List(t, c)
+	n, _ := tree.Get(last)
+	n.Deleted = true
+	tree.Put(n)
+	server.Publish()
+	for path, item := range items {
+		if content, err := Read(t.Context(), c, item); strings.HasSuffix(path, n.Name) && connector.KindOf(err) != connector.Gone && content != n.Content() {
+			t.Errorf("fetching a deleted item gave %q, %v", content, err)
+		}
+	}
+}
+
+// testEveryFault fails each request of a listing in turn, with its retries.
+func (s Suite) testEveryFault(t *testing.T, server Server) {
+	network := Loopback(t)
+	want := List(t, Open(t, s.Type, server.Values, network))
+	for _, f := range []fault{serverError, bodyCutSilently, loginPage, emptyObject} {
+		for target, reached := 1, true; reached; target++ {
+			requests, broken, listed := 0, "", map[string]bool{}
+			c := Open(t, s.Type, server.Values, func(req *http.Request) (*http.Response, error) {
+				if requests++; requests == target || req.URL.String() == broken {
+					broken = req.URL.String()
+					return f.inject(req, network)
+				}
+				return network(req)
+			})
+			_, err := c.List(t.Context(), func(item connector.Item) error {
+				if listed[item.Path] = true; item.Warning == "" && fmt.Sprint(item.Access) != fmt.Sprint(want[item.Path].Access) {
+					t.Errorf("fault %d in %s gave %q the access %v, want %v", f, broken, item.Path, item.Access, want[item.Path].Access)
+				}
+				return nil
+			})
+			if err == nil && len(listed) != len(want) {
+				t.Errorf("fault %d in %s left a complete listing with %d of %d items", f, broken, len(listed), len(want))
+			}
+			reached = requests >= target
+		}
+	}
+}
+
+// testConvergence alternates random changes with runs that are disturbed, and with runs that are not.
+func (s Suite) testConvergence(t *testing.T, tree *Tree, server Server, rng *rand.Rand) {
+	network, m, changes := Loopback(t), &mirror{items: map[string]stored{}}, mutator{tree, rng}
+	for round := range cmp.Or(s.Rounds, 30) {
+		for range 1 + rng.IntN(4) {
+			changes.mutate()
+		}
+		if rng.IntN(8) == 0 {
+			tree.ExpireCursors()
+		}
+		server.Publish()
+		if rng.IntN(3) > 0 {
+			s.disturbedRun(t, m, changes, server, network)
+		}
+		if rng.IntN(4) == 0 {
+			continue
+		}
+		c := Open(t, s.Type, server.Values, network)
+		if err := m.sync(t.Context(), c, s.Type.PartialChanges); err != nil {
+			t.Fatalf("round %d: %v", round, err)
+		}
+		if got, want := m.documents(t, c), s.expected(tree); !maps.Equal(got, want) {
+			t.Fatalf("round %d: only the mirror has %q, only the source has %q", round, without(got, want), without(want, got))
+		}
+	}
+}
+
+// disturbedRun makes a run in which requests fail, the run is killed, or the source changes. It must not
+// delete a document that the source has all the while.
+func (s Suite) disturbedRun(t *testing.T, m *mirror, changes mutator, server Server, network Transport) {
+	ctx, kill := context.WithCancel(t.Context())
+	defer kill()
+	rng, before, throughout := changes.rng, maps.Clone(m.items), s.expected(changes.tree)
+	how, f := rng.IntN(4), fault(rng.IntN(int(faults)))
+	from, requests := 1+rng.IntN(1+rng.IntN(16)), 0
+	until := from + pick(rng, []int{1, 2, 100})
+	c := Open(t, s.Type, server.Values, func(req *http.Request) (*http.Response, error) {
+		switch requests++; {
+		case requests < from || requests >= until:
+		case how == 0:
+			kill()
+		case how == 1 && requests < from+3:
+			changes.mutate()
+			server.Publish()
+			now := s.expected(changes.tree)
+			maps.DeleteFunc(throughout, func(path string, _ document) bool { return now[path].content == "" })
+		case how > 1 && (f < bodyCutSilently || req.Context().Value(fetching{}) == nil):
+			return f.inject(req, network)
+		}
+		return network(req)
+	})
+	err := m.sync(ctx, c, rng.IntN(3) == 0)
+	for id, item := range before {
+		if _, kept := m.items[id]; !kept && throughout[item.Path].content != "" {
+			t.Fatalf("a run with disturbance %d and fault %d deleted %q, and returned %v", how, f, item.Path, err)
+		}
+	}
+}
+
+func without(all, other map[string]document) map[string]document {
+	all = maps.Clone(all)
+	maps.DeleteFunc(all, func(path string, d document) bool { return other[path] == d })
+	return all
+}
