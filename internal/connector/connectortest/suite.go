@@ -14,6 +14,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -179,6 +180,17 @@ func (s Suite) testFetches(t *testing.T, tree *Tree, server Server) {
 		t.Errorf("the error of yield is lost: %v", err)
 	}
 	items := List(t, c)
+	var fetches sync.WaitGroup
+	for _, item := range items {
+		fetches.Go(func() {
+			if _, err := Read(t.Context(), c, item); err != nil {
+				t.Errorf("fetching %s during a listing: %v", item.Path, err)
+			}
+		})
+	}
+	defer fetches.Wait() // also if the listing fails
+	List(t, c)
+	fetches.Wait()
 	n, _ := tree.Get(last)
 	n.Deleted = true
 	tree.Put(n)
@@ -205,6 +217,9 @@ func (s Suite) testEveryFault(t *testing.T, server Server) {
 				return network(req)
 			})
 			_, err := c.List(t.Context(), func(item connector.Item) error {
+				if item.Deleted {
+					return nil
+				}
 				if listed[item.Path] = true; item.Warning == "" && fmt.Sprint(item.Access) != fmt.Sprint(want[item.Path].Access) {
 					t.Errorf("fault %d in %s gave %q the access %v, want %v", f, broken, item.Path, item.Access, want[item.Path].Access)
 				}

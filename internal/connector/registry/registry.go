@@ -3,8 +3,11 @@ package registry
 
 import (
 	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/confluence"
+	"granary.dev/granary/internal/connector/gdrive"
 	"granary.dev/granary/internal/connector/git"
 	"granary.dev/granary/internal/connector/s3"
+	"granary.dev/granary/internal/connector/sharepoint"
 	"granary.dev/granary/internal/connector/webdav"
 )
 
@@ -14,6 +17,9 @@ func Types() []connector.Type {
 		s3.Type(),
 		webdav.Type(),
 		git.Type(),
+		sharepoint.Type(),
+		gdrive.Type(),
+		confluence.Type(),
 	}
 }
 

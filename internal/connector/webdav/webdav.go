@@ -3,8 +3,8 @@
 package webdav
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"path"
@@ -29,11 +29,15 @@ func Type() connector.Type {
 			{Name: "username", Title: "User name", Help: "The account that reads the folder."},
 			{Name: "password", Title: "Password", Secret: true, Help: "The account's password or app password."},
 			{Name: "token", Title: "Bearer token", Secret: true, Help: "A token to send instead of a user name and password."},
+			{Name: "skip_folders", Title: "Skipped folders", Help: "Folders that are not opened, such as those the account may not read: paths separated by commas."},
 		},
 	}
 }
 
-type source struct{ api *httpapi.Client }
+type source struct {
+	api     *httpapi.Client
+	skipped map[string]bool // by displayed path
+}
 
 func open(cfg connector.Config) (connector.Connector, error) {
 	api, err := httpapi.New(cfg, cfg.Values["url"])
@@ -49,7 +53,11 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		api.Authorize = httpapi.Basic(user, password)
 	}
 	api.Classify = classify
-	return &source{api}, nil
+	s := &source{api: api, skipped: map[string]bool{}}
+	for folder := range strings.SplitSeq(cfg.Values["skip_folders"], ",") {
+		s.skipped[filepaths.Display(strings.Trim(folder, " /"))] = true
+	}
+	return s, nil
 }
 
 func classify(e *connector.Error, resp *http.Response, _ []byte) {
@@ -75,18 +83,31 @@ func (s *source) Check(ctx context.Context) error {
 	return httpapi.Explain(err, connector.MissingScope, "username", "the account may not list the folder; give it read access")
 }
 
-// List implements connector.Connector.
+// List implements connector.Connector. It fails if a folder is forbidden or missing, but lists the others first.
 func (s *source) List(ctx context.Context, yield func(connector.Item) error) (string, error) {
-	return "", s.walk(ctx, "", yield)
+	w := walker{source: s, yield: yield}
+	if err := w.walk(ctx, ""); err != nil {
+		return "", err
+	}
+	return "", w.unreadable
 }
 
-func (s *source) walk(ctx context.Context, folder string, yield func(connector.Item) error) error {
+type walker struct {
+	*source
+	yield      func(connector.Item) error
+	unreadable error // of the first such folder
+}
+
+func (w *walker) walk(ctx context.Context, folder string) error {
 	if strings.Count(folder, "/") >= maxDepth {
 		return connector.Errorf(connector.TooLarge, "folders are nested more than %d deep; look for a link to a parent folder in %.200q", maxDepth, filepaths.Display(folder))
 	}
-	entries, err := s.readFolder(ctx, folder, "1")
-	if e, ok := errors.AsType[*connector.Error](err); ok && folder != "" {
-		e.Message = "folder " + filepaths.Display(folder) + ": " + e.Message
+	entries, err := w.readFolder(ctx, folder, "1")
+	if kind := connector.KindOf(err); folder != "" && (kind == connector.MissingScope || httpapi.IsNotFound(err)) {
+		w.unreadable = cmp.Or(w.unreadable, connector.SettingErrorf(kind, "skip_folders",
+			"the folder %.200q cannot be read (HTTP status %d), so nothing is deleted; give the account access, or add it to skip_folders",
+			filepaths.Display(folder), httpapi.StatusOf(err)))
+		return nil
 	}
 	if err != nil {
 		return err
@@ -94,11 +115,11 @@ func (s *source) walk(ctx context.Context, folder string, yield func(connector.I
 	for _, e := range entries {
 		name := path.Join(folder, e.name)
 		switch {
-		case e.isFolder && !filepaths.SkipsFolder(e.name):
-			err = s.walk(ctx, name, yield)
+		case e.isFolder && !filepaths.SkipsFolder(e.name) && !w.skipped[filepaths.Display(name)]:
+			err = w.walk(ctx, name)
 		case !e.isFolder && !filepaths.Skips(e.name):
-			err = yield(connector.Item{ID: filepaths.ID(name), Path: filepaths.Display(name), Ref: name,
-				Fingerprint: e.fingerprint, Modified: e.modified, Size: e.size, Link: s.api.Base.String() + filepaths.Escape(name)})
+			err = w.yield(connector.Item{ID: filepaths.ID(name), Path: filepaths.Display(name), Ref: name,
+				Fingerprint: e.fingerprint, Modified: e.modified, Size: e.size, Link: w.api.Base.String() + filepaths.Escape(name)})
 		}
 		if err != nil {
 			return err

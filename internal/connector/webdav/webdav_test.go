@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	dav "golang.org/x/net/webdav"
 
@@ -129,4 +130,31 @@ func TestALinkToAParentFolderEndsTheListing(t *testing.T) {
 	if connector.KindOf(err) != connector.TooLarge {
 		t.Error(err)
 	}
+}
+
+func TestAForbiddenFolderFailsTheListingAfterTheOthersUnlessItIsSkipped(t *testing.T) {
+	for skipped, want := range map[string]connector.Kind{"": connector.MissingScope, "other, /hr/": ""} {
+		c := connectortest.Open(t, webdav.Type(), connector.Values{"url": "http://127.0.0.1", "skip_folders": skipped}, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/hr/" {
+				return connectortest.Respond(r, http.StatusForbidden, "")
+			}
+			return connectortest.Respond(r, http.StatusMultiStatus, multistatus(entry("/", collection), entry("/hr/", collection), entry("/z.txt", "")))
+		})
+		listed := 0
+		if _, err := c.List(t.Context(), func(connector.Item) error { listed++; return nil }); listed != 1 || connector.KindOf(err) != want {
+			t.Errorf("skipping %q: %d items, %v", skipped, listed, err)
+		}
+	}
+}
+
+func FuzzListing(f *testing.F) {
+	f.Add(multistatus(entry("/dav/", collection), entry("/dav/a%20b.txt", "<D:getetag>1</D:getetag>")))
+	f.Fuzz(func(t *testing.T, body string) {
+		items, _ := list(t, func(string) string { return body })
+		for _, item := range items {
+			if !utf8.ValidString(item) || strings.HasPrefix(item, "../") || strings.HasPrefix(item, "/") {
+				t.Errorf("listed %q", item)
+			}
+		}
+	})
 }

@@ -1,0 +1,157 @@
+// Package confluence reads the pages, blog posts and attachments of spaces in Confluence Cloud and Data Center.
+// The cursor is a time. It has not been run against the real service.
+package confluence
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"sync"
+
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/internal/acl"
+	"granary.dev/granary/internal/connector/internal/httpapi"
+)
+
+// Type declares the connector.
+func Type() connector.Type {
+	return connector.Type{
+		Name: "confluence", Title: "Confluence", Permissions: true, PartialChanges: true, New: open,
+		Description: "The pages, blog posts and attachments of spaces in Confluence Cloud or Data Center.",
+		Settings: []connector.Setting{
+			{Name: "url", Title: "Confluence URL", Required: true, URL: true, Help: "Such as https://acme.atlassian.net/wiki, or the base URL of Data Center."},
+			{Name: "spaces", Title: "Spaces", Required: true, Help: "The keys of the spaces, separated by commas, such as HR,ENG."},
+			{Name: "username", Title: "User name", Help: "In Cloud, the account's email address. In Data Center, omit it with a personal access token."},
+			{Name: "token", Title: "Token", Required: true, Secret: true, Help: "An API token in Cloud, or a personal access token in Data Center."},
+			{Name: "edition", Title: "Edition", Default: "auto", Choices: []string{"auto", "cloud", "datacenter"}, Help: "With auto, hosts of Atlassian are Cloud."},
+			{Name: "attachments", Title: "Attachments", Default: "sync", Choices: []string{"sync", "ignore"}, Help: "Whether attached files become documents."},
+			acl.Setting(),
+			{Name: "user_id", Title: "User IDs", Default: "email", Choices: []string{"email", "account"},
+				Help: "What identifies users in Granary: their email address, or their account ID (Cloud) or user name (Data Center)."},
+		},
+	}
+}
+
+type source struct {
+	api                                      *httpapi.Client
+	spaces                                   []string
+	cloud, attachments, permissions, byEmail bool
+	users                                    sync.Map // principals, by what a response names a user
+}
+
+// spaceKey also keeps keys from changing a CQL query.
+var spaceKey = regexp.MustCompile(`^~?[\pL\pN_.@:+-]+$`)
+
+func open(cfg connector.Config) (connector.Connector, error) {
+	v := cfg.Values
+	api, err := httpapi.New(cfg, v["url"])
+	if err != nil {
+		return nil, err
+	}
+	host := api.Base.Hostname()
+	s := &source{api: api, attachments: v["attachments"] == "sync", permissions: acl.IsSynced(v), byEmail: v["user_id"] == "email",
+		cloud: v["edition"] == "cloud" || v["edition"] == "auto" && (strings.HasSuffix(host, ".atlassian.net") || host == "api.atlassian.com")}
+	for key := range strings.SplitSeq(v["spaces"], ",") {
+		if key = strings.TrimSpace(key); !spaceKey.MatchString(key) {
+			return nil, connector.SettingErrorf(connector.InvalidSetting, "spaces", "spaces must be keys separated by commas, such as HR,ENG; %.64q is no key", key)
+		}
+		s.spaces = append(s.spaces, key)
+	}
+	if s.cloud && !strings.HasSuffix(api.Base.Path, "/wiki") {
+		api.Base = api.Base.JoinPath("/wiki")
+	}
+	if api.Authorize = httpapi.Bearer(v["token"]); v["username"] != "" {
+		api.Authorize = httpapi.Basic(v["username"], v["token"])
+	}
+	api.Classify = func(e *connector.Error, resp *http.Response, _ []byte) {
+		if resp.StatusCode == http.StatusForbidden && (e.RetryAfter > 0 || resp.Header.Get("X-RateLimit-Remaining") == "0") {
+			e.Kind, e.Message = connector.Throttled, "Confluence is limiting requests"
+		}
+	}
+	return s, nil
+}
+
+func (s *source) get(ctx context.Context, path string, query url.Values, out any) error {
+	return s.api.JSON(ctx, httpapi.Request{URL: path, Query: query, Header: http.Header{"Accept": {"application/json"}}}, out)
+}
+
+// checkLogin is needed because Confluence may serve a request with a bad token as an anonymous one, which
+// would make restricted pages look deleted.
+func (s *source) checkLogin(ctx context.Context) error {
+	var me user
+	err := s.get(ctx, "/rest/api/user/current", nil, &me)
+	switch kind := connector.KindOf(err); {
+	case kind == connector.WrongCredentials, kind == connector.MissingScope, err == nil && me.Type == "anonymous":
+		return connector.SettingErrorf(connector.WrongCredentials, "token", "Confluence rejected the credentials; check token, and in Cloud that username is the account's email address")
+	case httpapi.IsNotFound(err):
+		return httpapi.Explain(err, connector.WrongAddress, "url", "there is no Confluence at url; use its base address, without a space or page")
+	case err == nil && me.Type == "":
+		return httpapi.Malformed(nil)
+	}
+	return err
+}
+
+// findSpace returns the id of a space in Cloud, and its key in Data Center.
+func (s *source) findSpace(ctx context.Context, key string) (id string, err error) {
+	if s.cloud {
+		var page struct{ Results []struct{ ID string } }
+		if err = s.get(ctx, "/api/v2/spaces", url.Values{"keys": {key}}, &page); len(page.Results) > 0 {
+			id = page.Results[0].ID
+		}
+	} else {
+		var space struct{ Key string }
+		err = s.get(ctx, "/rest/api/space/"+url.PathEscape(key), nil, &space)
+		id = space.Key
+	}
+	if httpapi.IsNotFound(err) || err == nil && id == "" {
+		return "", connector.SettingErrorf(connector.WrongAddress, "spaces", "the account sees no space with the key %q; check spaces and edition, and give it access", key)
+	}
+	return id, err
+}
+
+// Check implements connector.Connector.
+func (s *source) Check(ctx context.Context) error {
+	if err := s.checkLogin(ctx); err != nil {
+		return err
+	}
+	for _, key := range s.spaces {
+		id, err := s.findSpace(ctx, key)
+		if err == nil && s.permissions {
+			_, err = s.readSpacePermissions(ctx, id)
+		}
+		if err != nil {
+			return httpapi.Explain(err, connector.MissingScope, "username",
+				"the account may not read the permissions of space "+key+"; make it an admin of the space, or set permissions to ignore")
+		}
+	}
+	return nil
+}
+
+// Fetch implements connector.Connector. Pages are read in the storage format, because a rendered page would
+// include other pages with the account's permissions instead of the reader's.
+func (s *source) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser, error) {
+	if strings.HasPrefix(item.Ref, "/") { // an attachment
+		body, err := s.api.Open(ctx, httpapi.Request{URL: item.Ref})
+		return body, httpapi.GoneIfNotFound(err)
+	}
+	path, query := "/rest/api/content/"+url.PathEscape(item.ID), url.Values{"expand": {"body.storage"}}
+	if s.cloud {
+		path, query = "/api/v2/"+item.Ref+"s/"+url.PathEscape(item.ID), url.Values{"body-format": {"storage"}}
+	}
+	var page struct {
+		Title, Status string
+		Body          struct{ Storage *struct{ Value string } }
+	}
+	switch err := s.get(ctx, path, query, &page); {
+	case err != nil:
+		return nil, httpapi.GoneIfNotFound(err)
+	case page.Status == "trashed":
+		return nil, connector.Errorf(connector.Gone, "the page is in the trash")
+	case page.Body.Storage == nil:
+		return nil, httpapi.Malformed(nil)
+	}
+	return io.NopCloser(strings.NewReader(toHTML(page.Title, page.Body.Storage.Value))), nil
+}

@@ -1,0 +1,90 @@
+package confluence_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/confluence"
+	ct "granary.dev/granary/internal/connector/connectortest"
+)
+
+func TestConformance_K6(t *testing.T) {
+	for edition, rounds := range map[string]int{cloud: 0, dataCenter: 0, legacy: 5} {
+		t.Run(edition, ct.Suite{Type: confluence.Type(), Inheritance: ct.Restrict, Wiki: true, Rounds: rounds, Start: func(t *testing.T, tree *ct.Tree) ct.Server {
+			values := startFake(t, tree, edition)
+			return ct.Server{Values: values, Mistakes: []ct.Mistake{
+				{Setting: "token", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "token"},
+				{Setting: "url", Value: values["url"] + "/spaces/Docs", Want: connector.WrongAddress, Mentions: "base address"},
+				{Setting: "spaces", Value: "Docs, HR", Want: connector.WrongAddress, Mentions: `"HR"`},
+				{Setting: "username", Value: "viewer", Want: connector.MissingScope, Mentions: "admin of the space"},
+			}}
+		}}.Run)
+	}
+}
+
+func TestAnAttachmentHasThePermissionsOfItsPage(t *testing.T) {
+	for _, edition := range []string{cloud, dataCenter} {
+		tree := ct.NewTree()
+		parent := tree.Put(ct.Node{Parent: ct.SyncedID, Name: "HR", IsFolder: true, Readers: []string{"group:ops"}})
+		page := tree.Put(ct.Node{Parent: parent, Name: "Pay", IsFolder: true, Readers: []string{"user:u3@example.com"}})
+		c := ct.Open(t, confluence.Type(), ct.With(startFake(t, tree, edition), "user_id", "account"), ct.Loopback(t))
+		cursor, _ := c.List(t.Context(), func(connector.Item) error { return nil })
+		for range 5 {
+			tree.Edit(ct.OtherID) // the pages are no longer recent
+		}
+		n, _ := tree.Get(tree.Put(ct.Node{Parent: page, Name: "bands.pdf"}))
+		var got []string
+		_, err := c.(connector.ChangeLister).Changes(t.Context(), cursor, func(item connector.Item) error {
+			content, err := ct.Read(t.Context(), c, item)
+			got = append(got, fmt.Sprint(item.Path, item.Access.Allow, content))
+			return err
+		})
+		if want := "Docs/HR/Pay/bands.pdf[[group:ops group:staff user:u0] [user:u3] [group:ops]]" + n.Content(); err != nil || len(got) != 1 || got[0] != want {
+			t.Errorf("%s: got %q, %v, want %q", edition, got, err, want)
+		}
+	}
+}
+
+func TestATokenThatExpiresDuringAListingFailsIt(t *testing.T) {
+	network, expired := ct.Loopback(t), false
+	c := ct.Open(t, confluence.Type(), startFake(t, ct.NewTree(), dataCenter), func(r *http.Request) (*http.Response, error) {
+		if expired = expired || strings.HasSuffix(r.URL.Path, "/content"); expired {
+			r.Header.Del("Authorization")
+		}
+		return network(r)
+	})
+	if _, err := c.List(t.Context(), nil); connector.KindOf(err) != connector.WrongCredentials {
+		t.Error(err)
+	}
+}
+
+func TestADeletionThatShiftsPagesHidesNoOtherPage(t *testing.T) {
+	tree, network := ct.NewTree(), ct.Loopback(t)
+	first, _ := tree.Get(tree.Put(ct.Node{Parent: ct.SyncedID, Name: "parent", IsFolder: true}))
+	tree.Put(ct.Node{Parent: first.ID, Name: "child"})
+	for i := range 5 {
+		tree.Put(ct.Node{Parent: ct.SyncedID, Name: fmt.Sprint(i)})
+	}
+	items := ct.List(t, ct.Open(t, confluence.Type(), startFake(t, tree, dataCenter), func(r *http.Request) (*http.Response, error) {
+		if r.URL.Query().Has("start") && r.URL.Query().Has("spaceKey") {
+			first.Deleted = true
+			tree.Put(first)
+		}
+		return network(r)
+	}))
+	if len(items) != 8 {
+		t.Error(items)
+	}
+}
+
+func TestThrottlingWithStatus403(t *testing.T) {
+	c := ct.Open(t, confluence.Type(), connector.Values{"url": "http://127.0.0.1", "spaces": "HR", "token": token}, func(r *http.Request) (*http.Response, error) {
+		return ct.Respond(r, http.StatusForbidden, "", "Retry-After", "5")
+	})
+	if err := c.Check(t.Context()); connector.KindOf(err) != connector.Throttled {
+		t.Error(err)
+	}
+}

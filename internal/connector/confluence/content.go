@@ -1,0 +1,185 @@
+package confluence
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/internal/acl"
+	"granary.dev/granary/internal/connector/internal/filepaths"
+	"granary.dev/granary/internal/connector/internal/httpapi"
+)
+
+// overlap is added to the window of changes, because the search index lags.
+const overlap = 30 * time.Minute
+
+type content struct {
+	ID, Type, Title string
+	Version         struct {
+		Number int
+		When   time.Time
+	}
+	Ancestors    []struct{ ID, Title string }
+	Container    struct{ ID any } // a page's id is a string, and a space's a number
+	Extensions   struct{ FileSize int64 }
+	Restrictions struct{ Read restriction }
+	Links        struct{ WebUI, Download string } `json:"_links"`
+}
+
+// place is what an attachment inherits from its page.
+type place struct {
+	path    string
+	lineage []string // the ids of the page and its ancestors
+}
+
+// reader lists one space.
+type reader struct {
+	*source
+	key     string
+	yield   func(connector.Item) error
+	readers acl.List // of the space
+	places  map[string]place
+	// restrictions has nil for content without one.
+	restrictions map[string]*acl.List
+}
+
+// List implements connector.Connector.
+func (s *source) List(ctx context.Context, yield func(connector.Item) error) (string, error) {
+	return s.list(ctx, "", yield)
+}
+
+// Changes implements connector.ChangeLister. It sees neither deletions, nor moves, nor changed permissions.
+// The window is relative, because CQL reads dates in the account's time zone.
+func (s *source) Changes(ctx context.Context, cursor string, yield func(connector.Item) error) (string, error) {
+	since, err := time.Parse(time.RFC3339, cursor)
+	if err != nil {
+		return "", connector.Errorf(connector.CursorExpired, "the cursor is not a time")
+	}
+	return s.list(ctx, fmt.Sprintf(` and lastmodified >= now("-%dm")`, (max(time.Since(since), 0)+overlap)/time.Minute), yield)
+}
+
+// list reports the content that matches a CQL condition, which starts with "and" unless it is empty.
+func (s *source) list(ctx context.Context, condition string, yield func(connector.Item) error) (string, error) {
+	began := time.Now()
+	if err := s.checkLogin(ctx); err != nil {
+		return "", err
+	}
+	for _, key := range s.spaces {
+		r := &reader{source: s, key: key, yield: yield, places: map[string]place{}, restrictions: map[string]*acl.List{}}
+		if err := r.listSpace(ctx, condition); err != nil {
+			return "", err
+		}
+	}
+	return began.UTC().Format(time.RFC3339), s.checkLogin(ctx)
+}
+
+func (r *reader) listSpace(ctx context.Context, condition string) error {
+	id, err := r.findSpace(ctx, r.key)
+	if err == nil && r.permissions {
+		r.readers, err = acl.OrHidden(r.readSpacePermissions(ctx, id))
+	}
+	if err != nil {
+		return err
+	}
+	for _, kind := range []string{"page", "blogpost"} {
+		path, query := searchPath, r.search("type = "+kind+condition)
+		if !r.cloud && condition == "" { // unlike a search, this listing is whole while the index is rebuilt
+			path, query = "/rest/api/content", url.Values{"spaceKey": {r.key}, "type": {kind}, "expand": query["expand"], "limit": query["limit"]}
+		}
+		if err := each(ctx, r.source, path, query, func(c content) error { return r.yieldPage(ctx, c) }); err != nil {
+			return err
+		}
+	}
+	if !r.attachments {
+		return nil
+	}
+	query := r.search("type = attachment" + condition)
+	query.Set("expand", "version,container")
+	return each(ctx, r.source, searchPath, query, func(c content) error { return r.yieldAttachment(ctx, c) })
+}
+
+const searchPath = "/rest/api/content/search"
+
+// search returns the query of a search in the space. It does not expand the restrictions of ancestors, which
+// fails a whole page if one of them is a draft.
+func (r *reader) search(condition string) url.Values {
+	expand := "version,ancestors"
+	if r.permissions {
+		expand += ",restrictions.read.restrictions.user,restrictions.read.restrictions.group"
+	}
+	return url.Values{"cql": {`space = "` + r.key + `" and ` + condition + " order by created"}, "expand": {expand}, "limit": {"100"}}
+}
+
+// remember records the place and the restriction of a page.
+func (r *reader) remember(ctx context.Context, c content) error {
+	p := place{path: r.key, lineage: []string{c.ID}}
+	for _, a := range c.Ancestors {
+		p.path, p.lineage = filepaths.Join(p.path, a.Title), append(p.lineage, a.ID)
+	}
+	p.path = filepaths.Join(p.path, c.Title)
+	r.places[c.ID] = p
+	if !r.permissions || !c.Restrictions.Read.isWhole() {
+		return nil
+	}
+	readers, err := r.admit(ctx, nil, c.Restrictions.Read)
+	r.restrictions[c.ID] = readers
+	return err
+}
+
+func (r *reader) yieldPage(ctx context.Context, c content) error {
+	if err := r.remember(ctx, c); err != nil {
+		return err
+	}
+	p := r.places[c.ID]
+	return r.yieldItem(ctx, c, p, connector.Item{Path: p.path, Ref: c.Type, MediaType: "text/html; charset=utf-8"})
+}
+
+func (r *reader) yieldAttachment(ctx context.Context, c content) error {
+	page, _ := c.Container.ID.(string)
+	if _, err := strconv.ParseUint(page, 10, 64); err != nil || filepaths.Skips(c.Title) {
+		return nil
+	}
+	if _, ok := r.places[page]; !ok {
+		if err := each(ctx, r.source, searchPath, r.search("id = "+page), func(c content) error { return r.remember(ctx, c) }); err != nil {
+			return err
+		}
+	}
+	p, ok := r.places[page]
+	if !ok { // the page is a draft, archived or in the trash
+		return nil
+	}
+	download := c.Links.Download
+	if r.cloud {
+		download = "/rest/api/content/" + page + "/child/attachment/" + url.PathEscape(c.ID) + "/download"
+	}
+	if !strings.HasPrefix(download, "/") {
+		return httpapi.Malformed(nil)
+	}
+	return r.yieldItem(ctx, c, p, connector.Item{Path: filepaths.Join(p.path, c.Title), Ref: download, Size: c.Extensions.FileSize})
+}
+
+// yieldItem completes an item. A reader needs access to the space, and to the page and each of its ancestors.
+func (r *reader) yieldItem(ctx context.Context, c content, p place, item connector.Item) error {
+	item.ID, item.Modified, item.Fingerprint = c.ID, c.Version.When, strconv.Itoa(c.Version.Number)
+	if c.Links.WebUI != "" {
+		item.Link = r.api.Base.String() + c.Links.WebUI
+	}
+	if r.permissions {
+		lists := []acl.List{r.readers}
+		for _, id := range p.lineage {
+			readers, err := r.restrictionOf(ctx, id)
+			if err != nil {
+				return err
+			}
+			if readers != nil {
+				lists = append(lists, *readers)
+			}
+		}
+		acl.Apply(&item, lists...)
+	}
+	return r.yield(item)
+}
